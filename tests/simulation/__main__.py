@@ -70,28 +70,28 @@ def _draw_scenario(seed: int, nodes: int | None, log: str | None) -> Scenario:
 
 
 def _run_one(arguments: argparse.Namespace) -> int:
-    plot = _draw_scenario(arguments.seed, arguments.nodes, arguments.log)
-    print(f"seed {plot.seed}: {plot}")
+    scenario = _draw_scenario(arguments.seed, arguments.nodes, arguments.log)
+    print(f"seed {scenario.seed}: {scenario}")
     if arguments.steps:
-        print("\n".join(f"  {step}" for step in plot.steps))
-    ending = run_scenario(plot)
-    if ending.rule:
-        _print_failure(ending)
+        print("\n".join(f"  {step}" for step in scenario.steps))
+    result = run_scenario(scenario)
+    if result.rule:
+        _print_failure(result)
         if arguments.shrink:
-            shorter = shrink(ending)
-            print(f"\nshrunk from {len(plot.steps)} to {len(shorter.plot.steps)} steps:")
-            print("\n".join(f"  {step}" for step in shorter.plot.steps))
+            shorter = shrink(result)
+            print(f"\nshrunk from {len(scenario.steps)} to {len(shorter.scenario.steps)} steps:")
+            print("\n".join(f"  {step}" for step in shorter.scenario.steps))
             _print_failure(shorter)
     else:
-        counted = ", ".join(f"{count} {what}" for what, count in sorted(ending.counts.items()))
-        print(f"seed {plot.seed} ended well after {ending.cluster_ms / 1000:.1f} s of cluster time: {counted}")
-    print(ending.trace_hash)
-    return 1 if ending.rule else 0
+        counted = ", ".join(f"{count} {what}" for what, count in sorted(result.counts.items()))
+        print(f"seed {scenario.seed} ended well after {result.cluster_ms / 1000:.1f} s of cluster time: {counted}")
+    print(result.trace_hash)
+    return 1 if result.rule else 0
 
 
-def _print_failure(ending: RunResult) -> None:
-    print(f"\nseed {ending.plot.seed} broke the rule '{ending.rule}': {ending.what.splitlines()[0]}\n")
-    print("\n".join(ending.words[-TRACE_LINES_SHOWN:]))
+def _print_failure(result: RunResult) -> None:
+    print(f"\nseed {result.scenario.seed} broke the rule '{result.rule}': {result.what.splitlines()[0]}\n")
+    print("\n".join(result.trace[-TRACE_LINES_SHOWN:]))
 
 
 def _run_seed(task: tuple[int, int | None, str | None]) -> RunResult:
@@ -109,29 +109,31 @@ def _sweep(arguments: argparse.Namespace) -> int:
     until_s = started_s + arguments.minutes * 60 if arguments.minutes else float("inf")
     totals: Counter[str] = Counter()
     failures: list[RunResult] = []
-    told = 0
+    finished = 0
     cluster_ms = 0
-    for ending in _results(seeds, arguments, until_s):
-        told += 1
-        cluster_ms += ending.cluster_ms
-        totals.update(ending.counts)
-        if ending.rule:
-            failures.append(ending)
-            print(f"seed {ending.plot.seed} ({ending.plot}) broke '{ending.rule}': {ending.what.splitlines()[0]}")
-        if told % 500 == 0:
-            print(f"... {told} stories, {cluster_ms // 1000} s of cluster time, {len(failures)} failed", flush=True)
+    for result in _results(seeds, arguments, until_s):
+        finished += 1
+        cluster_ms += result.cluster_ms
+        totals.update(result.counts)
+        if result.rule:
+            failures.append(result)
+            print(
+                f"seed {result.scenario.seed} ({result.scenario}) broke '{result.rule}': {result.what.splitlines()[0]}"
+            )
+        if finished % 500 == 0:
+            print(f"... {finished} stories, {cluster_ms // 1000} s of cluster time, {len(failures)} failed", flush=True)
     passed_s = time.monotonic() - started_s
     times = os.times()
     cpu_s = times.user + times.system + times.children_user + times.children_system
     print(
-        f"{told} stories, {cluster_ms / 1000:.0f} s of cluster time in {passed_s:.0f} s"
+        f"{finished} stories, {cluster_ms / 1000:.0f} s of cluster time in {passed_s:.0f} s"
         f" ({cpu_s:.0f} s of processor time: {cluster_ms / 1000 / max(cpu_s, 0.001):.0f} x real time on one core);"
         f" {len(failures)} failed"
     )
     print(", ".join(f"{count} {what}" for what, count in sorted(totals.items())))
     for failure in failures[:1]:
         _print_failure(failure)
-    return 1 if failures or not told else 0
+    return 1 if failures or not finished else 0
 
 
 def _results(seeds: range, arguments: argparse.Namespace, until_s: float) -> Iterator[RunResult]:

@@ -83,11 +83,11 @@ class ObservedMachine(Protocol):
 class _MachineFacts:
     """What the referee remembers of one machine. Times in microseconds of the world."""
 
-    heard_by: dict[NodeId, int] = field(default_factory=dict)
+    received_by: dict[NodeId, int] = field(default_factory=dict)
     """When the newest heartbeat that each other node has received was sent."""
-    boot_heard: dict[NodeId, int] = field(default_factory=dict)
+    received_boot: dict[NodeId, int] = field(default_factory=dict)
     """Of which boot that was."""
-    hears_us: dict[tuple[NodeId, int], deque[int]] = field(default_factory=dict)
+    receptions_us: dict[tuple[NodeId, int], deque[int]] = field(default_factory=dict)
     """When each other node has received one of each boot, newest last."""
     first_us: dict[tuple[NodeId, int], int] = field(default_factory=dict)
     """When each other node has received the first one of each boot."""
@@ -98,9 +98,9 @@ class _MachineFacts:
     """By which it acted when it was looked at last."""
     slower: tuple[tuple[Timing, int], ...] = ()
     """After a change to a faster one, leases of the slower kind run out until then; there may have been several."""
-    holds_us: dict[int, int] = field(default_factory=dict)
+    disk_lease_us: dict[int, int] = field(default_factory=dict)
     """Where the quorum is a disk: until when its process holds it, and grants leases, for each generation."""
-    fed_us: dict[int, int] = field(default_factory=dict)
+    monitor_lease_us: dict[int, int] = field(default_factory=dict)
     """Until when its monitors may go on by that hold, whatever becomes of the process."""
     generation: int = 0
     """Of the quorum by which it acted when it was looked at last."""
@@ -110,14 +110,14 @@ class _MachineFacts:
     """When the newest heartbeat of each of its boots was sent that an owner has heard while it was one."""
 
     @property
-    def fed_until_us(self) -> int:
+    def monitor_lease_until_us(self) -> int:
         """Until when its monitors may go on by its hold of any quorum disk."""
-        return max(self.fed_us.values(), default=-1)
+        return max(self.monitor_lease_us.values(), default=-1)
 
     @property
-    def holds_until_us(self) -> int:
+    def disk_lease_until_us(self) -> int:
         """Until when its process holds any quorum disk."""
-        return max(self.holds_us.values(), default=-1)
+        return max(self.disk_lease_us.values(), default=-1)
 
 
 class InvariantChecker:
@@ -132,7 +132,7 @@ class InvariantChecker:
         self._machines = machines
         self._now_us = now_us
         self._timing = timing
-        self._truth: dict[NodeId, _MachineFacts] = {}
+        self._facts: dict[NodeId, _MachineFacts] = {}
         self._owner_of: dict[tuple[GroupId, int], NodeId] = {}
         self._groups: dict[ResourceId, GroupId] = {}
         self._patterns: dict[GroupId, GroupId] = {}
@@ -144,12 +144,12 @@ class InvariantChecker:
         self._asked_us: dict[RequestId, int] = {}
         self._admission_us: dict[tuple[NodeId, int, int], int] = {}
         """When somebody first proposed to admit a node, for each of its boots and attempts."""
-        self._wills: set[tuple[NodeId, int]] = set()
+        self._ended_incarnations: set[tuple[NodeId, int]] = set()
         """The incarnations that are over by their own will."""
-        self._questions: dict[NodeId, tuple[int, int]] = {}
+        self._admission_requests: dict[NodeId, tuple[int, int]] = {}
         """The newest boot and attempt with which each node has asked to be admitted, while nothing ran there."""
         self._answered: set[RequestId] = set()
-        self._made: set[RequestId] = set()
+        self._applied: set[RequestId] = set()
         """Changes in the log that were not refused there."""
         self._denied: set[RequestId] = set()
         """Changes of which somebody was told that they certainly were not made."""
@@ -172,44 +172,44 @@ class InvariantChecker:
 
     def heartbeat_received(self, sender: NodeId, receiver: NodeId, boot: int, sent_us: int) -> None:
         """A heartbeat reached the other node's service."""
-        truth = self._truth.setdefault(sender, _MachineFacts())
-        if sent_us <= truth.heard_by.get(receiver, -1):
+        facts = self._facts.setdefault(sender, _MachineFacts())
+        if sent_us <= facts.received_by.get(receiver, -1):
             # A double, or one that was overtaken, proves nothing that was not known.
             return
-        truth.heard_by[receiver] = sent_us
-        truth.boot_heard[receiver] = boot
-        owner = self._truth.get(receiver)
-        if owner is not None and owner.holds_until_us > self._now_us():
-            truth.granted_us[boot] = max(truth.granted_us.get(boot, -1), sent_us)
-        truth.first_us.setdefault((receiver, boot), self._now_us())
-        truth.hears_us.setdefault((receiver, boot), deque(maxlen=RECEPTIONS_KEPT)).append(self._now_us())
+        facts.received_by[receiver] = sent_us
+        facts.received_boot[receiver] = boot
+        owner = self._facts.get(receiver)
+        if owner is not None and owner.disk_lease_until_us > self._now_us():
+            facts.granted_us[boot] = max(facts.granted_us.get(boot, -1), sent_us)
+        facts.first_us.setdefault((receiver, boot), self._now_us())
+        facts.receptions_us.setdefault((receiver, boot), deque(maxlen=RECEPTIONS_KEPT)).append(self._now_us())
 
-    def held(self, machine: ObservedMachine, until_us: int, generation: int = 0) -> None:
+    def disk_lease_renewed(self, machine: ObservedMachine, until_us: int, generation: int = 0) -> None:
         """The log of a machine says that it owns the quorum disk of that generation until then."""
         now_us = self._now_us()
         for other in self._machines():
-            truth = self._truth.get(other.id)
-            if truth is None or other.id == machine.id or not self.strict:
+            facts = self._facts.get(other.id)
+            if facts is None or other.id == machine.id or not self.strict:
                 continue
-            if truth.holds_us.get(generation, -1) > now_us and until_us > now_us:
+            if facts.disk_lease_us.get(generation, -1) > now_us and until_us > now_us:
                 raise Violation("one owner of the disk", f"n{machine.id} and n{other.id} own the quorum disk at once")
-        owner = self._truth.setdefault(machine.id, _MachineFacts())
-        owner.holds_us[generation] = until_us
-        owner.fed_us[generation] = max(until_us, owner.fed_us.get(generation, -1))
-        for truth in self._truth.values():
+        owner = self._facts.setdefault(machine.id, _MachineFacts())
+        owner.disk_lease_us[generation] = until_us
+        owner.monitor_lease_us[generation] = max(until_us, owner.monitor_lease_us.get(generation, -1))
+        for facts in self._facts.values():
             # What it had heard before it became owner it grants with its first word.
-            if machine.id in truth.heard_by:
-                boot = truth.boot_heard[machine.id]
-                truth.granted_us[boot] = max(truth.granted_us.get(boot, -1), truth.heard_by[machine.id])
+            if machine.id in facts.received_by:
+                boot = facts.received_boot[machine.id]
+                facts.granted_us[boot] = max(facts.granted_us.get(boot, -1), facts.received_by[machine.id])
 
-    def hold_ended(self, machine: ObservedMachine, generation: int = 0, *, gave_back: bool = False) -> None:
+    def disk_lease_ended(self, machine: ObservedMachine, generation: int = 0, *, released: bool = False) -> None:
         """It has given the disk back, or its process is gone."""
-        truth = self._truth.get(machine.id)
-        if truth is not None and generation in truth.holds_us:
-            truth.holds_us[generation] = min(truth.holds_us[generation], self._now_us())
-            if gave_back and not machine.all_running():
+        facts = self._facts.get(machine.id)
+        if facts is not None and generation in facts.disk_lease_us:
+            facts.disk_lease_us[generation] = min(facts.disk_lease_us[generation], self._now_us())
+            if released and not machine.all_running():
                 # Who gives the disk back holds nothing any more, and its monitors can begin nothing by themselves.
-                truth.fed_us[generation] = min(truth.fed_us[generation], self._now_us())
+                facts.monitor_lease_us[generation] = min(facts.monitor_lease_us[generation], self._now_us())
 
     def starts(self, machine: ObservedMachine, resource: ResourceId, epoch: int) -> None:
         """Something begins to run."""
@@ -226,7 +226,7 @@ class InvariantChecker:
             and self._owner_of.get((home, epoch)) == machine.id
         ):
             # It waited while its group was deleted; nobody else had that epoch or will have it.
-            self._check_alone(machine, resource, home)
+            self._check_exclusive(machine, resource, home)
             return
         if config is None or group is None:
             raise Violation("R1", f"n{machine.id} starts {resource}, of which it has read nothing in the log")
@@ -245,9 +245,9 @@ class InvariantChecker:
             if provider not in online:
                 raise Violation("dependencies", f"n{machine.id} starts {resource} while {provider} is not online")
         self._groups[resource] = group.id
-        self._check_alone(machine, resource, group.id)
+        self._check_exclusive(machine, resource, group.id)
 
-    def _check_alone(self, machine: ObservedMachine, resource: ResourceId, group: GroupId) -> None:
+    def _check_exclusive(self, machine: ObservedMachine, resource: ResourceId, group: GroupId) -> None:
         """Nothing of the group runs on another machine, and no other instance of its parallel group on this one."""
         for running in machine.all_running() if group in self._patterns and not self._excused(machine) else ():
             other_group = self._groups.get(running)
@@ -273,18 +273,20 @@ class InvariantChecker:
         fenced = config is not None and config.fencing_required and bool(config.fence_devices_of(machine.id))
         return machine.excused and not fenced
 
-    def says_it_let_go(self, machine: ObservedMachine, incarnation: int) -> None:
+    def withdrawal_announced(self, machine: ObservedMachine, incarnation: int) -> None:
         """A service that cannot act says in its heartbeats that the incarnation is over and nothing runs."""
         if running := machine.all_running():
             raise Violation("R1", f"n{machine.id} says that it let go, but {', '.join(sorted(running))} runs there")
-        self._wills.add((machine.id, incarnation))
+        self._ended_incarnations.add((machine.id, incarnation))
 
-    def asks(self, machine: ObservedMachine, boot: int, attempt: int) -> None:
+    def admission_requested(self, machine: ObservedMachine, boot: int, attempt: int) -> None:
         """A service asks in its heartbeats to be admitted."""
         if not machine.all_running():
-            self._questions[machine.id] = max((boot, attempt), self._questions.get(machine.id, (0, 0)))
+            self._admission_requests[machine.id] = max(
+                (boot, attempt), self._admission_requests.get(machine.id, (0, 0))
+            )
 
-    def will_sent(self, machine: ObservedMachine, incarnation: int) -> None:
+    def last_will_sent(self, machine: ObservedMachine, incarnation: int) -> None:
         """The last monitor of a dead service says on its behalf that the incarnation is over and nothing runs."""
         self.counts["wills"] += 1
         running = machine.all_running()
@@ -292,7 +294,7 @@ class InvariantChecker:
             raise Violation(
                 "R1", f"the will of n{machine.id} says that nothing runs, but {', '.join(sorted(running))} does"
             )
-        self._wills.add((machine.id, incarnation))
+        self._ended_incarnations.add((machine.id, incarnation))
 
     def proposes(self, machine: ObservedMachine, proposal: Proposal) -> None:
         """A service hands something to the log."""
@@ -302,7 +304,7 @@ class InvariantChecker:
             if isinstance(update, NodeDown) and not update.stopped:
                 self._check_silence(machine, update)
 
-    def asked(self, request: RequestId) -> None:
+    def command_sent(self, request: RequestId) -> None:
         """An administrator asks for a change; the node that is asked may stand still, and take it up much later."""
         self._asked_us.setdefault(request, self._now_us())
 
@@ -327,7 +329,7 @@ class InvariantChecker:
         asked_us = self._asked_us.get(request)
         if asked_us is None or self._now_us() - asked_us > FIRST_ATTEMPT_MS * 1000:
             return
-        if request in self._made:
+        if request in self._applied:
             raise Violation("acknowledged", f"change {request} was said not to be made, and is in the log")
         self._denied.add(request)
 
@@ -342,7 +344,7 @@ class InvariantChecker:
             return
         self._committed[proposal.request] = index
         if after.recent.get(proposal.request) is None:
-            self._made.add(proposal.request)
+            self._applied.add(proposal.request)
             if proposal.request in self._denied:
                 raise Violation("acknowledged", f"change {proposal.request} was made after the word that it was not")
         if before is None:
@@ -392,33 +394,33 @@ class InvariantChecker:
 
     # --- looking ----------------------------------------------------------------------------------------------------
 
-    def look(self) -> None:
+    def check(self) -> None:
         """Everything that time alone can break; asked for again and again."""
         for machine in self._machines():
             # A lease counts though nothing ran when it was counted, or nothing was promised then.
-            self._timings_of(machine, self._truth.setdefault(machine.id, _MachineFacts()))
+            self._timings_of(machine, self._facts.setdefault(machine.id, _MachineFacts()))
             running = machine.all_running()
             if running and self.strict and not machine.excused:
                 self._check_lease(machine, running)
 
-    def has_read(self, machine: ObservedMachine) -> None:
+    def config_applied(self, machine: ObservedMachine) -> None:
         """A timing that holds between two looks only counts a lease as well."""
-        self._timings_of(machine, self._truth.setdefault(machine.id, _MachineFacts()))
+        self._timings_of(machine, self._facts.setdefault(machine.id, _MachineFacts()))
 
     def _check_lease(self, machine: ObservedMachine, running: dict[ResourceId, int]) -> None:
         config = machine.config
-        truth = self._truth.setdefault(machine.id, _MachineFacts())
+        facts = self._facts.setdefault(machine.id, _MachineFacts())
         now_us = self._now_us()
-        if config is not None and self._electorates(config) != truth.electorates:
-            truth.voters, truth.voters_since_us = config.voters, now_us
-            truth.electorates = self._electorates(config)
-        if not truth.voters or config is None:
+        if config is not None and self._electorates(config) != facts.electorates:
+            facts.voters, facts.voters_since_us = config.voters, now_us
+            facts.electorates = self._electorates(config)
+        if not facts.voters or config is None:
             return
-        if config.quorum.generation != truth.generation:
-            truth.generation, truth.changed_us = config.quorum.generation, now_us
-        by_majority, by_grants = self._lost_majority(machine, truth), ""
+        if config.quorum.generation != facts.generation:
+            facts.generation, facts.changed_us = config.quorum.generation, now_us
+        by_majority, by_grants = self._lost_majority(machine, facts), ""
         if config.quorum.on_disk or config.quorum.former_hold_ms:
-            by_grants = self._lost_grants(machine, truth, config)
+            by_grants = self._lost_grants(machine, facts, config)
             me = config.nodes.get(machine.id)
             if config.quorum.on_disk and (me is None or not me.unsettled):
                 # A majority's leases let it go on only after the change from that majority.
@@ -429,17 +431,17 @@ class InvariantChecker:
             why = by_grants if config.quorum.on_disk else by_majority
             raise Violation("R2", f"n{machine.id} still runs {', '.join(sorted(running))} {why}")
 
-    def _lost_majority(self, machine: ObservedMachine, truth: _MachineFacts) -> str:
+    def _lost_majority(self, machine: ObservedMachine, facts: _MachineFacts) -> str:
         """Since when no majority lets it act, in words; empty if one does."""
         now_us = self._now_us()
         # The most that this node can know: what the others have really received, as if every answer had arrived.
-        last_us = truth.voters_since_us
-        for electorate in truth.electorates:
-            sent = [truth.heard_by.get(voter, -1) if voter != machine.id else now_us for voter in electorate]
+        last_us = facts.voters_since_us
+        for electorate in facts.electorates:
+            sent = [facts.received_by.get(voter, -1) if voter != machine.id else now_us for voter in electorate]
             last_us = max(last_us, sorted(sent, reverse=True)[len(electorate) // 2])
         allowed_ms = max(
             (timing.lease_ms + timing.release_budget_ms) * (1 + timing.drift_ppm / 1e6) + SLACK_MS
-            for timing in self._timings_of(machine, truth)
+            for timing in self._timings_of(machine, facts)
         )
         if now_us - last_us > allowed_ms * 1000:
             return f"{(now_us - last_us) // 1000} ms after a majority last heard it"
@@ -450,34 +452,36 @@ class InvariantChecker:
         decision = self.witness.get(config.voters_version) if config.witness_open else None
         return (config.voters,) if decision is None else (config.voters, config.voters - {decision.dropped})
 
-    def _lost_grants(self, machine: ObservedMachine, truth: _MachineFacts, config: Config) -> str:
+    def _lost_grants(self, machine: ObservedMachine, facts: _MachineFacts, config: Config) -> str:
         """Since when no owner of a quorum disk lets it act, in words; empty if one does."""
-        now_us, granted_us = self._now_us(), max(truth.granted_us.values(), default=-1)
+        now_us, granted_us = self._now_us(), max(facts.granted_us.values(), default=-1)
         present = config.quorum.generation
-        for timing in self._timings_of(machine, truth):
+        for timing in self._timings_of(machine, facts):
             budget_us = timing.release_budget_ms * 1000 * (1 + timing.drift_ppm / 1e6)
             lease_us = timing.lease_ms * 1000 * (1 + timing.drift_ppm / 1e6)
-            over_us = max(granted_us + lease_us, truth.fed_us.get(present, -1))
+            over_us = max(granted_us + lease_us, facts.monitor_lease_us.get(present, -1))
             # The last owner of a disk that was left goes on for a lease.
-            over_us = max([over_us, *(until + lease_us for each, until in truth.fed_us.items() if each < present)])
+            over_us = max(
+                [over_us, *(until + lease_us for each, until in facts.monitor_lease_us.items() if each < present)]
+            )
             if now_us <= over_us + budget_us + SLACK_MS * 1000:
                 return ""
         return (
             f"{(now_us - granted_us) // 1000} ms after an owner of the quorum disk last heard it, and"
-            f" {(now_us - truth.fed_until_us) // 1000} ms after its own hold"
+            f" {(now_us - facts.monitor_lease_until_us) // 1000} ms after its own hold"
         )
 
-    def _timings_of(self, machine: ObservedMachine, truth: _MachineFacts) -> list[Timing]:
+    def _timings_of(self, machine: ObservedMachine, facts: _MachineFacts) -> list[Timing]:
         """By which the leases of a machine may have been counted that run now."""
         now = machine.config.timing if machine.config is not None else self._timing()
-        before = truth.timing or now
+        before = facts.timing or now
         if now.faster_than(before):
             former_ms = machine.config.quorum.former_hold_ms if machine.config is not None else 0
             lasting_ms = before.silence_ms() + former_ms + SLACK_MS
-            truth.slower = (*truth.slower, (before, self._now_us() + lasting_ms * 1000))
-        truth.timing = now
-        truth.slower = tuple((slower, until_us) for slower, until_us in truth.slower if self._now_us() < until_us)
-        return [now, *(slower for slower, _ in truth.slower)]
+            facts.slower = (*facts.slower, (before, self._now_us() + lasting_ms * 1000))
+        facts.timing = now
+        facts.slower = tuple((slower, until_us) for slower, until_us in facts.slower if self._now_us() < until_us)
+        return [now, *(slower for slower, _ in facts.slower)]
 
     def _check_silence(self, machine: ObservedMachine, update: NodeDown) -> None:
         if machine.id == update.node:
@@ -489,25 +493,28 @@ class InvariantChecker:
         victim = config.nodes.get(update.node) if config is not None else None
         if config is None or victim is None or not self.strict or victim.incarnation != update.incarnation:
             return
-        if config.voters_version != update.voters_version or (victim.id, victim.incarnation) in self._wills:
+        if (
+            config.voters_version != update.voters_version
+            or (victim.id, victim.incarnation) in self._ended_incarnations
+        ):
             return
-        if self._questions.get(victim.id, (0, 0)) > (victim.boot, victim.attempt):
+        if self._admission_requests.get(victim.id, (0, 0)) > (victim.boot, victim.attempt):
             # Its own word: it asks anew.
             return
         timing = config.timing
         least_us = int((timing.lease_ms + timing.release_budget_ms) * 1000 * (1 - timing.drift_ppm / 1e6)) - 2_000
-        truth = self._truth.setdefault(update.node, _MachineFacts())
+        facts = self._facts.setdefault(update.node, _MachineFacts())
         later = [
             first_us
-            for (hearer, boot), first_us in truth.first_us.items()
-            if hearer == machine.id and boot > victim.boot
+            for (receiver, boot), first_us in facts.first_us.items()
+            if receiver == machine.id and boot > victim.boot
         ]
         if later and self._now_us() - max(later) >= CLEANUP_MS * 1000 + least_us:
             # A new life of its service proves that the one before is over. Of two voters there is no majority that
             # could have heard nothing; and a quorum disk that the new life holds lets the old one do nothing.
             return
         if config.quorum.on_disk or config.quorum.former_hold_ms:
-            self._check_let_go(machine, update.node, truth, victim.boot, timing, config.quorum.generation)
+            self._check_leases_expired(machine, update.node, facts, victim.boot, timing, config.quorum.generation)
         if config.quorum.on_disk and not victim.unsettled:
             return
         if any(self._silent_for(electorate, victim, least_us) for electorate in self._electorates(config)):
@@ -520,14 +527,14 @@ class InvariantChecker:
 
     def _silent_for(self, voters: frozenset[NodeId], victim: Node, least_us: int) -> bool:
         """Whether a majority of these voters has heard nothing of a node at the same time for so long."""
-        truth = self._truth.setdefault(victim.id, _MachineFacts())
+        facts = self._facts.setdefault(victim.id, _MachineFacts())
         others = [voter for voter in voters if voter != victim.id]
-        times = {voter: truth.hears_us.get((voter, victim.boot), ()) for voter in others}
+        times = {voter: facts.receptions_us.get((voter, victim.boot), ()) for voter in others}
         # A silence may have ended meanwhile, so every moment after which one can have begun is tried. One that was over
         # when this incarnation asked to be admitted proves nothing of it. It asked when a majority had heard it, and
         # shortly before somebody proposed to admit it.
         firsts = sorted(
-            truth.first_us[voter, victim.boot] for voter in others if (voter, victim.boot) in truth.first_us
+            facts.first_us[voter, victim.boot] for voter in others if (voter, victim.boot) in facts.first_us
         )
         asked_us = self._admission_us.get((victim.id, victim.boot, victim.attempt), 0) - least_us
         asked_us = max([asked_us, *firsts[: len(voters) // 2]])
@@ -539,19 +546,21 @@ class InvariantChecker:
                 return True
         return False
 
-    def _check_let_go(
-        self, machine: ObservedMachine, node: NodeId, truth: _MachineFacts, boot: int, timing: Timing, present: int
+    def _check_leases_expired(
+        self, machine: ObservedMachine, node: NodeId, facts: _MachineFacts, boot: int, timing: Timing, present: int
     ) -> None:
         """Nobody declares a node down that may act by a grant, or by its own hold of a disk."""
         factor = 1 - timing.drift_ppm / 1e6
         lease_us, budget_us = timing.lease_ms * factor * 1000, timing.release_budget_ms * factor * 1000
-        granted_us = truth.granted_us.get(boot, -1)
+        granted_us = facts.granted_us.get(boot, -1)
         for other in self._machines():
             if other.id == node and other.config is not None and other.config.quorum.generation < present:
                 # It counts by the timing that it has read of.
                 lease_us = max(lease_us, other.config.timing.lease_ms * factor * 1000)
-        over_us = max(granted_us + lease_us, truth.fed_us.get(present, -1))
-        over_us = max([over_us, *(until + lease_us for each, until in truth.fed_us.items() if each < present)])
+        over_us = max(granted_us + lease_us, facts.monitor_lease_us.get(present, -1))
+        over_us = max(
+            [over_us, *(until + lease_us for each, until in facts.monitor_lease_us.items() if each < present)]
+        )
         if self._now_us() < over_us + budget_us - 2_000:
             raise Violation("R3", f"n{machine.id} declares n{node} down, which may still act")
 

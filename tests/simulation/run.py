@@ -114,10 +114,10 @@ class Scenario:
 class RunResult:
     """How a story ended. ``rule`` is empty when it ended well."""
 
-    plot: Scenario
+    scenario: Scenario
     rule: str = ""
     what: str = ""
-    words: list[str] = field(default_factory=list)
+    trace: list[str] = field(default_factory=list)
     trace_hash: str = ""
     cluster_ms: int = 0
     counts: dict[str, int] = field(default_factory=dict)
@@ -126,9 +126,9 @@ class RunResult:
 def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None) -> Scenario:
     """What the seed says; a size or a log may be given instead."""
     if log == REPLICAS:
-        plot = draw_scenario(seed, nodes=nodes)
-        kept = (step for step in plot.steps if step.kind not in ("administration", "eviction"))
-        return replace(plot, steps=tuple(kept), copies=True)
+        scenario = draw_scenario(seed, nodes=nodes)
+        kept = (step for step in scenario.steps if step.kind not in ("administration", "eviction"))
+        return replace(scenario, steps=tuple(kept), copies=True)
     nodes = 1 if log == LOCAL else nodes
     rng = random.Random(seed)
     drawn_nodes = rng.choices([1, 2, 3, 4, 5, 6, 7, 8, 9], [4, 12, 64, 8, 9, 1, 1, 0.5, 0.5])[0]
@@ -193,141 +193,141 @@ def _start_ms(step: Step) -> int:
     return step.at_ms
 
 
-def run_scenario(plot: Scenario) -> RunResult:
+def run_scenario(scenario: Scenario) -> RunResult:
     """Let it happen."""
     with World(
-        nodes=plot.nodes,
-        seed=plot.seed,
-        timing=plot.timing,
-        log=plot.log,
-        compaction_entries=plot.compaction_entries,
+        nodes=scenario.nodes,
+        seed=scenario.seed,
+        timing=scenario.timing,
+        log=scenario.log,
+        compaction_entries=scenario.compaction_entries,
         fencing=True,
         restarts=True,
-        newest=plot.copies,
+        newest=scenario.copies,
     ) as world:
-        ending = RunResult(plot=plot)
+        result = RunResult(scenario=scenario)
         try:
-            _ScenarioRunner(world, plot).tell()
+            _ScenarioRunner(world, scenario).run()
         except Violation as violation:
-            ending.rule, ending.what = violation.rule, violation.what
+            result.rule, result.what = violation.rule, violation.what
         except AssertionError as error:
-            ending.rule, ending.what = "liveness", str(error)
+            result.rule, result.what = "liveness", str(error)
         except Exception as error:  # noqa: BLE001 (whatever a service raises ends it, which is a finding)
-            ending.rule, ending.what = "no exception", repr(error)
-        if ending.rule:
-            ending.words = [*world.describe().splitlines(), "", *world.last_words(80)]
-        ending.trace_hash = world.trace_hash
-        ending.cluster_ms = world.now_ms
-        ending.counts = dict(world.referee.counts) | {"fenced": len(world.fenced)}
-        return ending
+            result.rule, result.what = "no exception", repr(error)
+        if result.rule:
+            result.trace = [*world.describe().splitlines(), "", *world.recent_trace(80)]
+        result.trace_hash = world.trace_hash
+        result.cluster_ms = world.now_ms
+        result.counts = dict(world.checker.counts) | {"fenced": len(world.fenced)}
+        return result
 
 
 class _ScenarioRunner:
     """The acts of a story."""
 
-    def __init__(self, world: World, plot: Scenario) -> None:
+    def __init__(self, world: World, scenario: Scenario) -> None:
         self._world = world
-        self._plot = plot
-        self._trouble = FaultInjector(world)
-        self._factor = 10 if plot.timing is WAN else 1
+        self._scenario = scenario
+        self._injector = FaultInjector(world)
+        self._factor = 10 if scenario.timing is WAN else 1
 
-    def tell(self) -> None:
+    def run(self) -> None:
         """All acts."""
         world = self._world
         world.form(limit_ms=60_000 * self._factor)
-        database = self._make_database() if self._plot.copies else None
+        database = self._make_database() if self._scenario.copies else None
         for machine in world.nodes.values():
             machine.clock.run_at(world.random.randint(-400, 400))
-        for number, size in enumerate(self._plot.groups):
-            script = admin.create_group(world, f"g{number}", size, separate_monitors=self._plot.separate_monitors)
-            self._trouble.administrator.run(script)
-        for number, (size, limit) in enumerate(self._plot.parallel):
-            self._trouble.administrator.run(admin.create_parallel_group(world, f"p{number}", size, limit))
-        if self._plot.fence_devices:
+        for number, size in enumerate(self._scenario.groups):
+            script = admin.create_group(world, f"g{number}", size, separate_monitors=self._scenario.separate_monitors)
+            self._injector.administrator.run(script)
+        for number, (size, limit) in enumerate(self._scenario.parallel):
+            self._injector.administrator.run(admin.create_parallel_group(world, f"p{number}", size, limit))
+        if self._scenario.fence_devices:
             self._install_devices()
-        if self._plot.dynamic_votes:
+        if self._scenario.dynamic_votes:
             assert world.do(SetClusterProperties(common={"DynamicVotes": 1})) is None
-        if self._plot.witness:
+        if self._scenario.witness:
             world.choose_witness(limit_ms=60_000 * self._factor)
         begin_ms = world.now_ms
-        if self._plot.parallel:
+        if self._scenario.parallel:
             self._change_instances()
-        if self._plot.seed >= SEPARATE_FROM:
+        if self._scenario.seed >= SEPARATE_FROM:
             self._change_profiles()
-        if self._plot.seed >= DISK_LEASES_FROM and self._plot.log.startswith("disk-"):
-            self._change_holds()
-        for step in self._plot.steps:
+        if self._scenario.seed >= DISK_LEASES_FROM and self._scenario.log.startswith("disk-"):
+            self._change_disk_leases()
+        for step in self._scenario.steps:
             world.run_for(max(0, begin_ms + step.at_ms - world.now_ms))
-            self._trouble.perform(step)
+            self._injector.perform(step)
         world.run_for(max(0, SCENARIO_MS_MIN - 6_000 - world.now_ms))
-        self._trouble.make_good()
+        self._injector.clear_faults()
         if database is not None:
-            database.troubled = False
-        self._come_back()
-        self._with_help()
+            database.faults_enabled = False
+        self._recover()
+        self._recover_with_administrator()
         if database is not None:
             before = len(database.acknowledged)
             self._until(lambda: len(database.acknowledged) > before, lambda: "a commit")
-        self._be_quiet()
+        self._wait_until_idle()
         world.run_for(max(0, SCENARIO_MS_MIN - world.now_ms))
 
     def _make_database(self) -> SimDatabase:
         world = self._world
         group = world.make_group("sql", {"leader": []})
         (resource,) = world.config.resources_of(group)
-        return SimDatabase(world, resource.id, self._plot.seed)
+        return SimDatabase(world, resource.id, self._scenario.seed)
 
     def _install_devices(self) -> None:
         """One or two for each node, drawn apart, so that the rest of the story does not depend on them."""
-        world, rng = self._world, random.Random(f"fence devices of {self._plot.seed}")
+        world, rng = self._world, random.Random(f"fence devices of {self._scenario.seed}")
         for node in list(world.config.nodes):
             for number in range(rng.choice([1, 1, 2])):
                 # On nodes with odd numbers two devices are redundant feeds; on the others the second is a fallback.
                 name, order = f"pdu{node}-{number}", 100 if node % 2 else 100 + number
                 world.agents[name] = FenceAgent(works=rng.random() < 0.7, takes_ms=rng.choice([50.0, 300.0, 3_000.0]))
-                self._trouble.administrator.run(admin.create_fence_device(name, node, order))
-        self._trouble.administrator.run(admin.require_fencing(rng.choice([0, 1])))
+                self._injector.administrator.run(admin.create_fence_device(name, node, order))
+        self._injector.administrator.run(admin.require_fencing(rng.choice([0, 1])))
 
     def _change_profiles(self) -> None:
         """Faster and slower, at any moment of the trouble; drawn apart, like the devices."""
-        rng = random.Random(f"profiles of {self._plot.seed}")
-        names = ["lan", "loopback", self._plot.timing.profile, *(["fast"] if self._factor == 1 else ["wan"])]
+        rng = random.Random(f"profiles of {self._scenario.seed}")
+        names = ["lan", "loopback", self._scenario.timing.profile, *(["fast"] if self._factor == 1 else ["wan"])]
         for at_ms in sorted(rng.uniform(0, FAULT_PHASE_MS) for _ in range(rng.choice([0, 1, 3]))):
             script = admin.change_profile(rng.choice(names))
-            self._world.scheduler.later(at_ms, partial(self._trouble.administrator.run, script))
+            self._world.scheduler.later(at_ms, partial(self._injector.administrator.run, script))
 
-    def _change_holds(self) -> None:
+    def _change_disk_leases(self) -> None:
         """Longer and shorter, at any moment of the trouble; drawn apart, like the devices."""
-        rng = random.Random(f"holds of {self._plot.seed}")
+        rng = random.Random(f"holds of {self._scenario.seed}")
         for at_ms in sorted(rng.uniform(0, FAULT_PHASE_MS) for _ in range(rng.choice([1, 3, 6]))):
             script = admin.change_disk_lease(rng.choice([-1, 200, 700, 2_000, 4_000]))
-            self._world.scheduler.later(at_ms, partial(self._trouble.administrator.run, script))
+            self._world.scheduler.later(at_ms, partial(self._injector.administrator.run, script))
 
     def _change_instances(self) -> None:
         """At any moment of the trouble; drawn apart, like the devices."""
-        rng = random.Random(f"instances of {self._plot.seed}")
+        rng = random.Random(f"instances of {self._scenario.seed}")
 
         def change(number: int) -> None:
-            group = GroupId(f"g-p{number % len(self._plot.parallel)}")
-            if group in self._world.config.groups and not self._trouble.over:
-                self._trouble.administrator.run(admin.change_instances(rng, self._world, group))
+            group = GroupId(f"g-p{number % len(self._scenario.parallel)}")
+            if group in self._world.config.groups and not self._injector.over:
+                self._injector.administrator.run(admin.change_instances(rng, self._world, group))
 
         for number in range(rng.choice([2, 6, 12])):
             self._world.scheduler.later(rng.uniform(2_000, FAULT_PHASE_MS), partial(change, number))
 
-    def _come_back(self) -> None:
+    def _recover(self) -> None:
         world = self._world
         world.keep_running = True
         for machine in world.nodes.values():
             if not machine.wiped and not machine.alive:
                 world.start(machine.name)
         self._until(lambda: not self._missing_members(), lambda: f"membership of {self._missing_members()}")
-        self._until(lambda: not self._trouble.administrator.under_way, lambda: "an answer to every administrator", 4)
+        self._until(lambda: not self._injector.administrator.under_way, lambda: "an answer to every administrator", 4)
         self._until(lambda: not self._missing_members(), lambda: f"membership of {self._missing_members()}")
         world.run_until(lambda: not world.behaviour.starved, what="the end of the outages")
         self._until(
-            lambda: not self._restless(),
-            lambda: f"rest without help for {self._restless()}",
+            lambda: not self._unsettled_groups(),
+            lambda: f"rest without help for {self._unsettled_groups()}",
             limit_ms=UNAIDED_RECOVERY_MS,
         )
 
@@ -347,10 +347,10 @@ class _ScenarioRunner:
         wanted = [machine.name for machine in world.nodes.values() if not machine.wiped and machine.id in nodes]
         return [name for name in wanted if name not in world.members()]
 
-    def _restless(self) -> list[GroupId]:
-        return [group for group in self._world.config.groups if not self._rests(group)]
+    def _unsettled_groups(self) -> list[GroupId]:
+        return [group for group in self._world.config.groups if not self._is_settled(group)]
 
-    def _rests(self, group_id: GroupId) -> bool:
+    def _is_settled(self, group_id: GroupId) -> bool:
         """Whether the group is where it belongs, or has a resource that is to stay failed (RestartAction 0)."""
         config = self._world.config
         group = config.groups[group_id]
@@ -363,15 +363,15 @@ class _ScenarioRunner:
             return False
         if group.move is not None:
             # Where a group without an owner is to go remains a wish until somebody can take it.
-            return group.released and not self._takers(group)
+            return group.released and not self._candidates(group)
         if any(each.state is ResourceState.FAILED and each.restart_action == 0 for each in resources):
             return True
         wanted = [resource for resource in resources if resource.persistent_state]
         if not wanted:
             return True
-        return self._world.online_on(group_id) is not None or not self._takers(group)
+        return self._world.online_on(group_id) is not None or not self._candidates(group)
 
-    def _takers(self, group: Group) -> list[NodeId]:
+    def _candidates(self, group: Group) -> list[NodeId]:
         """The nodes that could be given the group."""
         config = self._world.config
         resources = list(config.resources_of(group.id))
@@ -382,8 +382,8 @@ class _ScenarioRunner:
             if node.up and not node.paused and node.id not in taken and is_possible_owner(resources, node.id)
         ]
 
-    def _with_help(self) -> None:
-        world, administrator = self._world, self._trouble.administrator
+    def _recover_with_administrator(self) -> None:
+        world, administrator = self._world, self._injector.administrator
         administrator.attempts_max = admin.RECOVERY_ATTEMPTS_MAX
         administrator.run(admin.resume([node.id for node in world.config.nodes.values() if node.paused]))
         # A node that is still paused would refuse.
@@ -395,11 +395,15 @@ class _ScenarioRunner:
     def _offline(self) -> list[GroupId]:
         """The groups with resources that are not wholly online, and the parallel groups with too few instances."""
         groups = self._world.config.groups.values()
-        return [each.id for each in groups if (self._instances_missing(each) if each.parallel else self._lacks(each))]
+        return [
+            each.id
+            for each in groups
+            if (self._instances_missing(each) if each.parallel else self._is_not_online(each))
+        ]
 
-    def _lacks(self, group: Group) -> bool:
+    def _is_not_online(self, group: Group) -> bool:
         """An instance may be left over for a node that was admitted, and never heard of that and never came."""
-        if group.instance_of is not None and group.released and not self._takers(group):
+        if group.instance_of is not None and group.released and not self._candidates(group):
             return False
         return any(True for _ in self._world.config.resources_of(group.id)) and self._world.online_on(group.id) is None
 
@@ -414,7 +418,7 @@ class _ScenarioRunner:
         online = {place for place in places if place is not None}
         return len(online) != min(group.max_instances or len(able), len(able))
 
-    def _be_quiet(self) -> None:
+    def _wait_until_idle(self) -> None:
         """Failback and reports may follow; then nothing does."""
         world = self._world
         quiet_ms = QUIET_MS * self._factor

@@ -9,18 +9,18 @@ from tests.simulation.run import RunResult, run_scenario
 ATTEMPTS_MAX = 150
 
 
-def shrink(ending: RunResult) -> RunResult:
+def shrink(result: RunResult) -> RunResult:
     """A story with fewer steps that breaks the same rule; the same story if none is found."""
-    best = ending
+    best = result
     attempts = 0
-    size = max(1, len(best.plot.steps) // 2)
+    size = max(1, len(best.scenario.steps) // 2)
     while size >= 1 and attempts < ATTEMPTS_MAX:
         start = 0
-        while start < len(best.plot.steps) and attempts < ATTEMPTS_MAX:
-            steps = best.plot.steps[:start] + best.plot.steps[start + size :]
+        while start < len(best.scenario.steps) and attempts < ATTEMPTS_MAX:
+            steps = best.scenario.steps[:start] + best.scenario.steps[start + size :]
             attempts += 1
-            shorter = run_scenario(replace(best.plot, steps=steps))
-            if shorter.rule == ending.rule:
+            shorter = run_scenario(replace(best.scenario, steps=steps))
+            if shorter.rule == result.rule:
                 best = shorter
             else:
                 start += size

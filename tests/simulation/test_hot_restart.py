@@ -15,13 +15,13 @@ from tests.simulation.test_node_health import move, online
 from tests.simulation.world import World
 
 
-def restart(world, name, takes_ms, meanwhile=lambda: None, spoil=lambda estate: estate):
-    machine, said = world.node(name), []
+def restart(world, name, takes_ms, meanwhile=lambda: None, corrupt=lambda restart_state: restart_state):
+    machine, reports = world.node(name), []
     world.run_until(
         lambda: not machine.inbox and isinstance(machine.core.restart_state(machine.clock.now_ms), RestartState)
     )
-    left = codec.encode_value(spoil(machine.core.restart_state(machine.clock.now_ms)))
-    sent, monitors, machine.monitors = machine.beacon._native.statistics()["composed"], machine.monitors, {}
+    left = codec.encode_value(corrupt(machine.core.restart_state(machine.clock.now_ms)))
+    sent, monitors, machine.monitors = machine.heartbeats._native.statistics()["composed"], machine.monitors, {}
     world._end_service(machine)
     machine.monitors = monitors
 
@@ -29,13 +29,13 @@ def restart(world, name, takes_ms, meanwhile=lambda: None, spoil=lambda estate: 
         for monitor in monitors.values():
             monitor._environment = replace(monitor._environment, report=report)
 
-    connect(lambda *words: said.append(words))
+    connect(lambda *arguments: reports.append(arguments))
     meanwhile()
     world.run_for(takes_ms)
-    connect(hears := partial(world._monitor_says, machine, machine.generation))
+    connect(deliver := partial(world._monitor_reported, machine, machine.generation))
     world._start(machine, codec.decode_value(RestartState, left), sent)
-    for words in said:
-        hears(*words)
+    for arguments in reports:
+        deliver(*arguments)
 
 
 @pytest.mark.parametrize("nodes", [1, 2, 3])
@@ -45,7 +45,7 @@ def test_nothing_is_stopped_or_started(nodes):
         group = online(world, "n1")
         world.run_for(20_000)
         before = world.config
-        world.referee.starts = lambda *what: pytest.fail(f"started: {what}")
+        world.checker.starts = lambda *what: pytest.fail(f"started: {what}")
         for name in sorted(world.members()) * 2:
             restart(world, name, 4_500)
             world.run_for(20_000)
@@ -59,7 +59,7 @@ def test_whatever_happens_meanwhile(seed):
         world.form(limit_ms=200_000)
         name, other, third = world.random.sample(["n1", "n2", "n3"], 3)
         group = online(world, name)
-        troubles = (
+        faults = (
             lambda: None,
             lambda: world.partition({name}, {other, third}),
             lambda: world.cut_one_way(name, other),
@@ -68,7 +68,7 @@ def test_whatever_happens_meanwhile(seed):
             lambda: world.command(move(world, group, third), on=other),
             lambda: world.command(SetClusterProperties(common={"TimingProfile": "lan"}, quicker=True), on=other),
         )
-        chosen = [troubles[seed % len(troubles)], world.random.choice(troubles[:3])]
+        chosen = [faults[seed % len(faults)], world.random.choice(faults[:3])]
         restart(world, name, world.random.randrange(14_000), lambda: [each() for each in chosen])
         world.run_for(15_000)
         world.heal()
@@ -78,13 +78,16 @@ def test_whatever_happens_meanwhile(seed):
 
 
 def test_the_referee_would_catch_a_lease_that_grows_on_the_way():
-    def spoil(estate):
-        return replace(estate, leases_until_ms={node: at_ms + 20_000 for node, at_ms in estate.leases_until_ms.items()})
+    def corrupt(restart_state):
+        return replace(
+            restart_state,
+            leases_until_ms={node: at_ms + 20_000 for node, at_ms in restart_state.leases_until_ms.items()},
+        )
 
     with World(nodes=3, timing=WAN, log="raft") as world:
         world.form(limit_ms=200_000)
         online(world, "n2")
-        restart(world, "n2", 1_000, partial(world.partition, {"n2"}, {"n1", "n3"}), spoil)
+        restart(world, "n2", 1_000, partial(world.partition, {"n2"}, {"n1", "n3"}), corrupt)
         with pytest.raises(Violation):
             world.run_for(30_000)
 

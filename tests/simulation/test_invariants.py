@@ -195,11 +195,11 @@ def test_a_will_waits_for_the_last_monitor(world: World) -> None:
     world.crash_service("n1", noticed=True)
     world.run_for(200)
     assert set(world.node("n1").running) == {separate.resource}
-    assert "wills" not in world.referee.counts
+    assert "wills" not in world.checker.counts
 
     monitor.thaw()
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=5_000)
-    assert world.referee.counts["wills"] == 1
+    assert world.checker.counts["wills"] == 1
 
 
 def test_a_will_that_nobody_hears_costs_only_time(world: World) -> None:
@@ -295,11 +295,11 @@ def test_a_resource_that_starts_nowhere_does_not_wander_for_ever(world: World) -
     world.fail_resource("bad app")
     world.run_until(lambda: len(world.config.groups[group].failovers) == 2, limit_ms=10_000)
     world.run_until(lambda: world.config.groups[group].move is None, limit_ms=1_000)
-    epoch, starts = world.config.groups[group].epoch, world.referee.counts["starts"]
+    epoch, starts = world.config.groups[group].epoch, world.checker.counts["starts"]
     world.run_for(120_000)
 
     assert world.config.groups[group].epoch == epoch
-    assert 3 <= world.referee.counts["starts"] - starts <= 12
+    assert 3 <= world.checker.counts["starts"] - starts <= 12
     assert not world.config.groups[group].halted
 
 
@@ -344,7 +344,7 @@ def test_a_group_fails_back_when_its_preferred_node_returns(world: World) -> Non
 
 def test_a_node_that_is_lost_again_and_again_does_not_get_its_group_each_time() -> None:
     """It is killed each time when the group would have been home after the first loss."""
-    homecomings = 0
+    failbacks = 0
     with World(nodes=3) as world:
         world.start()
         world.settle()
@@ -357,9 +357,9 @@ def test_a_node_that_is_lost_again_and_again_does_not_get_its_group_each_time() 
             world.start("n1")
             world.run_until(lambda: "n1" in world.members(), limit_ms=5_000)
             world.run_for(11_000)
-            homecomings += world.online_on(group) == "n1"
+            failbacks += world.online_on(group) == "n1"
 
-    assert homecomings == 1
+    assert failbacks == 1
 
 
 def test_an_orderly_stop_hands_the_groups_over_at_once(world: World) -> None:
@@ -648,7 +648,7 @@ def test_fencing_that_fails_holds_nobody_up_unless_it_is_required(world: World) 
 def test_a_device_that_lies_is_found_out(world: World) -> None:
     """The node cannot let go; the first device says that it is off, but it is heard, so the second one has its turn."""
     group = sql(world)
-    add_fence_devices(world, ("liar", FenceAgent(lies=True)), ("pdu", FenceAgent()))
+    add_fence_devices(world, ("liar", FenceAgent(false_success=True)), ("pdu", FenceAgent()))
     world.behaviour.stop_ms = (100_000, 100_001)
     world.node("n1").monitors[""].hangs = True
     world.partition({"n1"}, {"n2", "n3"})
@@ -664,7 +664,7 @@ def test_a_device_that_lies_is_found_out(world: World) -> None:
 
 
 @pytest.fixture
-def wired_twice() -> World:
+def two_networks() -> World:
     """Three members on two networks that have told of their interfaces."""
     world = World(nodes=3, seed=1, networks=2)
     world.start()
@@ -699,9 +699,9 @@ def network_states(world: World, place: int) -> tuple[str, ...]:
     return tuple(state.value for state in interface_states(world.config, network).values())
 
 
-def test_the_loss_of_one_network_of_two_harms_nobody(wired_twice: World) -> None:
+def test_the_loss_of_one_network_of_two_harms_nobody(two_networks: World) -> None:
     """Neither of a node's link nor of the whole network; leases live on by the other one."""
-    world = wired_twice
+    world = two_networks
     group = sql(world)
     epoch, incarnations = world.config.groups[group].epoch, [n.incarnation for n in world.config.nodes.values()]
     world.cut_network(1)
@@ -721,9 +721,9 @@ def test_the_loss_of_one_network_of_two_harms_nobody(wired_twice: World) -> None
 
 
 @pytest.mark.parametrize("seen", [True, False], ids=["cable", "silence"])
-def test_a_group_leaves_a_node_that_has_lost_its_clients(wired_twice: World, seen: bool) -> None:
+def test_a_group_leaves_a_node_that_has_lost_its_clients(two_networks: World, seen: bool) -> None:
     """Whether the node sees its link go down, or only nobody hears it there any more; the others stay."""
-    world = wired_twice
+    world = two_networks
     group, other = web(world, on="n1"), sql(world)
     if seen:
         world.pull_cable(0, "n1")
@@ -739,9 +739,9 @@ def test_a_group_leaves_a_node_that_has_lost_its_clients(wired_twice: World, see
     world.run_until(lambda: set(network_states(world, 0)) == {"Up"}, limit_ms=10_000)
 
 
-def test_a_network_of_clients_carries_no_heartbeats(wired_twice: World) -> None:
+def test_a_network_of_clients_carries_no_heartbeats(two_networks: World) -> None:
     """Then the loss of the other one is the loss of everything, and the majority goes on."""
-    world = wired_twice
+    world = two_networks
     group = sql(world)
     role = SetNetworkProperties(network=NetworkId("network-1"), common={"Role": 2})
     assert world.do(role) is None

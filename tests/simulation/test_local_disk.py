@@ -14,10 +14,10 @@ from tests.simulation.components.local_disk import Disk
 class _Case:
     """A disk with a durable journal of ten bytes, and a clock."""
 
-    def __init__(self, folder: Path, seed: int = 1) -> None:
+    def __init__(self, directory: Path, seed: int = 1) -> None:
         self.now_us = 0
-        self.disk = Disk(folder, random.Random(seed), lambda: self.now_us)
-        self.path = folder / JOURNAL_NAME
+        self.disk = Disk(directory, random.Random(seed), lambda: self.now_us)
+        self.path = directory / JOURNAL_NAME
         self.disk.replace(self.path, b"0123456789")
         self.file = self.disk.append_to(self.path, 10)
 

@@ -47,7 +47,7 @@ def test_a_mutation_is_caught_and_its_story_ends_well_without_it(name: str, seed
     caught = detect(name, first=seed)
 
     assert caught.seed, "the referee saw nothing"
-    assert run_scenario(mutation_named(name).plot(caught.seed)).rule == ""
+    assert run_scenario(mutation_named(name).scenario(caught.seed)).rule == ""
 
 
 def test_something_of_every_rule_is_tried() -> None:

@@ -48,17 +48,17 @@ def follower(world: World) -> str:
     indirect=["world"],
 )
 def test_a_node_that_no_stream_reaches_loses_its_groups(world: World, ways: dict[str, bool]) -> None:
-    deaf = follower(world)
-    group = online(world, deaf)
-    world.close_port(deaf, **ways)
-    world.run_until(lambda: world.online_on(group) not in (None, deaf), limit_ms=20_000)
+    blocked = follower(world)
+    group = online(world, blocked)
+    world.close_port(blocked, **ways)
+    world.run_until(lambda: world.online_on(group) not in (None, blocked), limit_ms=20_000)
 
-    assert deaf not in world.members()
-    assert "is unhealthy" in world.config.nodes[world.node(deaf).id].down_because
+    assert blocked not in world.members()
+    assert "is unhealthy" in world.config.nodes[world.node(blocked).id].down_because
     world.run_for(15_000)
-    assert world.online_on(group) not in (None, deaf)
+    assert world.online_on(group) not in (None, blocked)
     world.open_ports()
-    world.run_until(lambda: deaf in world.members(), limit_ms=20_000)
+    world.run_until(lambda: blocked in world.members(), limit_ms=20_000)
 
 
 def test_a_coordinator_that_no_stream_reaches_is_followed_by_another(world: World) -> None:
@@ -144,32 +144,32 @@ def test_a_group_that_its_owner_does_not_begin_is_taken_back(world: World) -> No
 @with_the_real_log
 def test_a_node_that_lets_go_by_itself_is_not_switched_off(world: World) -> None:
     """Also where nobody is declared down without that: it says itself that it holds nothing."""
-    deaf = follower(world)
-    group = online(world, deaf)
+    blocked = follower(world)
+    group = online(world, blocked)
     administrator = Administrator(world)
-    administrator.run(create_fence_device("pdu", world.node(deaf).id))
+    administrator.run(create_fence_device("pdu", world.node(blocked).id))
     administrator.run(require_fencing(1))
     world.run_until(lambda: not administrator.under_way)
     assert world.config.fencing_required
     assert world.config.fence_devices
-    power = world.node(deaf).power
-    world.close_port(deaf, to=True, by=True)
-    world.run_until(lambda: world.online_on(group) not in (None, deaf), limit_ms=20_000)
+    power = world.node(blocked).power
+    world.close_port(blocked, to=True, by=True)
+    world.run_until(lambda: world.online_on(group) not in (None, blocked), limit_ms=20_000)
     world.run_for(15_000)
 
-    assert world.node(deaf).power == power
+    assert world.node(blocked).power == power
 
 
 @with_the_real_log
 def test_a_group_is_not_stopped_to_be_moved_to_a_node_that_cannot_act(world: World) -> None:
     """Whoever asks is told why, before the node is declared down."""
-    deaf, home = follower(world), world.nodes[world.leader or 1].name
+    blocked, home = follower(world), world.nodes[world.leader or 1].name
     group = online(world, home)
     epoch = world.config.groups[group].epoch
-    world.close_port(deaf, to=True, by=True)
+    world.close_port(blocked, to=True, by=True)
     world.run_for(3_500)
-    assert deaf in world.members()
-    refusal = world.do(move(world, group, deaf), on=home)
+    assert blocked in world.members()
+    refusal = world.do(move(world, group, blocked), on=home)
 
     assert refusal is not None
     assert refusal.code == "node-unfit"

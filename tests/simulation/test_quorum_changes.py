@@ -260,7 +260,7 @@ def test_a_new_disk_that_nobody_reaches_stops_nothing() -> None:
         world.run_for(20_000)
         assert world.members() == {"n1", "n2", "n3"}
         assert world.online_on(GroupId("g-web")) is not None
-        disk.make_good()
+        disk.clear_faults()
         recover(world)
         assert incarnations(world) == before
 
@@ -306,8 +306,8 @@ SEEDS = range(CHANGES_FROM + 1, CHANGES_FROM + 4)
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_random_story_with_changes_of_the_quorum_ends_well(seed: int) -> None:
-    ending = run_scenario(draw_scenario(seed))
-    assert not ending.rule, "\n".join([f"{ending.rule}: {ending.what}", *ending.words])
+    result = run_scenario(draw_scenario(seed))
+    assert not result.rule, "\n".join([f"{result.rule}: {result.what}", *result.trace])
 
 
 def test_the_seeds_draw_changes_of_the_quorum() -> None:

@@ -125,7 +125,7 @@ def test_a_disk_that_everybody_loses_stops_everybody(two: World) -> None:
     two.run_until(lambda: not two.members())
     two.run_for(3_000)
     assert two.running_on(group) == set()
-    disk_of(two).make_good()
+    disk_of(two).clear_faults()
     two.settle()
     two.run_until(lambda: two.online_on(group) is not None)
     assert two.config.group_named("kept") is not None

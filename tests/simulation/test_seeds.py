@@ -64,9 +64,9 @@ REGRESSION_SEEDS = [
 ]
 
 
-def assert_passed(ending: RunResult) -> None:
+def assert_passed(result: RunResult) -> None:
     """Fail with the story in words unless it ended well."""
-    assert not ending.rule, "\n".join([f"{ending.rule}: {ending.what}", *ending.words])
+    assert not result.rule, "\n".join([f"{result.rule}: {result.what}", *result.trace])
 
 
 @pytest.mark.parametrize("seed", sorted({*SEEDS, *REGRESSION_SEEDS, *FENCED_SEEDS, *PARALLEL_SEEDS, *OUTAGE_SEEDS}))
@@ -130,8 +130,8 @@ def test_a_node_that_fences_itself_has_stopped_before_it_is_declared_down() -> N
 
 
 def test_nine_nodes_have_the_real_log() -> None:
-    plot = draw_scenario(109, nodes=9, log="raft")
-    assert_passed(run_scenario(replace(plot, steps=plot.steps[:5], groups=(2,))))
+    scenario = draw_scenario(109, nodes=9, log="raft")
+    assert_passed(run_scenario(replace(scenario, steps=scenario.steps[:5], groups=(2,))))
 
 
 def test_the_seeds_draw_every_fault_there_is() -> None:
@@ -148,7 +148,7 @@ def test_a_seed_tells_the_same_story_in_every_process() -> None:
     """Twice, with another hash of texts: nothing may depend on the order of a set."""
     hashes = set()
     for hash_seed in ("1", "2"):
-        told = subprocess.run(
+        completed = subprocess.run(
             [sys.executable, "-m", "tests.simulation", "--seed", "31"],
             cwd=REPOSITORY,
             env=os.environ | {"PYTHONHASHSEED": hash_seed},
@@ -157,7 +157,7 @@ def test_a_seed_tells_the_same_story_in_every_process() -> None:
             check=True,
             timeout=300,
         )
-        hashes.add(told.stdout.splitlines()[-1])
+        hashes.add(completed.stdout.splitlines()[-1])
 
     assert len(hashes) == 1
     assert len(hashes.pop()) == 32
@@ -168,11 +168,11 @@ def test_a_failing_story_is_told_in_words_and_made_shorter(monkeypatch: pytest.M
     monkeypatch.setattr("clussvc.core.node.NodeCore._check_lease", lambda core, at_ms: None)
     monkeypatch.setattr("clussvc.core.node.NodeCore._check_deadmen", lambda core: None)
     monkeypatch.setattr("tests.simulation.components.monitors.SimMonitor._fire", lambda monitor, until_ms: None)
-    plot = draw_scenario(3, nodes=3, log="ordered")
+    scenario = draw_scenario(3, nodes=3, log="ordered")
     cut = Step(at_ms=3_000, kind="isolation", picks=(0.5, 0.2, 0.3, 0.4), for_ms=4_000)
     idle = [Step(at_ms=at_ms, kind="drift", picks=(0.1, 0.5, 0.3, 0.4), for_ms=10) for at_ms in (1_000, 2_000, 9_000)]
-    ending = run_scenario(replace(plot, steps=(*idle[:2], cut, idle[2]), groups=(2, 2, 2)))
+    result = run_scenario(replace(scenario, steps=(*idle[:2], cut, idle[2]), groups=(2, 2, 2)))
 
-    assert ending.rule in ("R2", "one owner", "R1")
-    assert any("isolation" in line for line in ending.words)
-    assert [step.kind for step in shrink(ending).plot.steps] == ["isolation"]
+    assert result.rule in ("R2", "one owner", "R1")
+    assert any("isolation" in line for line in result.trace)
+    assert [step.kind for step in shrink(result).scenario.steps] == ["isolation"]

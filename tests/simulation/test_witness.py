@@ -50,7 +50,7 @@ def create(world: World, name: str, *, on: str) -> None:
 
 def recover(world: World) -> None:
     world.heal()
-    world.witness.make_good()
+    world.witness.clear_faults()
     world.start()
     world.settle()
     world.run_until(lambda: world.config.voters == frozenset(world.nodes) and world.config.witness_open)
@@ -114,7 +114,7 @@ def test_a_lost_witness_costs_nothing_as_long_as_both_are_there(two: World) -> N
     two.run_until(lambda: not two.members(), limit_ms=3_000)
     two.run_for(5_000)
     assert two.running_on(group) == set()
-    two.witness.make_good()
+    two.witness.clear_faults()
     two.run_until(lambda: two.online_on(group) == "n1", limit_ms=10_000)
 
 

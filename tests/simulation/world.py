@@ -138,7 +138,7 @@ class FenceAgent:
 
     works: bool = True
     """It says that it has switched the node off."""
-    lies: bool = False
+    false_success: bool = False
     """It has not."""
     takes_ms: float = 200.0
 
@@ -192,10 +192,10 @@ class World:
         self._on_reply: dict[RequestId, Callable[[Report | None], None]] = {}
         self._joiners = itertools.count(1)
         self._hash = hashlib.blake2b(digest_size=16)
-        self._told: deque[tuple[int, NodeId | None, object]] = deque(maxlen=TRACE_EVENTS_KEPT)
+        self._trace: deque[tuple[int, NodeId | None, object]] = deque(maxlen=TRACE_EVENTS_KEPT)
         self.events = 0
         # Only the real logs have files (snapshots); they are removed by :meth:`close`.
-        self._folder = (
+        self._directory = (
             tempfile.TemporaryDirectory(prefix="clussvc-simulation-", dir=_memory_directory())
             if log != "ordered"
             else None
@@ -205,8 +205,8 @@ class World:
             self._add_machine(NodeId(n))
         self.watchers = HealthWatchers(self)
         self.witness = SharedWitness(self)
-        self.referee = InvariantChecker(self.nodes.values, lambda: self.scheduler.now_us, lambda: self.timing)
-        self.referee.witness = self.witness.decisions
+        self.checker = InvariantChecker(self.nodes.values, lambda: self.scheduler.now_us, lambda: self.timing)
+        self.checker.witness = self.witness.decisions
         self.log: LogModel
         if log != "ordered":
             settings = RaftSettings(
@@ -217,8 +217,8 @@ class World:
             self.log = SwitchingLog(self, self.quorum, settings)
         else:
             self.log = OrderedLog(self)
-            self._found_directly(self.log)
-        self.scheduler.later(CHECK_INTERVAL_MS, self._look)
+            self._create_cluster_directly(self.log)
+        self.scheduler.later(CHECK_INTERVAL_MS, self._check)
         self.watchers.start()
         if networks > 1:
             self.scheduler.later(INTERFACE_POLL_MS, self._watch_all_interfaces)
@@ -233,8 +233,8 @@ class World:
         """Forget the files of the story."""
         for machine in self.nodes.values():
             self.log.stop(machine)
-        if self._folder is not None:
-            self._folder.cleanup()
+        if self._directory is not None:
+            self._directory.cleanup()
 
     # --- building ---------------------------------------------------------------------------------------------------
 
@@ -244,29 +244,29 @@ class World:
             addresses=tuple(f"10.{2 * net}.{node // 250}.{node % 250}" for net in range(self.network.networks)),
             clock=MachineClock(self.scheduler, offset_ms=self.random.randrange(1_000, 9_000_000)),
             disk=Disk(
-                Path(self._folder.name if self._folder else ".") / f"n{node}",
+                Path(self._directory.name if self._directory else ".") / f"n{node}",
                 self.random,
                 lambda: self.scheduler.now_us,
             ),
         )
         return machine
 
-    def _found_directly(self, log: OrderedLog) -> None:
-        for number, update in enumerate(self._founding()):
+    def _create_cluster_directly(self, log: OrderedLog) -> None:
+        for number, update in enumerate(self._setup_updates()):
             proposal = Proposal(
                 request=RequestId(f"setup-{number}"), proposer=NodeId(1), at_ms=WALL_START_MS, update=update
             )
             refusal = log.append(proposal)
             assert refusal is None, refusal
 
-    def _founding(self) -> Iterable[Update]:
-        yield self._found_cluster()
+    def _setup_updates(self) -> Iterable[Update]:
+        yield self._create_cluster()
         for machine in list(self.nodes.values())[1:]:
             token = f"t{machine.id}"
             yield self.token(token)
             yield self.admission(token, machine.name, machine.addresses)
 
-    def _found_cluster(self) -> CreateCluster:
+    def _create_cluster(self) -> CreateCluster:
         return CreateCluster(
             name="SIM",
             timing_profile=self.timing.profile,
@@ -305,7 +305,7 @@ class World:
         if not isinstance(self.log, OrderedLog):
             self._start(self.nodes[NodeId(1)])
             self.run_until(lambda: "n1" in self.members(), limit_ms=limit_ms)
-            for update in list(self._founding())[1:]:
+            for update in list(self._setup_updates())[1:]:
                 assert self.do(update, on="n1") is None
         self.start()
         self.settle(limit_ms=limit_ms)
@@ -360,23 +360,23 @@ class World:
                 raise AssertionError(f"{what} was not reached within {limit_ms} ms; {self.describe()}")
             self.events += 1
 
-    def _look(self) -> None:
+    def _check(self) -> None:
         for machine in list(self.nodes.values()):
             if machine.unwatched:
-                machine.excused_until_us = self.scheduler.now_us + self._noticing_us()
+                machine.excused_until_us = self.scheduler.now_us + self._resume_grace_us()
             if self.cleans_evicted and not machine.wiped and self.log.entries and machine.id in self.config.evicted:
                 self._wipe(machine)
-        self.referee.look()
-        self.scheduler.later(CHECK_INTERVAL_MS, self._look)
+        self.checker.check()
+        self.scheduler.later(CHECK_INTERVAL_MS, self._check)
 
-    def _noticing_us(self) -> int:
+    def _resume_grace_us(self) -> int:
         """How long monitors that stood still may take to notice and to terminate everything."""
         return (self.timing.release_budget_ms + 50) * 1000
 
     def _wipe(self, machine: Machine) -> None:
         """An evicted machine removes its data."""
         self.crash(machine.name)
-        self.tell(machine.id, "it was evicted, and its data are removed")
+        self.trace(machine.id, "it was evicted, and its data are removed")
         machine.wiped = True
         machine.stored = []
         self.log.erase(machine)
@@ -401,10 +401,10 @@ class World:
 
     # --- the trace --------------------------------------------------------------------------------------------------
 
-    def tell(self, node: NodeId | None, what: object) -> None:
+    def trace(self, node: NodeId | None, what: object) -> None:
         """Add something to the trace; it is put into words only when somebody wants to read it."""
         if type(what) not in FREQUENT_EVENTS:
-            self._told.append((self.scheduler.now_us, node, what))
+            self._trace.append((self.scheduler.now_us, node, what))
         self._hash.update(b"%d %d %s\n" % (self.scheduler.now_us, node or 0, type(what).__name__.encode()))
 
     @property
@@ -412,11 +412,11 @@ class World:
         """A fingerprint of everything that has happened; equal for equal seeds."""
         return self._hash.hexdigest()
 
-    def last_words(self, count: int = 60) -> list[str]:
+    def recent_trace(self, count: int = 60) -> list[str]:
         """The newest events in words."""
         lines = [
             f"{now_us / 1000:>12.3f} ms  {f'n{node}' if node else '':<4} {text}"
-            for now_us, node, what in self._told
+            for now_us, node, what in self._trace
             if (text := format_event(what))
         ]
         return lines[-count:]
@@ -429,14 +429,14 @@ class World:
             if not machine.alive and not machine.wiped and not machine.suspended:
                 self._start(machine)
 
-    def _start(self, machine: Machine, estate: RestartState | None = None, sent: int = 0) -> None:
-        machine.boots += estate is None
+    def _start(self, machine: Machine, restart_state: RestartState | None = None, sent: int = 0) -> None:
+        machine.boots += restart_state is None
         machine.inbox.clear()
         machine.frozen = False
         machine.stalled_until_us = -1
         machine.seen = machine.internal = None
-        machine.memory_of_peers = PeerProgress()
-        self.tell(machine.id, f"the service starts, boot {machine.boots}")
+        machine.peer_progress = PeerProgress()
+        self.trace(machine.id, f"the service starts, boot {machine.boots}")
         quorum = self._quorum_at_start(machine)
         index, config = machine.stored[-1] if machine.stored else (0, None)
         machine.core = NodeCore(
@@ -449,26 +449,26 @@ class World:
             now_ms=machine.clock.now_ms,
             quorum=config.quorum if config else quorum,
             leftovers=tuple(machine.monitors),
-            found=(RequestId("found"), self._found_cluster())
+            found=(RequestId("found"), self._create_cluster())
             if not isinstance(self.log, OrderedLog) and machine.id == 1 and config is None
             else None,
             probe=self.watchers.at_start(machine),
         )
-        if estate is not None:
-            machine.core.resume(estate)
-        machine.beacon = self._make_beacon(machine, sent)
+        if restart_state is not None:
+            machine.core.resume(restart_state)
+        machine.heartbeats = self._make_heartbeats(machine, sent)
         known = self.log.entries[-1][1] if self.log.entries else None
         members = frozenset(known.nodes if known is not None else ()) | {machine.id}
         try:
             self.log.boot(machine, members=members, joining=machine.id != 1)
         except (ClusterError, OSError) as error:
-            self.tell(machine.id, f"the log cannot be opened: {error}")
+            self.trace(machine.id, f"the log cannot be opened: {error}")
             self.service_died(machine, machine.generation, str(error))
             return
         for other in self.nodes.values():
             if other is not machine and other.alive:
                 self.network.connect_soon(machine.id, other.id)
-        self._give(machine, Tick())
+        self._dispatch(machine, Tick())
 
     def _quorum_at_start(self, machine: Machine) -> Quorum:
         """In whose log the machine takes part; what its database has of another generation does not count."""
@@ -491,7 +491,7 @@ class World:
     def service_died(self, machine: Machine, generation: int, why: str) -> None:
         """The service process has ended by itself."""
         if machine.generation == generation and machine.alive:
-            self.tell(machine.id, f"the service ends: {why}")
+            self.trace(machine.id, f"the service ends: {why}")
             if machine.disk.writes_left is not None and machine.disk.writes_left < 0:
                 self.crash(machine.name)
             else:
@@ -511,10 +511,10 @@ class World:
 
     def _end_service(self, machine: Machine, *, silently: bool = False, noticed: bool | None = None) -> None:
         assert machine.core is not None
-        machine.read = machine.core.config
+        machine.last_config = machine.core.config
         machine.core = None
-        if machine.beacon is not None:
-            machine.beacon.end()
+        if machine.heartbeats is not None:
+            machine.heartbeats.end()
         machine.generation += 1
         machine.frozen = False
         machine.inbox.clear()
@@ -535,12 +535,12 @@ class World:
     def crash(self, *names: str) -> None:
         """Power off: everything on the machine ends at once, and what was not synced is lost."""
         for machine in self._select(names):
-            self.tell(machine.id, "the power goes off")
+            self.trace(machine.id, "the power goes off")
             machine.suspended = False
             machine.power += 1
             machine.monitors = {}
             machine.occupied.clear()
-            machine.will = None
+            machine.last_will = None
             if machine.alive:
                 self._end_service(machine, silently=True)
             machine.disk.lose_power()
@@ -550,14 +550,14 @@ class World:
         chance does."""
         machine = self.node(name)
         if machine.alive and not machine.suspended:
-            self.tell(machine.id, "the service is killed")
+            self.trace(machine.id, "the service is killed")
             self._end_service(machine, noticed=noticed)
 
     def freeze(self, name: str) -> None:
         """Stop the service process; its monitors go on."""
         machine = self.node(name)
         if machine.awake:
-            self.tell(machine.id, "the service is stopped by a signal")
+            self.trace(machine.id, "the service is stopped by a signal")
             machine.frozen = True
             self.log.network_changed()
 
@@ -565,9 +565,9 @@ class World:
         """Let the service process go on; it finds a full inbox and a later time."""
         machine = self.node(name)
         if machine.frozen:
-            self.tell(machine.id, "the service goes on")
+            self.trace(machine.id, "the service goes on")
             machine.frozen = False
-            self._goes_on(machine)
+            self._resume_service(machine)
 
     def stall(self, machine: Machine, for_ms: int) -> None:
         """The core gets no time for so long from now on, also if that is sooner over than an earlier stall."""
@@ -576,17 +576,17 @@ class World:
             machine.draining = False
             self._drain_soon(machine)
 
-    def _goes_on(self, machine: Machine) -> None:
+    def _resume_service(self, machine: Machine) -> None:
         self.log.thawed(machine)
-        if machine.beacon is not None:
-            machine.beacon.goes_on()
+        if machine.heartbeats is not None:
+            machine.heartbeats.resume()
         self._drain_soon(machine)
 
     def suspend(self, name: str) -> None:
         """The whole machine stands still; its clocks run on, as those of a virtual machine that is paused."""
         machine = self.node(name)
         if not machine.suspended:
-            self.tell(machine.id, "the machine stands still")
+            self.trace(machine.id, "the machine stands still")
             machine.suspended = True
             for monitor in machine.monitors.values():
                 monitor.freeze()
@@ -597,14 +597,14 @@ class World:
         machine = self.node(name)
         if not machine.suspended:
             return
-        self.tell(machine.id, "the machine goes on")
+        self.trace(machine.id, "the machine goes on")
         machine.suspended = False
         # What ran goes on running until the monitors' timers have fired and done their work; nobody can prevent that.
-        machine.excused_until_us = self.scheduler.now_us + self._noticing_us()
+        machine.excused_until_us = self.scheduler.now_us + self._resume_grace_us()
         for monitor in machine.monitors.values():
             monitor.thaw()
         if machine.alive and not machine.frozen:
-            self._goes_on(machine)
+            self._resume_service(machine)
 
     def stop_processes(self, name: str) -> None:
         """Service and monitors are stopped by signals; what they started runs on."""
@@ -667,7 +667,7 @@ class World:
         wait_ms = max(0.0, (machine.stalled_until_us - self.scheduler.now_us) / 1000)
         self.scheduler.later(wait_ms + 0.02 + 0.2 * self.random.random(), drain)
 
-    def _give(self, machine: Machine, event: Event) -> None:
+    def _dispatch(self, machine: Machine, event: Event) -> None:
         """Have the core handle this now, after what waits already."""
         if not machine.alive:
             return
@@ -681,9 +681,9 @@ class World:
         core = machine.core
         assert core is not None
         # As in the service: what was heard meanwhile comes before everything.
-        heard = machine.beacon.take() if machine.beacon is not None else ()
+        heard = machine.heartbeats.take() if machine.heartbeats is not None else ()
         for each in heard:
-            applied = machine.memory_of_peers.record(each.heartbeat, each.received_ms)
+            applied = machine.peer_progress.record(each.heartbeat, each.received_ms)
             if applied and isinstance(self.log, SwitchingLog):
                 self.log.remind(machine, each.heartbeat.sender, applied)
         if heard:
@@ -694,12 +694,12 @@ class World:
             self._turn(machine, core, event)
 
     def _turn(self, machine: Machine, core: NodeCore, event: Event) -> None:
-        self.tell(machine.id, event)
+        self.trace(machine.id, event)
         before = core.index
         actions = core.handle(event, now_ms=machine.clock.now_ms, wall_ms=machine.clock.wall_ms)
         if isinstance(event, Committed | ConfigInstalled | QuorumChangeReceived) and core.index > before:
             machine.stored = [*machine.stored[-5:], (event.index, event.config)]
-            self.referee.has_read(machine)
+            self.checker.config_applied(machine)
             if event.config.timing is not self.timing:
                 self.timing = event.config.timing
         for action in actions:
@@ -726,7 +726,7 @@ class World:
             if machine.awake and core.deadline_ms > machine.clock.now_ms:
                 self._schedule_tick(machine)
             else:
-                self._give(machine, Tick())
+                self._dispatch(machine, Tick())
 
         self.scheduler.later(wait_ms, tick)
 
@@ -736,22 +736,22 @@ class World:
         if not isinstance(action, SendHeartbeats) and not (
             isinstance(action, CommandMonitor) and isinstance(action.command, LeaseExtended)
         ):
-            self.tell(machine.id, action)
+            self.trace(machine.id, action)
         match action:
             case SendHeartbeats():
-                assert machine.beacon is not None
+                assert machine.heartbeats is not None
                 if action.phase is NodePhase.ASKING and action.fault is not HealthFault.NONE and not action.attempt:
-                    self.referee.says_it_let_go(machine, action.incarnation)
+                    self.checker.withdrawal_announced(machine, action.incarnation)
                 if action.phase is NodePhase.ASKING and action.attempt:
-                    self.referee.asks(machine, machine.boots, action.attempt)
-                machine.beacon.vouch(action)
+                    self.checker.admission_requested(machine, machine.boots, action.attempt)
+                machine.heartbeats.set_payload(action)
             case Propose():
                 if not machine.forked:
-                    self.referee.proposes(machine, action.proposal)
+                    self.checker.proposes(machine, action.proposal)
                 self.log.propose(machine, action)
             case PrepareLastWill():
-                assert machine.beacon is not None
-                machine.will = action.incarnation, machine.beacon.compose_will(action.incarnation)
+                assert machine.heartbeats is not None
+                machine.last_will = action.incarnation, machine.heartbeats.compose_will(action.incarnation)
             case UseTiming():
                 self.log.set_timing(machine, action.timing)
             case UseQuorum():
@@ -760,7 +760,7 @@ class World:
                 self._change_log(machine, action)
             case SendQuorumChange():
                 if isinstance(self.log, SwitchingLog):
-                    self.log.tell_news(machine, action)
+                    self.log.send_quorum_change(machine, action)
             case SeekQuorumDisk():
                 self.log.contest(machine, action)
             case ReleaseQuorumDisk():
@@ -770,12 +770,12 @@ class World:
             case CommandMonitor():
                 monitor = machine.monitors.get(action.monitor)
                 if monitor is not None:
-                    monitor.obey(action.command)
+                    monitor.handle_command(action.command)
             case StartMonitor():
                 self._start_monitor(machine, action.monitor)
             case Reply():
                 if not machine.forked:
-                    self.referee.replied(action.request, action.refusal)
+                    self.checker.replied(action.request, action.refusal)
                 self.replies[action.request] = action.refusal
                 then = self._on_reply.pop(action.request, None)
                 if then is not None:
@@ -801,8 +801,8 @@ class World:
             case WatchWitness():
                 pass
             case SetPeers():
-                assert machine.beacon is not None
-                machine.beacon.set_peers(tuple(action.peers))
+                assert machine.heartbeats is not None
+                machine.heartbeats.set_peers(tuple(action.peers))
                 machine.internal = action.internal
             case PingNetworks():
                 pass
@@ -842,18 +842,18 @@ class World:
 
         def end() -> None:
             victim = self.nodes[first.node]
-            if feeds <= {name for name, kind in kinds.items() if kind.works and not kind.lies}:
+            if feeds <= {name for name, kind in kinds.items() if kind.works and not kind.false_success}:
                 self.crash(victim.name)
                 self.start_later(victim)
             if machine.generation == generation:
                 detail = "" if works else "the device does not answer"
-                self._give(machine, FenceFinished(ticket=order.ticket, off=works, detail=detail))
+                self._dispatch(machine, FenceFinished(ticket=order.ticket, off=works, detail=detail))
 
         self.scheduler.later(max(kind.takes_ms for kind in kinds.values()), end)
 
     # --- the network ------------------------------------------------------------------------------------------------
 
-    def _make_beacon(self, machine: Machine, sent: int = 0) -> SimHeartbeats:
+    def _make_heartbeats(self, machine: Machine, sent: int = 0) -> SimHeartbeats:
         boot = machine.boots
 
         def send(data: bytes) -> None:
@@ -867,8 +867,8 @@ class World:
                             self.network.datagram(machine.id, node, arrives, network)
 
         def arrive(other: Machine, sent_us: int, data: bytes, network: int) -> None:
-            if other.alive and other.beacon is not None:
-                other.beacon.arrive(data, machine.id, boot, sent_us, network)
+            if other.alive and other.heartbeats is not None:
+                other.heartbeats.arrive(data, machine.id, boot, sent_us, network)
 
         return SimHeartbeats(
             sent=sent,
@@ -878,8 +878,8 @@ class World:
             scheduler=self.scheduler,
             awake=lambda: machine.awake,
             send=send,
-            news=lambda: self._give(machine, Tick()),
-            heard=lambda sender, sent_boot, sent_us: self.referee.heartbeat_received(
+            wake_core=lambda: self._dispatch(machine, Tick()),
+            heard=lambda sender, sent_boot, sent_us: self.checker.heartbeat_received(
                 sender, machine.id, sent_boot, sent_us
             ),
         )
@@ -919,7 +919,7 @@ class World:
 
     def close_ports(self, pairs: set[tuple[NodeId, NodeId]]) -> None:
         """Streams pass no more from the first to the second of each pair."""
-        self.tell(None, f"closed for streams are {sorted(pairs)}")
+        self.trace(None, f"closed for streams are {sorted(pairs)}")
         self.network.close_ports(pairs)
         self.log.network_changed()
 
@@ -927,7 +927,7 @@ class World:
         """These firewalls drop streams no more, or none does."""
         pairs = set(self.network.closed) if pairs is None else pairs & self.network.closed
         if pairs:
-            self.tell(None, f"open for streams again are {sorted(pairs)}")
+            self.trace(None, f"open for streams again are {sorted(pairs)}")
             self.network.open_ports(pairs)
             self.log.network_changed()
 
@@ -952,7 +952,7 @@ class World:
         self.scheduler.later(INTERFACE_POLL_MS, self._watch_all_interfaces)
 
     def _watch_interfaces(self, machine: Machine) -> None:
-        if not machine.awake or machine.beacon is None:
+        if not machine.awake or machine.heartbeats is None:
             return
         links = {
             place: LinkStatus(
@@ -960,11 +960,11 @@ class World:
             )
             for place in range(self.network.networks)
         }
-        heard = machine.beacon.heard_on(self.network.networks, self.timing.lease_ms)
+        heard = machine.heartbeats.heard_on(self.network.networks, self.timing.lease_ms)
         seen = InterfacesChanged(links=links, heard=heard)
         if seen != machine.seen:
             machine.seen = seen
-            self._give(machine, seen)
+            self._dispatch(machine, seen)
 
     def heal(self) -> None:
         """Mend every link."""
@@ -977,7 +977,7 @@ class World:
     def network_changed(self) -> None:
         """Links were cut or mended."""
         cut = [*sorted(self.network.cut), *sorted(self.network.cut_on)]
-        self.tell(None, f"cut are {cut}" if cut else "all links work")
+        self.trace(None, f"cut are {cut}" if cut else "all links work")
         self.network.links_changed()
         self.log.network_changed()
 
@@ -992,9 +992,9 @@ class World:
             rng=self.random,
             behaviour=self.behaviour,
             starting=lambda monitor, resource, epoch: (
-                None if machine.forked else self.referee.starts(machine, resource, epoch)
+                None if machine.forked else self.checker.starts(machine, resource, epoch)
             ),
-            report=lambda monitor, report: self._monitor_says(machine, generation, monitor, report),
+            report=lambda monitor, report: self._monitor_reported(machine, generation, monitor, report),
             fence=lambda why: self._fence(machine, why),
             budget_ms=lambda: self.timing.release_budget_ms,
             emptied=lambda monitor: self._monitor_emptied(machine, power, monitor),
@@ -1015,7 +1015,7 @@ class World:
 
         self.scheduler.later(self.monitor_start_ms, ready)
 
-    def _monitor_says(self, machine: Machine, generation: int, name: str, report: MonitorReport) -> None:
+    def _monitor_reported(self, machine: Machine, generation: int, name: str, report: MonitorReport) -> None:
         """What it says to a service that is gone is lost."""
         if machine.alive and machine.generation == generation:
             self.post(machine, MonitorReported(monitor=name, report=report))
@@ -1026,29 +1026,29 @@ class World:
             return
         machine.occupied.discard(name)
         if not machine.occupied:
-            self.send_will(machine)
+            self.send_last_will(machine)
 
-    def send_will(self, machine: Machine) -> None:
+    def send_last_will(self, machine: Machine) -> None:
         """On behalf of a service that is dead."""
-        if machine.alive or machine.will is None:
+        if machine.alive or machine.last_will is None:
             return
-        (incarnation, data), boot, power = machine.will, machine.boots, machine.power
-        self.tell(machine.id, f"the last monitor sends the will of incarnation {incarnation}")
-        self.referee.will_sent(machine, incarnation)
+        (incarnation, data), boot, power = machine.last_will, machine.boots, machine.power
+        self.trace(machine.id, f"the last monitor sends the will of incarnation {incarnation}")
+        self.checker.last_will_sent(machine, incarnation)
 
         def send() -> None:
             for other in self.nodes.values():
                 if other is not machine and machine.power == power and not machine.suspended:
                     self.network.datagram(
-                        machine.id, other.id, partial(self._will_arrives, other, machine.id, boot, data)
+                        machine.id, other.id, partial(self._last_will_arrives, other, machine.id, boot, data)
                     )
 
         for pause_ms in (0, 10, 50):
             self.scheduler.later(pause_ms, send)
 
-    def _will_arrives(self, other: Machine, sender: NodeId, boot: int, data: bytes) -> None:
-        if other.alive and other.beacon is not None:
-            other.beacon.arrive(data, sender, boot, None)
+    def _last_will_arrives(self, other: Machine, sender: NodeId, boot: int, data: bytes) -> None:
+        if other.alive and other.heartbeats is not None:
+            other.heartbeats.arrive(data, sender, boot, None)
 
     def kill_monitor(self, node_name: str, monitor: str = "", *, leaving: bool = True) -> None:
         """A monitor process dies; ``leaving``: what it started runs on until its successor has cleaned up."""
@@ -1056,7 +1056,7 @@ class World:
         old = machine.monitors.get(monitor)
         if old is None or old.dead or machine.suspended:
             return
-        self.tell(machine.id, f"the monitor {monitor or '(default)'} is killed")
+        self.trace(machine.id, f"the monitor {monitor or '(default)'} is killed")
         old.kill(leaving=leaving and machine.alive)
         self.post_later(machine, 0.5, MonitorReported(monitor=monitor, report=MonitorDied(why="it was killed")))
 
@@ -1086,8 +1086,8 @@ class World:
         if then is not None:
             self._on_reply[request] = then
         machine = self.node(on) if on else self.nodes[self.leader or NodeId(1)]
-        self.referee.asked(request)
-        self._give(machine, CommandArrived(request=request, update=update))
+        self.checker.command_sent(request)
+        self._dispatch(machine, CommandArrived(request=request, update=update))
         return request
 
     def do(self, update: Update, *, on: str | None = None) -> Report | None:
@@ -1098,7 +1098,7 @@ class World:
 
     def stop_service(self, name: str) -> None:
         """Ask a node's service to stop in order."""
-        self._give(self.node(name), StopRequested())
+        self._dispatch(self.node(name), StopRequested())
 
     def make_group(self, name: str, resources: dict[str, list[str]], *, on: str | None = None) -> GroupId:
         """A group of Generic Applications with these dependencies, online."""
@@ -1172,4 +1172,4 @@ class World:
                     f"  {group.name}: owner {group.owner} epoch {group.epoch} released {group.released}"
                     f" move {group.move} halted {group.halted}; {', '.join(states)}"
                 )
-        return "\n".join([*lines, *self.last_words(24)])
+        return "\n".join([*lines, *self.recent_trace(24)])

@@ -36,7 +36,7 @@ KEPT_FILES = ("*.txt", "*.jsonl", "n*/service.out", "n*/data/service.log*")
 """What is worth keeping of a run, below its folder."""
 
 
-def parse(words: Sequence[str] | None = None) -> argparse.Namespace:
+def parse(args: Sequence[str] | None = None) -> argparse.Namespace:
     """The options."""
     parser = argparse.ArgumentParser(prog="torture", description="Torture a cluster on this machine, and judge it.")
     parser.add_argument("--minutes", type=float, default=30.0, help="for how long (default: 30)")
@@ -47,7 +47,7 @@ def parse(words: Sequence[str] | None = None) -> argparse.Namespace:
     parser.add_argument("--faults", default=",".join(KINDS), help="kinds of faults, with commas (default: all)")
     parser.add_argument("--profile", choices=sorted(PROFILES), default="lan", help="timing profile (default: lan)")
     parser.add_argument("--keep-histories", type=Path, metavar="DIR", help="keep histories and logs here in any case")
-    arguments = parser.parse_args(words)
+    arguments = parser.parse_args(args)
     arguments.kinds = tuple(kind for kind in arguments.faults.split(",") if kind)
     if unknown := set(arguments.kinds) - set(KINDS):
         parser.error(f"--faults: there is no {', '.join(sorted(unknown))}; there are {', '.join(KINDS)}")
@@ -61,15 +61,15 @@ def parse(words: Sequence[str] | None = None) -> argparse.Namespace:
     return arguments
 
 
-def torture(arguments: argparse.Namespace, folder: Path, console: Console) -> bool:
+def torture(arguments: argparse.Namespace, directory: Path, console: Console) -> bool:
     """The run in that folder; whether every promise was kept."""
     seed = arguments.seed if arguments.seed is not None else random.SystemRandom().randrange(1_000_000)
     begun_s = time.monotonic()
 
-    def say(text: str) -> None:
+    def log(text: str) -> None:
         console.print(Text(f"{time.monotonic() - begun_s:7.1f} s  {text}"), soft_wrap=True)
 
-    say(f"seed {seed}")
+    log(f"seed {seed}")
     plan = Plan(
         seconds=arguments.minutes * 60,
         nodes=arguments.nodes,
@@ -79,13 +79,13 @@ def torture(arguments: argparse.Namespace, folder: Path, console: Console) -> bo
         profile=arguments.profile,
         think_s=arguments.think_ms / 1000,
     )
-    with small_disks(folder, SMALL_DISKS) as disks:
+    with small_disks(directory, SMALL_DISKS) as disks:
         # What somebody interrupted has shown nothing, and is not kept unless that was asked for.
         worth_keeping = arguments.keep_histories is not None
         try:
-            with Lab(directory=folder, nodes=plan.nodes) as lab:
+            with Lab(folder=directory, nodes=plan.nodes) as lab:
                 try:
-                    result = Run(plan, lab, disks, say).whole()
+                    result = Run(plan, lab, disks, log).whole()
                 except Exception:
                     worth_keeping = True
                     raise
@@ -94,20 +94,20 @@ def torture(arguments: argparse.Namespace, folder: Path, console: Console) -> bo
                 return result.good
         finally:
             if worth_keeping:
-                kept = keep(folder, arguments.keep_histories)
+                kept = keep(directory, arguments.keep_histories)
                 console.print(f"seed {seed}; histories and logs are in {kept}", soft_wrap=True)
 
 
-def keep(folder: Path, where: Path | None) -> str:
+def keep(directory: Path, where: Path | None) -> str:
     """Copy what is worth keeping; the answer is the place."""
-    place = where or Path(tempfile.mkdtemp(prefix="torture-", dir=os.environ.get("TORTURE_KEEP")))
-    place.mkdir(parents=True, exist_ok=True)
+    destination = where or Path(tempfile.mkdtemp(prefix="torture-", dir=os.environ.get("TORTURE_KEEP")))
+    destination.mkdir(parents=True, exist_ok=True)
     for pattern in KEPT_FILES:
-        for path in folder.glob(pattern):
-            target = place / path.relative_to(folder)
+        for path in directory.glob(pattern):
+            target = destination / path.relative_to(directory)
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy2(path, target)
-    return str(place)
+    return str(destination)
 
 
 def _exit_on_signal(number: int, _: FrameType | None) -> None:
@@ -120,9 +120,9 @@ def main() -> int:
     signal.signal(signal.SIGTERM, _exit_on_signal)
     signal.signal(signal.SIGHUP, _exit_on_signal)
     console = Console(highlight=False)
-    folder = Path(tempfile.mkdtemp(prefix="lab-"))
+    directory = Path(tempfile.mkdtemp(prefix="lab-"))
     try:
-        return 0 if torture(arguments, folder, console) else 1
+        return 0 if torture(arguments, directory, console) else 1
     except (LabError, AssertionError, subprocess.SubprocessError, OSError) as problem:
         console.print(f"The run could not be made: {problem}", style="bold red", markup=False, soft_wrap=True)
         return 1
@@ -130,7 +130,7 @@ def main() -> int:
         console.print("Interrupted; everything is taken down.")
         return 130
     finally:
-        shutil.rmtree(folder, ignore_errors=True)
+        shutil.rmtree(directory, ignore_errors=True)
 
 
 if __name__ == "__main__":

@@ -22,13 +22,13 @@ class AppendVerdict:
     """Acknowledged and not there."""
     twice: tuple[str, ...]
     """There more than once."""
-    ghosts: tuple[str, ...]
+    phantoms: tuple[str, ...]
     """There, though the client was told that nothing was done, or nobody sent them."""
 
     @property
     def good(self) -> bool:
         """Whether every promise was kept."""
-        return not (self.lost or self.twice or self.ghosts)
+        return not (self.lost or self.twice or self.phantoms)
 
 
 def entries_of(value: str | None) -> list[str]:
@@ -46,5 +46,5 @@ def check_appends(operations: Iterable[Operation], final: Mapping[str, str | Non
         acknowledged=len(acknowledged),
         lost=tuple(entry for entry in acknowledged if not there[entry]),
         twice=tuple(entry for entry, count in there.items() if count > 1),
-        ghosts=tuple(entry for entry in there if entry not in possible),
+        phantoms=tuple(entry for entry in there if entry not in possible),
     )

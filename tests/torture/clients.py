@@ -76,7 +76,7 @@ class ClientThread(threading.Thread):
         number: int,
         *,
         sockets: Mapping[str, str],
-        chance: random.Random,
+        rng: random.Random,
         numbers: Numbers[int],
         stop: threading.Event,
         think_s: float = 0.0,
@@ -86,14 +86,14 @@ class ClientThread(threading.Thread):
         self.history: list[Operation] = []
         self.codes: Counter[str] = Counter()
         """Refusals and errors by their codes."""
-        self.strange: list[str] = []
+        self.unexpected: list[str] = []
         """Answers that no fault explains."""
         self._sockets = sockets
-        self._chance = chance
+        self._rng = rng
         self._numbers = numbers
         self._stop_asked = stop
         self._think_s = think_s
-        self._node = chance.choice(sorted(sockets))
+        self._node = rng.choice(sorted(sockets))
         self._avoid: dict[str, float] = {}
         self._connections: dict[str, ClusterClient] = {}
 
@@ -101,11 +101,11 @@ class ClientThread(threading.Thread):
         """Ask until asked to stop."""
         try:
             while not self._stop_asked.wait(self._think_s):
-                if self._chance.random() < 1 / OPERATIONS_PER_NODE:
-                    self._node = self._chance.choice(sorted(self._sockets))
+                if self._rng.random() < 1 / OPERATIONS_PER_NODE:
+                    self._node = self._rng.choice(sorted(self._sockets))
                 self.turn()
         except Exception:  # noqa: BLE001 (a client that died would make the run look better than it was)
-            self.strange.append(f"client {self.number} died: {traceback.format_exc()}")
+            self.unexpected.append(f"client {self.number} died: {traceback.format_exc()}")
         finally:
             self.close()
 
@@ -119,8 +119,8 @@ class ClientThread(threading.Thread):
         """One step."""
         raise NotImplementedError
 
-    def ask(
-        self, object_: str, method: str, *words: Any, changes: bool, allowed: frozenset[str], **more: Any
+    def call(
+        self, object_: str, method: str, *args: Any, changes: bool, allowed: frozenset[str], **more: Any
     ) -> CallResult:
         """Ask until there is an answer, PATIENCE_S is over, or everything stops."""
         give_up_s = time.monotonic() + RETRY_TIMEOUT_S
@@ -128,38 +128,38 @@ class ClientThread(threading.Thread):
         code = ""
         for attempt in itertools.count(1):
             try:
-                answer = self._connection().call_once(object_, method, *words, **more)
+                answer = self._connection().call_once(object_, method, *args, **more)
                 return CallResult(outcome=Outcome.ACKNOWLEDGED, answer=answer, attempts=attempt, code=code)
             except CommandRefused as refused:
                 code = refused.report.code
                 if code in allowed:
                     return CallResult(outcome=Outcome.DIFFERENT, attempts=attempt, code=code)
                 if code not in (*NO_EFFECT_CODES, "outcome-unknown", "no-configuration"):
-                    self.strange.append(f"{self._node} refused {object_}.{method}: {code}: {refused}")
+                    self.unexpected.append(f"{self._node} refused {object_}.{method}: {code}: {refused}")
             except ClusterError as problem:
                 code = problem.code
                 if code not in (*NO_EFFECT_CODES, "connection-lost"):
-                    self.strange.append(f"{self._node} at {object_}.{method}: {code}: {problem}")
+                    self.unexpected.append(f"{self._node} at {object_}.{method}: {code}: {problem}")
             self.codes[code] += 1
             may_be_done = may_be_done or (changes and code not in NO_EFFECT_CODES)
-            self._leave()
+            self._switch_node()
             if time.monotonic() > give_up_s or self._stop_asked.wait(PAUSE_S):
                 outcome = Outcome.UNKNOWN if may_be_done else Outcome.FAILED
                 return CallResult(outcome=outcome, attempts=attempt, code=code)
         raise AssertionError("the loop has no end")
 
-    def note(self, kind: Kind, key: str, told: CallResult, begun_ns: int, **more: Any) -> Operation:
+    def record(self, kind: Kind, key: str, reply: CallResult, begun_ns: int, **more: Any) -> Operation:
         """Write an operation down."""
         operation = Operation(
             number=next(self._numbers),
             client=self.number,
             kind=kind,
             key=key,
-            outcome=told.outcome,
+            outcome=reply.outcome,
             begun_ns=begun_ns,
             ended_ns=time.monotonic_ns(),
-            attempts=told.attempts,
-            told=told.code,
+            attempts=reply.attempts,
+            told=reply.code,
             **more,
         )
         self.history.append(operation)
@@ -172,7 +172,7 @@ class ClientThread(threading.Thread):
             self._connections[self._node] = known
         return known
 
-    def _leave(self) -> None:
+    def _switch_node(self) -> None:
         """Go to a node that has not failed lately, if there is one."""
         lost = self._connections.pop(self._node, None)
         if lost is not None:
@@ -180,7 +180,7 @@ class ClientThread(threading.Thread):
         now_s = time.monotonic()
         self._avoid[self._node] = now_s + AVOID_S
         good = [node for node in sorted(self._sockets) if self._avoid.get(node, 0) <= now_s]
-        self._node = self._chance.choice(good or sorted(self._sockets))
+        self._node = self._rng.choice(good or sorted(self._sockets))
 
 
 class Client(ClientThread):
@@ -196,8 +196,8 @@ class Client(ClientThread):
 
     def turn(self) -> None:
         """One operation, or a read and a change that depends on it."""
-        group = self._chance.choice(self._groups)
-        choice = self._chance.random()
+        group = self._rng.choice(self._groups)
+        choice = self._rng.random()
         if choice < 0.30:
             self.read_register(group)
         elif choice < 0.50:
@@ -210,45 +210,45 @@ class Client(ClientThread):
     def read_register(self, group: str) -> str | None:
         """The value; None if no node could say."""
         begun_ns = time.monotonic_ns()
-        told = self.ask("Group", "properties", group, changes=False, allowed=frozenset(), fresh=True)
+        reply = self.call("Group", "properties", group, changes=False, allowed=frozenset(), fresh=True)
         value = None
-        if told.outcome is Outcome.ACKNOWLEDGED:
-            value = next(str(line["value"]) for line in told.answer if line["name"] == "Description")
+        if reply.outcome is Outcome.ACKNOWLEDGED:
+            value = next(str(line["value"]) for line in reply.answer if line["name"] == "Description")
             self._seen[group] = value
-        self.note(Kind.READ, group, told, begun_ns, value=value)
+        self.record(Kind.READ, group, reply, begun_ns, value=value)
         return value
 
     def write(self, group: str) -> None:
         """Whatever it holds."""
         value = self._unique()
         begun_ns = time.monotonic_ns()
-        told = self._set("set_properties", group, "Description", value)
-        self.note(Kind.WRITE, group, told, begun_ns, value=value)
-        if told.outcome is Outcome.ACKNOWLEDGED:
+        reply = self._set("set_properties", group, "Description", value)
+        self.record(Kind.WRITE, group, reply, begun_ns, value=value)
+        if reply.outcome is Outcome.ACKNOWLEDGED:
             self._seen[group] = value
 
     def swap(self, group: str) -> None:
         """If it holds what was seen."""
-        fresh = group not in self._seen or self._chance.random() < READ_FIRST_SHARE
+        fresh = group not in self._seen or self._rng.random() < READ_FIRST_SHARE
         expected = self.read_register(group) if fresh else self._seen[group]
         if expected is None:
             return
         value = self._unique()
         begun_ns = time.monotonic_ns()
-        told = self._set("set_properties", group, "Description", value, expected=[_assigned("Description", expected)])
-        self.note(Kind.SWAP, group, told, begun_ns, value=value, expected=expected)
-        if told.outcome is Outcome.ACKNOWLEDGED:
+        reply = self._set("set_properties", group, "Description", value, expected=[_assigned("Description", expected)])
+        self.record(Kind.SWAP, group, reply, begun_ns, value=value, expected=expected)
+        if reply.outcome is Outcome.ACKNOWLEDGED:
             self._seen[group] = value
 
     def append(self, group: str) -> None:
         """One entry behind what a fresh read shows."""
         begun_ns = time.monotonic_ns()
-        told = self.ask("Group", "private", group, changes=False, allowed=frozenset(), fresh=True)
-        segments = {line["name"]: str(line["value"]) for line in told.answer or ()}
+        reply = self.call("Group", "private", group, changes=False, allowed=frozenset(), fresh=True)
+        segments = {line["name"]: str(line["value"]) for line in reply.answer or ()}
         segment = max(segments, default=segment_name(0))
         expected = segments.get(segment)
-        self.note(Kind.READ, list_key(group, segment), told, begun_ns, value=expected)
-        if told.outcome is not Outcome.ACKNOWLEDGED:
+        self.record(Kind.READ, list_key(group, segment), reply, begun_ns, value=expected)
+        if reply.outcome is not Outcome.ACKNOWLEDGED:
             return
         if len(entries_of(expected)) >= SEGMENT_ENTRIES:
             segment, expected = segment_name(segment_number(segment) + 1), None
@@ -258,15 +258,15 @@ class Client(ClientThread):
         if expected is not None:
             condition = {"expected": [_assigned(segment, expected)]}
         begun_ns = time.monotonic_ns()
-        told = self._set("set_private", group, segment, value, **condition)
+        reply = self._set("set_private", group, segment, value, **condition)
         key = list_key(group, segment)
-        self.note(Kind.APPEND, key, told, begun_ns, value=value, expected=expected, entry=entry)
+        self.record(Kind.APPEND, key, reply, begun_ns, value=value, expected=expected, entry=entry)
 
     def _set(self, method: str, group: str, name: str, value: str, **condition: Any) -> CallResult:
         request = f"{self._run}-{self.number}-{self._sent}"
-        words: tuple[Any, ...] = (request, group, [_assigned(name, value)], [])
+        args: tuple[Any, ...] = (request, group, [_assigned(name, value)], [])
         allowed = frozenset({"property-changed"} if condition else ())
-        return self.ask("Group", method, *words, changes=True, allowed=allowed, **condition)
+        return self.call("Group", method, *args, changes=True, allowed=allowed, **condition)
 
     def _unique(self) -> str:
         self._sent += 1
@@ -283,12 +283,12 @@ class Administrator(ClientThread):
 
     def turn(self) -> None:
         """One move, and a pause."""
-        group, to = self._chance.choice(self._groups), self._chance.choice(sorted(self._sockets))
+        group, to = self._rng.choice(self._groups), self._rng.choice(sorted(self._sockets))
         begun_ns = time.monotonic_ns()
         request = f"{self._run}-move-{len(self.history)}"
-        told = self.ask("Group", "move", request, group, to, changes=True, allowed=MOVE_REFUSALS)
-        self.note(Kind.MOVE, group, told, begun_ns, value=to)
-        self._stop_asked.wait(self._chance.uniform(*MOVE_PAUSE_S))
+        reply = self.call("Group", "move", request, group, to, changes=True, allowed=MOVE_REFUSALS)
+        self.record(Kind.MOVE, group, reply, begun_ns, value=to)
+        self._stop_asked.wait(self._rng.uniform(*MOVE_PAUSE_S))
 
 
 def list_key(group: str, segment: str) -> str:

@@ -49,12 +49,12 @@ class Nemesis:
 
     def __init__(
         self,
-        keeper: Supervisor,
+        supervisor: Supervisor,
         *,
         kinds: Sequence[str],
-        chance: random.Random,
+        rng: random.Random,
         recovered: Callable[[], str],
-        say: Callable[[str], None],
+        log: Callable[[str], None],
     ) -> None:
         """``recovered`` says what is missing; empty when all is well."""
         assert set(kinds) <= set(KINDS), kinds
@@ -62,15 +62,15 @@ class Nemesis:
         self.pauses: list[Pause] = []
         self.recoveries_s: list[float] = []
         self.stuck: list[str] = []
-        self._keeper = keeper
-        self._chance = chance
+        self._supervisor = supervisor
+        self._rng = rng
         self._recovered = recovered
-        self._say = say
+        self._log = log
         self._lanes = [
             _Lane(self, [kind for kind in kinds if kind in NETWORK]),
             _Lane(self, [kind for kind in kinds if kind not in NETWORK]),
         ]
-        self._recover_at_s = time.monotonic() + chance.uniform(*RECOVERY_EVERY_S)
+        self._recover_at_s = time.monotonic() + rng.uniform(*RECOVERY_EVERY_S)
         self._recovering_since_s: float | None = None
 
     def tick(self) -> None:
@@ -97,11 +97,11 @@ class Nemesis:
             return
         if missing:
             self.stuck.append(f"not recovered {taken_s:.0f} s after the last fault: {missing}")
-            self._say(self.stuck[-1])
+            self._log(self.stuck[-1])
         else:
             self.recoveries_s.append(taken_s)
         self._recovering_since_s = None
-        self._recover_at_s = now_s + self._chance.uniform(*RECOVERY_EVERY_S)
+        self._recover_at_s = now_s + self._rng.uniform(*RECOVERY_EVERY_S)
 
     def stop(self) -> None:
         """End what goes on."""
@@ -115,21 +115,21 @@ class Nemesis:
         fault = KINDS[kind](self)
         if fault is not None:
             self.counts[kind] += 1
-            self._say(f"{kind}: {fault.what}")
+            self._log(f"{kind}: {fault.what}")
         return fault
 
     def length_s(self, limits: tuple[float, float]) -> float:
-        return self._chance.uniform(*limits)
+        return self._rng.uniform(*limits)
 
     def shuffled(self, kinds: Sequence[str]) -> list[str]:
-        return self._chance.sample(kinds, len(kinds))
+        return self._rng.sample(kinds, len(kinds))
 
     def _nodes(self) -> list[Node]:
-        return [node for node in self._keeper.lab.nodes if self._keeper.runs(node)]
+        return [node for node in self._supervisor.lab.nodes if self._supervisor.runs(node)]
 
     def _one(self) -> Node | None:
         nodes = self._nodes()
-        return self._chance.choice(nodes) if nodes else None
+        return self._rng.choice(nodes) if nodes else None
 
     # --- processes and machines -------------------------------------------------------------------------------------
 
@@ -137,24 +137,24 @@ class Nemesis:
         return self._kill("kill", 1)
 
     def kill_some(self) -> Fault | None:
-        return self._kill("kill-some", max(2, (len(self._keeper.lab.nodes) - 1) // 2))
+        return self._kill("kill-some", max(2, (len(self._supervisor.lab.nodes) - 1) // 2))
 
     def kill_all(self) -> Fault | None:
-        return self._kill("kill-all", len(self._keeper.lab.nodes))
+        return self._kill("kill-all", len(self._supervisor.lab.nodes))
 
     def _kill(self, kind: str, count: int) -> Fault | None:
         nodes = self._nodes()
-        victims = self._chance.sample(nodes, min(count, len(nodes)))
+        victims = self._rng.sample(nodes, min(count, len(nodes)))
         if not victims:
             return None
-        self._keeper.kill_services(victims)
+        self._supervisor.kill_services(victims)
         return Fault(kind=kind, what=f"the services of {_named(victims)}")
 
     def crash(self) -> Fault | None:
         node = self._one()
         if node is None:
             return None
-        self._keeper.crash(node)
+        self._supervisor.crash(node)
         return Fault(kind="crash", what=f"power failure of {node.name}", heal=node.boot)
 
     def stop_service(self) -> Fault | None:
@@ -186,46 +186,46 @@ class Nemesis:
         if node is None or not monitors:
             return None
         with suppress(ProcessLookupError):
-            os.kill(self._chance.choice(monitors), signal.SIGKILL)
+            os.kill(self._rng.choice(monitors), signal.SIGKILL)
         return Fault(kind="monitor-kill", what=f"a resource monitor of {node.name}")
 
     def full_disk(self) -> Fault | None:
-        names = sorted(self._keeper.disks)
+        names = sorted(self._supervisor.disks)
         if not names:
             return None
-        name = self._chance.choice(names)
-        disk = self._keeper.disks[name]
+        name = self._rng.choice(names)
+        disk = self._supervisor.disks[name]
         disk.fill()
         return Fault(kind="full-disk", what=f"no byte is free on {name}", heal=disk.free)
 
     # --- the network ------------------------------------------------------------------------------------------------
 
     def partition(self) -> Fault | None:
-        nodes = self._keeper.lab.nodes
-        side = self._chance.sample(nodes, self._chance.randint(1, len(nodes) - 1))
+        nodes = self._supervisor.lab.nodes
+        side = self._rng.sample(nodes, self._rng.randint(1, len(nodes) - 1))
         rest = [node for node in nodes if node not in side]
         pairs = [(one, other) for one in side for other in rest]
         both = pairs + [(other, one) for one, other in pairs]
-        return self._lose("partition", both, f"{_named(side)} | {_named(rest)}")
+        return self._block("partition", both, f"{_named(side)} | {_named(rest)}")
 
     def one_way(self) -> Fault | None:
-        node = self._chance.choice(self._keeper.lab.nodes)
-        others = [other for other in self._keeper.lab.nodes if other is not node]
-        some = self._chance.sample(others, self._chance.randint(1, len(others)))
-        if self._chance.random() < 0.5:
+        node = self._rng.choice(self._supervisor.lab.nodes)
+        others = [other for other in self._supervisor.lab.nodes if other is not node]
+        some = self._rng.sample(others, self._rng.randint(1, len(others)))
+        if self._rng.random() < 0.5:
             pairs, what = [(node, other) for other in some], f"{node.name} is not heard by {_named(some)}"
         else:
             pairs, what = [(other, node) for other in some], f"{node.name} does not hear {_named(some)}"
-        return self._lose("one-way", pairs, what)
+        return self._block("one-way", pairs, what)
 
-    def _lose(self, kind: str, pairs: Sequence[tuple[Node, Node]], what: str) -> Fault | None:
+    def _block(self, kind: str, pairs: Sequence[tuple[Node, Node]], what: str) -> Fault | None:
         lost = [(sender, receiver) for sender, receiver in pairs if sender.up]
         for sender, receiver in lost:
-            self._keeper.lose(sender, receiver)
+            self._supervisor.block(sender, receiver)
 
         def heal() -> None:
             for sender, receiver in lost:
-                self._keeper.deliver(sender, receiver)
+                self._supervisor.unblock(sender, receiver)
 
         return Fault(kind=kind, what=what, heal=heal) if lost else None
 

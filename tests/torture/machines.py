@@ -46,11 +46,11 @@ class ServiceExit:
 class SmallDisk:
     """A file system of its own for the data folder of one machine, which outlives the machine."""
 
-    def __init__(self, folder: Path) -> None:
-        folder.mkdir(parents=True)
-        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={SMALL_DISK},mode=0700", "tmpfs", folder], check=True)
-        self._folder = folder
-        self._filler = folder / "filler"
+    def __init__(self, directory: Path) -> None:
+        directory.mkdir(parents=True)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={SMALL_DISK},mode=0700", "tmpfs", directory], check=True)
+        self._directory = directory
+        self._filler = directory / "filler"
         self.full_until_s = 0.0
         """Monotonic time until which errors of writing are explained; infinite while it is full."""
 
@@ -72,20 +72,20 @@ class SmallDisk:
 
     def unmount(self) -> None:
         """After all machines are gone."""
-        subprocess.run(["umount", self._folder], check=True)
+        subprocess.run(["umount", self._directory], check=True)
 
 
 class Supervisor:
     """Starts what ended, and says what should not have ended."""
 
-    def __init__(self, lab: Lab, disks: dict[str, SmallDisk], chance: random.Random) -> None:
+    def __init__(self, lab: Lab, disks: dict[str, SmallDisk], rng: random.Random) -> None:
         self.lab = lab
         self.disks = disks
-        self.ends: list[ServiceExit] = []
-        self._chance = chance
+        self.exits: list[ServiceExit] = []
+        self._rng = rng
         self._killed: set[int] = set()
         """Process ids of waiting nsenter(1)s whose services were killed here."""
-        self._judged: set[int] = set()
+        self._checked: set[int] = set()
         self._start_at_s: dict[str, float] = {}
 
     # --- the services -----------------------------------------------------------------------------------------------
@@ -99,21 +99,21 @@ class Supervisor:
             waiting = _service_wrapper(node)
             if waiting is not None and waiting.poll() is None:
                 continue
-            if waiting is not None and waiting.pid not in self._judged:
-                self._judged.add(waiting.pid)
-                self._judge(node, waiting)
-                self._start_at_s[node.name] = now_s + self._chance.uniform(*RESTART_S)
+            if waiting is not None and waiting.pid not in self._checked:
+                self._checked.add(waiting.pid)
+                self._check(node, waiting)
+                self._start_at_s[node.name] = now_s + self._rng.uniform(*RESTART_S)
             elif now_s >= self._start_at_s.get(node.name, 0):
                 node.start_service()
 
-    def _judge(self, node: Node, ended: subprocess.Popen[bytes]) -> None:
+    def _check(self, node: Node, ended: subprocess.Popen[bytes]) -> None:
         because = ""
         disk = self.disks.get(node.name)
         if ended.pid in self._killed:
             because = "killed"
         elif disk is not None and time.monotonic() < disk.full_until_s and ended.returncode in DISK_CODES:
             because = "full disk"
-        self.ends.append(ServiceExit(node=node.name, code=ended.returncode, because=because))
+        self.exits.append(ServiceExit(node=node.name, code=ended.returncode, because=because))
 
     def runs(self, node: Node) -> bool:
         """Whether its service has a process."""
@@ -141,19 +141,19 @@ class Supervisor:
 
     # --- the lines --------------------------------------------------------------------------------------------------
 
-    def lose(self, sender: Node, receiver: Node) -> None:
+    def block(self, sender: Node, receiver: Node) -> None:
         """From now on nothing that one sends reaches the other, and neither is told."""
         self._neighbour(sender, f"replace {receiver.address} lladdr {UNUSED_MAC} dev eth0 nud permanent")
 
-    def deliver(self, sender: Node, receiver: Node) -> None:
+    def unblock(self, sender: Node, receiver: Node) -> None:
         """Undo ``lose``; nothing to do on a machine that was switched off meanwhile."""
         if sender.up:
             self._neighbour(sender, f"del {receiver.address} dev eth0")
 
     @staticmethod
-    def _neighbour(node: Node, words: str) -> None:
+    def _neighbour(node: Node, args: str) -> None:
         # An entry that a reboot has taken away need not be deleted, so the answer does not matter.
-        subprocess.run(node.enter("ip", "neigh", *words.split()), capture_output=True, timeout=30, check=False)
+        subprocess.run(node.enter("ip", "neigh", *args.split()), capture_output=True, timeout=30, check=False)
 
     # --- everything -------------------------------------------------------------------------------------------------
 
@@ -167,7 +167,7 @@ class Supervisor:
             node.thaw()
             for other in self.lab.nodes:
                 if other is not node:
-                    self.deliver(node, other)
+                    self.unblock(node, other)
 
     def wait(self, condition: Callable[[], bool], timeout_s: float) -> bool:
         """Look after the machines until the condition holds; False: it did not within the time."""

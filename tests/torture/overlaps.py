@@ -62,7 +62,7 @@ class OverlapVerdict:
 
     lines: int
     instances: int
-    waking: int
+    after_resume: int
     """Lines that were written just after a pause of the machine and while another instance may have been online."""
     overlaps: tuple[Overlap, ...]
 
@@ -72,9 +72,9 @@ class _Instance:
     """What was seen of one instance so far."""
 
     instance: str
-    first_place: int
+    first_line: int
     first_ns: int
-    last_place: int
+    last_line: int
     last_ns: int
 
 
@@ -82,10 +82,10 @@ def read_lines(path: Path) -> list[Line]:
     """All lines of the file. Raises ValueError for a line that no witness writes."""
     lines = []
     for number, text in enumerate(path.read_text().splitlines(), 1) if path.exists() else ():
-        words = text.split()
-        if len(words) != 5:
+        fields = text.split()
+        if len(fields) != 5:
             raise ValueError(f"{path}, line {number}: {text!r} was not written in one piece")
-        name, node, instance, word, at_ns = words
+        name, node, instance, word, at_ns = fields
         lines.append(Line(name=name, node=node, instance=instance, word=word, at_ns=int(at_ns)))
     return lines
 
@@ -95,44 +95,44 @@ def check_overlaps(lines: Sequence[Line], pauses: Iterable[Pause] = ()) -> Overl
     by_node: dict[str, list[Pause]] = {}
     for pause in pauses:
         by_node.setdefault(pause.node, []).append(pause)
-    lives: dict[str, dict[str, _Instance]] = {}
-    waking = 0
-    for place, line in enumerate(lines, 1):
-        known = lives.setdefault(line.name, {})
-        life = known.get(line.instance)
-        if life is None:
-            known[line.instance] = _Instance(line.instance, place, line.at_ns, place, line.at_ns)
+    instances_seen: dict[str, dict[str, _Instance]] = {}
+    after_resume = 0
+    for position, line in enumerate(lines, 1):
+        known = instances_seen.setdefault(line.name, {})
+        seen = known.get(line.instance)
+        if seen is None:
+            known[line.instance] = _Instance(line.instance, position, line.at_ns, position, line.at_ns)
         elif any(
-            pause.from_ns >= life.first_ns and _in_resume_grace(pause, line) for pause in by_node.get(line.node, ())
+            pause.from_ns >= seen.first_ns and _in_resume_grace(pause, line) for pause in by_node.get(line.node, ())
         ):
-            waking += 1
+            after_resume += 1
         else:
-            life.last_place, life.last_ns = place, line.at_ns
-    found = [overlap for name, known in lives.items() for overlap in _overlaps_of(name, list(known.values()))]
-    count = sum(map(len, lives.values()))
-    return OverlapVerdict(lines=len(lines), instances=count, waking=waking, overlaps=tuple(found))
+            seen.last_line, seen.last_ns = position, line.at_ns
+    found = [overlap for name, known in instances_seen.items() for overlap in _overlaps_of(name, list(known.values()))]
+    count = sum(map(len, instances_seen.values()))
+    return OverlapVerdict(lines=len(lines), instances=count, after_resume=after_resume, overlaps=tuple(found))
 
 
 def _in_resume_grace(pause: Pause, line: Line) -> bool:
     return pause.from_ns <= line.at_ns <= pause.to_ns + RESUME_GRACE_NS
 
 
-def _overlaps_of(name: str, lives: list[_Instance]) -> list[Overlap]:
+def _overlaps_of(name: str, instances_seen: list[_Instance]) -> list[Overlap]:
     """In order of their first lines, each against the longest one before it."""
     found = []
     longest: _Instance | None = None
-    for life in sorted(lives, key=lambda each: each.first_place):
-        if longest is not None and life.first_place < longest.last_place:
-            until_ns = min(life.last_ns, longest.last_ns)
+    for seen in sorted(instances_seen, key=lambda each: each.first_line):
+        if longest is not None and seen.first_line < longest.last_line:
+            until_ns = min(seen.last_ns, longest.last_ns)
             found.append(
                 Overlap(
                     name=name,
                     first=longest.instance,
-                    second=life.instance,
-                    at_line=life.first_place,
-                    for_ms=max(0, until_ns - life.first_ns) // 1_000_000,
+                    second=seen.instance,
+                    at_line=seen.first_line,
+                    for_ms=max(0, until_ns - seen.first_ns) // 1_000_000,
                 )
             )
-        if longest is None or life.last_place > longest.last_place:
-            longest = life
+        if longest is None or seen.last_line > longest.last_line:
+            longest = seen
     return found

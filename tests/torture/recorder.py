@@ -25,18 +25,18 @@ def main() -> None:
     output = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644)
     instance = f"{node}-{_now_ns()}"
 
-    def say(word: str) -> None:
+    def log(word: str) -> None:
         os.write(output, f"{name} {node} {instance} {word} {_now_ns()}\n".encode())
 
     def end(_number: int, _frame: FrameType | None) -> None:
-        say("end")
+        log("end")
         os._exit(0)
 
     signal.signal(signal.SIGTERM, end)
-    say("start")
+    log("start")
     while True:
         time.sleep(INTERVAL_S)
-        say("alive")
+        log("alive")
 
 
 def _now_ns() -> int:

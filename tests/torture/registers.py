@@ -127,7 +127,7 @@ class _Search:
             return
         self._under_way[operation.number] = operation
         if _is_read_only(operation):
-            self._states = {self._with_looks(state) for state in self._states}
+            self._states = {self._with_reads(state) for state in self._states}
 
     def end(self, operation: Operation) -> bool:
         """It has taken effect by now, in every state that remains. False: in none."""
@@ -163,23 +163,23 @@ class _Search:
         if operation.number in done:
             return
         if _allows(operation, value):
-            yield self._with_looks((_after(operation, value), done | {operation.number}))
+            yield self._with_reads((_after(operation, value), done | {operation.number}))
             return
-        for needed in self._that_could_help(operation, self._unknown):
+        for needed in self._enabling_writes(operation, self._unknown):
             for between, done_between in self._apply(state, needed):
                 if operation.number in done_between:
                     yield between, done_between
                 elif _allows(operation, between):
-                    yield self._with_looks((_after(operation, between), done_between | {operation.number}))
+                    yield self._with_reads((_after(operation, between), done_between | {operation.number}))
 
-    def _with_looks(self, state: State) -> State:
+    def _with_reads(self, state: State) -> State:
         """The state, with all that only looks and fits there."""
         value, done = state
-        looks = [one.number for one in self._under_way.values() if _is_read_only(one) and _allows(one, value)]
-        return (value, done.union(looks)) if looks else state
+        reads = [one.number for one in self._under_way.values() if _is_read_only(one) and _allows(one, value)]
+        return (value, done.union(reads)) if reads else state
 
     @staticmethod
-    def _that_could_help(operation: Operation, unknown: Mapping[str | None, Operation]) -> Iterable[Operation]:
+    def _enabling_writes(operation: Operation, unknown: Mapping[str | None, Operation]) -> Iterable[Operation]:
         if operation.outcome is Outcome.DIFFERENT:
             return list(unknown.values())
         wanted = operation.value if operation.kind is Kind.READ else operation.expected

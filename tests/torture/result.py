@@ -27,9 +27,9 @@ class Result:
     faults: Mapping[str, int]
     registers: Sequence[Verdict]
     appended: AppendVerdict
-    witnessed: OverlapVerdict
+    recorded: OverlapVerdict
     recoveries_s: Sequence[float]
-    ends: Mapping[str, int]
+    exits: Mapping[str, int]
     """How often services ended, by what explains it."""
     findings: Sequence[str]
     """Whatever else went wrong."""
@@ -43,7 +43,7 @@ class Result:
     def good(self) -> bool:
         """Whether every promise was kept."""
         kept = all(verdict.linearizable for verdict in self.registers) and self.appended.good
-        return kept and not self.witnessed.overlaps and not self.findings
+        return kept and not self.recorded.overlaps and not self.findings
 
 
 def show(console: Console, result: Result) -> None:
@@ -91,20 +91,20 @@ def _invariants(result: Result) -> Table:
     table.add_column("broken", justify="right")
     broken = sum(verdict.linearizable is False for verdict in result.registers)
     undecided = sum(verdict.linearizable is None for verdict in result.registers)
-    appended, witnessed = result.appended, result.witnessed
+    appended, recorded = result.appended, result.recorded
     rows = (
         ("acknowledged appends lost", appended.acknowledged, len(appended.lost)),
         ("appends there twice", appended.acknowledged, len(appended.twice)),
-        ("appends there that were not made", appended.acknowledged, len(appended.ghosts)),
+        ("appends there that were not made", appended.acknowledged, len(appended.phantoms)),
         ("registers not linearizable", len(result.registers), broken),
         ("registers not decided", len(result.registers), undecided),
-        ("resources online twice (instances overlapping)", witnessed.instances, len(witnessed.overlaps)),
-        ("services that ended of themselves, and other findings", sum(result.ends.values()), len(result.findings)),
+        ("resources online twice (instances overlapping)", recorded.instances, len(recorded.overlaps)),
+        ("services that ended of themselves, and other findings", sum(result.exits.values()), len(result.findings)),
     )
     for what, tried, count in rows:
         table.add_row(what, str(tried), str(count), style="bold red" if count else "")
-    ends = ", ".join(f"{count} {why}" for why, count in sorted(result.ends.items())) or "none"
-    table.caption = f"services ended: {ends}; {witnessed.waking} lines of resources that woke with their machine"
+    exits = ", ".join(f"{count} {why}" for why, count in sorted(result.exits.items())) or "none"
+    table.caption = f"services ended: {exits}; {recorded.after_resume} lines of resources that woke with their machine"
     return table
 
 
@@ -115,11 +115,11 @@ def problems(result: Result) -> Iterable[str]:
         yield f"register {verdict.key}: {verdict.because}"
         for one in verdict.around:
             yield f"    {one.number}: {one.begun_ns}..{one.ended_ns} {describe(one)}"
-    entries = {"lost": result.appended.lost, "twice": result.appended.twice, "ghosts": result.appended.ghosts}
+    entries = {"lost": result.appended.lost, "twice": result.appended.twice, "ghosts": result.appended.phantoms}
     for what, names in entries.items():
         if names:
             yield f"appends {what}: {', '.join(names[:SHOWN_MAX])}"
-    for overlap in result.witnessed.overlaps[:SHOWN_MAX]:
+    for overlap in result.recorded.overlaps[:SHOWN_MAX]:
         yield (
             f"{overlap.name} was online as {overlap.first} and as {overlap.second} at once, for {overlap.for_ms} ms,"
             f" from line {overlap.at_line}"

@@ -58,69 +58,69 @@ class Plan:
 class Run:
     """The parts of one run, in the thread that owns the lab."""
 
-    def __init__(self, plan: Plan, lab: Lab, disks: dict[str, SmallDisk], say: Callable[[str], None]) -> None:
+    def __init__(self, plan: Plan, lab: Lab, disks: dict[str, SmallDisk], log: Callable[[str], None]) -> None:
         self._plan = plan
         self._lab = lab
-        self._say = say
-        self._chance = random.Random(plan.seed)
+        self._log = log
+        self._rng = random.Random(plan.seed)
         self._sockets = {node.name: str(node.socket) for node in lab.nodes}
         self._observer = Observer(self._sockets)
-        self._keeper = Supervisor(lab, disks, random.Random(self._chance.random()))
+        self._supervisor = Supervisor(lab, disks, random.Random(self._rng.random()))
         self._data = [f"DATA{number}" for number in range(1, GROUPS + 1)]
-        self._witnesses = [f"WITNESS{number}" for number in range(1, RECORDERS_PER_NODE * plan.nodes + 1)]
-        self.witness_file = lab.folder / "witness.txt"
+        self._recorders = [f"WITNESS{number}" for number in range(1, RECORDERS_PER_NODE * plan.nodes + 1)]
+        self.recorder_file = lab.folder / "witness.txt"
         self.history_file = lab.folder / "history.jsonl"
         self._findings: list[str] = []
         self._stop = threading.Event()
-        self._askers: list[ClientThread] = []
+        self._clients: list[ClientThread] = []
 
     def whole(self) -> Result:
         """Everything, in order."""
         self._form()
         nemesis = Nemesis(
-            self._keeper,
+            self._supervisor,
             kinds=self._plan.kinds,
-            chance=random.Random(self._chance.random()),
-            recovered=lambda: self._observer.missing(self._witnesses),
-            say=self._say,
+            rng=random.Random(self._rng.random()),
+            recovered=lambda: self._observer.missing(self._recorders),
+            log=self._log,
         )
         begun_s = time.monotonic()
-        self._make_askers()
+        self._start_clients()
         try:
-            self._rage(nemesis, begun_s)
+            self._inject_faults(nemesis, begun_s)
         finally:
             self._stop.set()
             seconds = time.monotonic() - begun_s
             nemesis.stop()
-        self._come_to_rest(nemesis)
+        self._recover(nemesis)
         final = self._final_lists()
         self._observer.close()
-        return self._judge(nemesis, seconds, final)
+        return self._check(nemesis, seconds, final)
 
     # --- forming ----------------------------------------------------------------------------------------------------
 
     def _form(self) -> None:
         cluster = Cluster(self._lab)
-        self._say(f"{self._plan.nodes} machines form a cluster (timing profile {self._plan.profile!r})")
+        self._log(f"{self._plan.nodes} machines form a cluster (timing profile {self._plan.profile!r})")
         cluster.form(self._plan.profile)
         for group in self._data:
             cluster.command("group", group, "/create")
-        for number, group in enumerate(self._witnesses):
-            self._make_witness(cluster, group, self._lab.nodes[number % len(self._lab.nodes)])
+        for number, group in enumerate(self._recorders):
+            self._make_recorder(cluster, group, self._lab.nodes[number % len(self._lab.nodes)])
         missing = ""
 
         def whole() -> bool:
             nonlocal missing
-            missing = self._observer.missing(self._witnesses)
+            missing = self._observer.missing(self._recorders)
             return not missing
 
         eventually(whole, "the cluster is whole before the first fault", timeout_s=STEP_TIMEOUT_S)
 
-    def _make_witness(self, cluster: Cluster, group: str, home: Node) -> None:
+    def _make_recorder(self, cluster: Cluster, group: str, home: Node) -> None:
         """A group that may fail over as often as it must, with one resource that may be restarted as often."""
         resource = f"{group} Program"
-        program = f"{sys.executable} -I -S {recorder.__file__} {self.witness_file} {group}"
-        for words in (
+        program = f"{sys.executable} -I -S {recorder.__file__} {self.recorder_file} {group}"
+        for args in (
             ("group", group, "/create"),
             ("group", group, "/prop", "FailoverThreshold=1000000"),
             ("res", resource, "/create", f"/group:{group}", "/type:Generic Application"),
@@ -128,58 +128,58 @@ class Run:
             ("res", resource, "/prop", "RestartThreshold=1000000"),
             ("group", group, f"/online:{home.name}"),
         ):
-            cluster.command(*words)
+            cluster.command(*args)
 
     # --- the run ----------------------------------------------------------------------------------------------------
 
-    def _make_askers(self) -> None:
+    def _start_clients(self) -> None:
         run, numbers = uuid.uuid4().hex[:12], count(1)
         for number in range(1, self._plan.clients + 2):
             common: dict[str, Any] = {
                 "sockets": self._sockets,
-                "chance": random.Random(self._chance.random()),
+                "chance": random.Random(self._rng.random()),
                 "numbers": numbers,
                 "stop": self._stop,
                 "run": run,
                 "think_s": self._plan.think_s,
             }
             if number <= self._plan.clients:
-                self._askers.append(Client(number, groups=self._data, **common))
+                self._clients.append(Client(number, groups=self._data, **common))
             else:
-                self._askers.append(Administrator(number, groups=self._witnesses, **common))
-        for asker in self._askers:
-            asker.start()
+                self._clients.append(Administrator(number, groups=self._recorders, **common))
+        for client in self._clients:
+            client.start()
 
-    def _rage(self, nemesis: Nemesis, begun_s: float) -> None:
-        tell_s = begun_s + PROGRESS_INTERVAL_S
+    def _inject_faults(self, nemesis: Nemesis, begun_s: float) -> None:
+        progress_s = begun_s + PROGRESS_INTERVAL_S
         while (now_s := time.monotonic()) < begun_s + self._plan.seconds:
-            self._keeper.tick()
+            self._supervisor.tick()
             nemesis.tick()
-            if now_s >= tell_s:
-                tell_s = now_s + PROGRESS_INTERVAL_S
-                count_ = sum(len(asker.history) for asker in self._askers)
-                self._say(f"{count_} operations, {sum(nemesis.counts.values())} faults")
+            if now_s >= progress_s:
+                progress_s = now_s + PROGRESS_INTERVAL_S
+                count_ = sum(len(client.history) for client in self._clients)
+                self._log(f"{count_} operations, {sum(nemesis.counts.values())} faults")
             if nemesis.stuck:
                 break
             time.sleep(TICK_S)
 
-    def _come_to_rest(self, nemesis: Nemesis) -> None:
+    def _recover(self, nemesis: Nemesis) -> None:
         """Everything is healed, the clients end, and the cluster must become whole and of one mind."""
-        self._say("everything is healed; the cluster comes to rest")
-        self._keeper.heal_all()
-        for asker in self._askers:
-            self._keeper.wait(lambda asker=asker: not asker.is_alive(), 60)  # type: ignore[misc]
-            if asker.is_alive():
-                self._findings.append(f"{asker.name} did not end: it still waits for an answer")
+        self._log("everything is healed; the cluster comes to rest")
+        self._supervisor.heal_all()
+        for client in self._clients:
+            self._supervisor.wait(lambda client=client: not client.is_alive(), 60)  # type: ignore[misc]
+            if client.is_alive():
+                self._findings.append(f"{client.name} did not end: it still waits for an answer")
         missing = ""
 
         def whole() -> bool:
             nonlocal missing
-            missing = self._observer.missing(self._witnesses)
+            missing = self._observer.missing(self._recorders)
             return not missing
 
         begun_s = time.monotonic()
-        if self._keeper.wait(whole, RECOVERY_LIMIT_S):
+        if self._supervisor.wait(whole, RECOVERY_LIMIT_S):
             nemesis.recoveries_s.append(time.monotonic() - begun_s)
         else:
             self._findings.append(f"not whole {RECOVERY_LIMIT_S:.0f} s after everything was healed: {missing}")
@@ -189,7 +189,7 @@ class Run:
             shown.update(self._observer.fingerprints())
             return len(set(shown.values())) == 1
 
-        if not self._keeper.wait(agree, AGREEMENT_TIMEOUT_S):
+        if not self._supervisor.wait(agree, AGREEMENT_TIMEOUT_S):
             self._findings.append(f"the nodes' configurations differ: {shown}")
 
     def _final_lists(self) -> dict[str, str | None]:
@@ -210,7 +210,7 @@ class Run:
                     why[node] = str(problem)
             return len(seen) == len(self._sockets)
 
-        if not self._keeper.wait(answered, AGREEMENT_TIMEOUT_S):
+        if not self._supervisor.wait(answered, AGREEMENT_TIMEOUT_S):
             silent = [node for node in self._sockets if node not in seen]
             self._findings += [f"{node} does not show its lists: {why.get(node, 'no answer')}" for node in silent]
         first = next(iter(seen.values()), {})
@@ -219,13 +219,13 @@ class Run:
 
     # --- judging ----------------------------------------------------------------------------------------------------
 
-    def _judge(self, nemesis: Nemesis, seconds: float, final: dict[str, str | None]) -> Result:
-        self._say("the histories are checked")
-        operations = sorted((one for asker in self._askers for one in asker.history), key=lambda one: one.number)
+    def _check(self, nemesis: Nemesis, seconds: float, final: dict[str, str | None]) -> Result:
+        self._log("the histories are checked")
+        operations = sorted((one for client in self._clients for one in client.history), key=lambda one: one.number)
         write_history(self.history_file, operations)
         self._findings += nemesis.stuck
-        self._findings += _first_few([line for asker in self._askers for line in asker.strange])
-        for end in self._keeper.ends:
+        self._findings += _first_few([line for client in self._clients for line in client.unexpected])
+        for end in self._supervisor.exits:
             if not end.because:
                 self._findings.append(f"the service of {end.node} ended of itself with code {end.code}")
         for node in self._lab.nodes:
@@ -236,9 +236,9 @@ class Run:
             faults=nemesis.counts,
             registers=list(check_registers(operations)),
             appended=check_appends(operations, final),
-            witnessed=check_overlaps(read_lines(self.witness_file), nemesis.pauses),
+            recorded=check_overlaps(read_lines(self.recorder_file), nemesis.pauses),
             recoveries_s=nemesis.recoveries_s,
-            ends=Counter(end.because or "unexplained" for end in self._keeper.ends),
+            exits=Counter(end.because or "unexplained" for end in self._supervisor.exits),
             findings=self._findings,
         )
 
@@ -254,12 +254,12 @@ def check_registers(operations: Iterable[Operation]) -> Iterator[Verdict]:
 
 
 @contextmanager
-def small_disks(folder: Path, count_: int) -> Iterator[dict[str, SmallDisk]]:
+def small_disks(directory: Path, count_: int) -> Iterator[dict[str, SmallDisk]]:
     """File systems for the data folders of the last machines; made before the machines, gone after them."""
     disks: dict[str, SmallDisk] = {}
     try:
         for number in range(1, count_ + 1):
-            disks[f"NODE{number}"] = SmallDisk(folder / f"n{number}" / "data")
+            disks[f"NODE{number}"] = SmallDisk(directory / f"n{number}" / "data")
         yield disks
     finally:
         for disk in disks.values():

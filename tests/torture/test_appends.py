@@ -16,7 +16,7 @@ def test_everything_acknowledged_is_there_once() -> None:
     operations = [append("a"), append("b"), append("c", Outcome.UNKNOWN), append("d", Outcome.UNKNOWN)]
     operations += [append("e", Outcome.DIFFERENT), append("f", Outcome.FAILED)]
     found = check_appends(operations, {"l/1": "a c", "l/2": "b", "l/3": None})
-    assert AppendVerdict(acknowledged=2, lost=(), twice=(), ghosts=()) == found
+    assert AppendVerdict(acknowledged=2, lost=(), twice=(), phantoms=()) == found
     assert found.good
 
 
@@ -38,5 +38,5 @@ def test_an_entry_that_should_not_be_there_is_found() -> None:
     """It was refused, it failed, or nobody ever sent it."""
     operations = [append("a", Outcome.DIFFERENT), append("b", Outcome.FAILED)]
     found = check_appends(operations, {"l/1": "a b z"})
-    assert {"a", "b", "z"} == set(found.ghosts)
+    assert {"a", "b", "z"} == set(found.phantoms)
     assert not found.good

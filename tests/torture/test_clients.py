@@ -58,7 +58,7 @@ def client(access: Scripted, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
             groups=[GROUP],
             run="a-long-run",
             sockets={"NODE1": str(path), "NODE2": str(tmp_path / "nothing.sock")},
-            chance=random.Random(1),
+            rng=random.Random(1),
             numbers=itertools.count(1),
             stop=threading.Event(),
         )
@@ -94,7 +94,7 @@ def test_what_may_have_been_done_stays_unknown(
     access.answers = [*answers, *[NO_QUORUM] * 10_000]
     client.write(GROUP)
     assert outcome is last(client).outcome
-    assert [] == client.strange
+    assert [] == client.unexpected
 
 
 def test_a_read_is_never_unknown(client: Client, access: Scripted, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -110,13 +110,13 @@ def test_answers_that_no_fault_explains_are_noted(
     monkeypatch.setattr(clients, "RETRY_TIMEOUT_S", 0.1)
     access.answers = [reports.group_not_found("X")]
     client.write(GROUP)
-    assert "group-not-found" in client.strange[0]
+    assert "group-not-found" in client.unexpected[0]
 
 
 def test_a_refused_expectation_is_a_decision(client: Client) -> None:
     client.read_register(GROUP)
     client._seen[GROUP] = "never there"
-    client._chance.random = lambda: 1.0  # type: ignore[method-assign]
+    client._rng.random = lambda: 1.0  # type: ignore[method-assign]
     client.swap(GROUP)
     assert (Kind.SWAP, Outcome.DIFFERENT) == (last(client).kind, last(client).outcome)
 

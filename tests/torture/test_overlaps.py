@@ -72,7 +72,7 @@ PAUSE = Pause(node="A", from_ns=2 * STEP_NS + 1, to_ns=114 * STEP_NS)
 
 def test_a_line_right_after_a_pause_of_the_machine_is_counted_apart() -> None:
     found = check_overlaps(lines(WOKEN), [PAUSE])
-    assert (1, ()) == (found.waking, found.overlaps)
+    assert (1, ()) == (found.after_resume, found.overlaps)
 
 
 @pytest.mark.parametrize(

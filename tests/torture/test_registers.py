@@ -114,8 +114,8 @@ def respects_real_time(order: Sequence[Operation]) -> bool:
     """No operation stands before one that had ended when it began."""
     return not any(
         earlier.begun_ns > later.ended_ns and later.outcome is not UNKNOWN
-        for place, earlier in enumerate(order)
-        for later in order[place + 1 :]
+        for position, earlier in enumerate(order)
+        for later in order[position + 1 :]
     )
 
 
@@ -133,17 +133,17 @@ def is_legal_order(order: Sequence[Operation]) -> bool:
     return True
 
 
-def small_history(chance: random.Random) -> list[Operation]:
+def small_history(rng: random.Random) -> list[Operation]:
     """A few operations of three clients on a register that works, or not quite."""
     operations: list[Operation] = []
     free_ns = [0, 0, 0]
     values = ["0"]
-    for number in range(chance.randrange(2, 7)):
-        client = chance.randrange(3)
-        begun_ns = free_ns[client] + chance.randrange(4)
-        free_ns[client] = ended_ns = begun_ns + chance.randrange(1, 6)
-        kind = chance.choice([Kind.READ, Kind.WRITE, Kind.SWAP])
-        value = chance.choice(values) if kind is Kind.READ else f"v{number}"
+    for number in range(rng.randrange(2, 7)):
+        client = rng.randrange(3)
+        begun_ns = free_ns[client] + rng.randrange(4)
+        free_ns[client] = ended_ns = begun_ns + rng.randrange(1, 6)
+        kind = rng.choice([Kind.READ, Kind.WRITE, Kind.SWAP])
+        value = rng.choice(values) if kind is Kind.READ else f"v{number}"
         operations.append(
             Operation(
                 number=number,
@@ -153,8 +153,8 @@ def small_history(chance: random.Random) -> list[Operation]:
                 begun_ns=begun_ns,
                 ended_ns=ended_ns,
                 value=value,
-                expected=chance.choice(values) if kind is Kind.SWAP else None,
-                outcome=chance.choice([ACK, ACK, ACK, UNKNOWN, DIFFERENT if kind is Kind.SWAP else ACK]),
+                expected=rng.choice(values) if kind is Kind.SWAP else None,
+                outcome=rng.choice([ACK, ACK, ACK, UNKNOWN, DIFFERENT if kind is Kind.SWAP else ACK]),
             )
         )
         if kind is not Kind.READ:
@@ -164,30 +164,30 @@ def small_history(chance: random.Random) -> list[Operation]:
 
 def test_it_agrees_with_trying_every_order() -> None:
     """On some hundred small histories, of which a good part is impossible."""
-    chance = random.Random(7)
+    rng = random.Random(7)
     found = {True: 0, False: 0}
     for _ in range(600):
-        operations = small_history(chance)
+        operations = small_history(rng)
         expected = by_brute_force(operations)
         assert linearizable(operations) is expected, operations
         found[expected] += 1
     assert min(found.values()) > 100, found
 
 
-def simulated(count: int, clients: int, chance: random.Random) -> list[Operation]:
+def simulated(count: int, clients: int, rng: random.Random) -> list[Operation]:
     """A long history of a register that works: each operation takes effect at a moment drawn between its ends."""
     moments = []
     for client in range(clients):
         at = 0
         for _ in range(count // clients):
-            begun = at + chance.randrange(1, 50)
-            at = begun + chance.randrange(2, 200)
-            moments.append((chance.randrange(begun + 1, at + 1), begun, at, client))
+            begun = at + rng.randrange(1, 50)
+            at = begun + rng.randrange(2, 200)
+            moments.append((rng.randrange(begun + 1, at + 1), begun, at, client))
     value, operations = "0", []
     for number, (_, begun, ended, client) in enumerate(sorted(moments)):
-        kind = chance.choice([Kind.READ, Kind.WRITE, Kind.SWAP])
-        lost = chance.random() < 0.02
-        expected = value if chance.random() < 0.8 else "never"
+        kind = rng.choice([Kind.READ, Kind.WRITE, Kind.SWAP])
+        lost = rng.random() < 0.02
+        expected = value if rng.random() < 0.8 else "never"
         written = value if kind is Kind.READ else f"v{number}"
         wins = kind is Kind.WRITE or (kind is Kind.SWAP and expected == value)
         outcome = UNKNOWN if lost else DIFFERENT if kind is Kind.SWAP and not wins else ACK
@@ -204,7 +204,7 @@ def simulated(count: int, clients: int, chance: random.Random) -> list[Operation
                 outcome=outcome,
             )
         )
-        if wins and not (lost and chance.random() < 0.5):
+        if wins and not (lost and rng.random() < 0.5):
             value = written
     return operations
 

@@ -25,9 +25,9 @@ needs_namespaces = pytest.mark.skipif(
 )
 
 
-def torture(*words: str, tmp_path: Path) -> subprocess.CompletedProcess[str]:
+def torture(*args: str, tmp_path: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [REPOSITORY / "script" / "torture", *words],
+        [REPOSITORY / "script" / "torture", *args],
         capture_output=True,
         text=True,
         timeout=LIMIT_S,
@@ -57,8 +57,8 @@ def test_a_short_run_keeps_every_promise() -> None:
         good = {one.kind for one in operations if one.outcome is Outcome.ACKNOWLEDGED}
         assert set(Kind) == good
         assert all(verdict.linearizable for verdict in check_registers(operations))
-        witnessed = check_overlaps(read_lines(kept / "witness.txt"))
-        assert witnessed.instances > 3, "no resource was ever moved"
+        recorded = check_overlaps(read_lines(kept / "witness.txt"))
+        assert recorded.instances > 3, "no resource was ever moved"
         assert [kept] == list(tmp_path.iterdir()), "the run left something behind"
 
 
@@ -76,8 +76,8 @@ def test_all_faults_are_asked_for_unless_some_are_named() -> None:
         ["--minutes", "0"],
     ],
 )
-def test_options_that_make_no_sense_are_refused(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+def test_options_that_make_no_sense_are_refused(args: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as ended:
-        parse(words)
+        parse(args)
     assert 2 == ended.value.code
-    assert words[0] in capsys.readouterr().err
+    assert args[0] in capsys.readouterr().err

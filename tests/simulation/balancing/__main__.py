@@ -24,9 +24,9 @@ def main() -> int:
     if arguments.mutations:
         return _mutations(arguments.jobs)
     if arguments.seed is not None:
-        ending = run_scenario(draw_scenario(arguments.seed))
-        print(f"seed {arguments.seed}: {ending.plot}", *ending.words, ending.what or "It ended well.", sep="\n")
-        return bool(ending.rule)
+        result = run_scenario(draw_scenario(arguments.seed))
+        print(f"seed {arguments.seed}: {result.scenario}", *result.trace, result.what or "It ended well.", sep="\n")
+        return bool(result.rule)
     first, _, last = arguments.seeds.partition("..")
     return _sweep(range(int(first), int(last or first) + 1), arguments.jobs)
 
@@ -37,21 +37,21 @@ def _run_seed(seed: int) -> RunResult:
 
 def _sweep(seeds: range, jobs: int) -> int:
     began_s = time.monotonic()
-    broken: Counter[str] = Counter()
+    violations: Counter[str] = Counter()
     settled: dict[int, int] = {}
     with multiprocessing.Pool(jobs) as pool:
-        for ending in pool.imap_unordered(_run_seed, seeds, chunksize=20):
-            if ending.rule:
-                broken[ending.rule] += 1
-                print(f"seed {ending.plot.seed}: {ending.what}")
-            settled[ending.plot.period_ms] = max(settled.get(ending.plot.period_ms, 0), ending.settled_ms)
+        for result in pool.imap_unordered(_run_seed, seeds, chunksize=20):
+            if result.rule:
+                violations[result.rule] += 1
+                print(f"seed {result.scenario.seed}: {result.what}")
+            settled[result.scenario.period_ms] = max(settled.get(result.scenario.period_ms, 0), result.settled_ms)
     took_s = time.monotonic() - began_s
     print(
-        f"{len(seeds)} stories in {took_s:.0f} s ({len(seeds) / took_s:.0f} a second); broken promises: {dict(broken)}"
+        f"{len(seeds)} stories in {took_s:.0f} s ({len(seeds) / took_s:.0f} a second); broken promises: {dict(violations)}"
     )
     for period_ms, slowest_ms in sorted(settled.items()):
         print(f"period {period_ms} ms: settled after at most {slowest_ms} ms")
-    return bool(broken)
+    return bool(violations)
 
 
 def _detect(name: str) -> tuple[str, RunResult | None]:
@@ -61,9 +61,9 @@ def _detect(name: str) -> tuple[str, RunResult | None]:
 def _mutations(jobs: int) -> int:
     missed = 0
     with multiprocessing.Pool(jobs) as pool:
-        for name, ending in pool.imap(_detect, [mutation.name for mutation in MUTATIONS]):
-            missed += ending is None
-            print(f"{name:32} {'not caught' if ending is None else f'seed {ending.plot.seed}: {ending.rule}'}")
+        for name, result in pool.imap(_detect, [mutation.name for mutation in MUTATIONS]):
+            missed += result is None
+            print(f"{name:32} {'not caught' if result is None else f'seed {result.scenario.seed}: {result.rule}'}")
     return bool(missed)
 
 

@@ -49,46 +49,46 @@ class InvariantChecker:
 
     # --- what is taken ----------------------------------------------------------------------------------------------
 
-    def taken(self, station: SimHost) -> dict[int, int]:
+    def taken(self, sim_host: SimHost) -> dict[int, int]:
         """For each port, the bitmap of buckets of which new connections are accepted."""
-        table = station.filtering(self._segment.now_us)
+        table = sim_host.filtering(self._segment.now_us)
         if table is None:
             return {}
         result = {}
         for port in self._probes:
-            slot = table.slots[station.slot(table, port)]
+            slot = table.slots[sim_host.slot(table, port)]
             if slot.passing is not RuleState.DISABLED:
-                result[port] = _bits(slot.owners, station.host.host)
+                result[port] = _bits(slot.owners, sim_host.host.host)
         return result
 
-    def watch(self) -> None:
+    def check(self) -> None:
         """Checks all that must hold at every moment."""
         self.checks += 1
         segment = self._segment
         taken = {}
-        for host, station in segment.stations.items():
-            table = station.filtering(segment.now_us)
+        for host, sim_host in segment.sim_hosts.items():
+            table = sim_host.filtering(segment.now_us)
             former = self._before.get(host)
             if former is not None and former[0] is table:
                 bits = former[1]
             else:
-                bits = self.taken(station)
-                self._watch_service(station, former, table, bits)
+                bits = self.taken(sim_host)
+                self._check_service(sim_host, former, table, bits)
                 self._before[host] = table, bits
             if bits:
                 taken[host] = bits
-            if not station.quorum and not station.paused and table is not None:
+            if not sim_host.quorum and not sim_host.paused and table is not None:
                 raise Violation("no quorum, no traffic", f"host {host} accepts traffic")
         for port in self._probes:
             union = 0
             for host, ports in taken.items():
                 mine = ports.get(port, 0)
                 if mine & union:
-                    self._judge_overlap(port, host, mine, taken)
+                    self._check_overlap(port, host, mine, taken)
                 union |= mine
-        self._watch_connections()
+        self._check_connections()
 
-    def _judge_overlap(self, port: int, host: HostId, mine: int, taken: dict[HostId, dict[int, int]]) -> None:
+    def _check_overlap(self, port: int, host: HostId, mine: int, taken: dict[HostId, dict[int, int]]) -> None:
         for other, ports in taken.items():
             both = mine & ports.get(port, 0)
             if other == host or not both:
@@ -107,49 +107,49 @@ class InvariantChecker:
         pair = frozenset({one, other})
         until_us = self.lease_until_us.get(pair)
         if until_us is not None:
-            late_us = PAUSED_GRACE_US if any(segment.stations[host].paused for host in pair) else 0
+            late_us = PAUSED_GRACE_US if any(segment.sim_hosts[host].paused for host in pair) else 0
             return segment.now_us < until_us + late_us
         if not self.cuts_excuse:
             return False
         if segment.is_cut(one, other):
             return True
-        mended_us = segment.heard_together_us.get(pair)
-        return mended_us is not None and segment.now_us - mended_us < self._settle_us
+        healed_us = segment.healed_at_us.get(pair)
+        return healed_us is not None and segment.now_us - healed_us < self._settle_us
 
-    def _watch_service(
+    def _check_service(
         self,
-        station: SimHost,
+        sim_host: SimHost,
         former: tuple[OwnershipTable | None, dict[int, int]] | None,
         table: OwnershipTable | None,
         bits: dict[int, int],
     ) -> None:
         """Nobody gives up a bucket without a reason."""
-        if former is None or former[0] is None or table is None or self._segment.heard_together_us:
+        if former is None or former[0] is None or table is None or self._segment.healed_at_us:
             return
         if former[0].generation != table.generation or any(link.cut for link in self._segment.links.values()):
             return
-        others = [each.table.generation for each in self._segment.stations.values() if each.table is not None]
+        others = [each.table.generation for each in self._segment.sim_hosts.values() if each.table is not None]
         if table.generation < max(others):
             # Others live by a newer map already; what they claim is theirs.
             return
         for port, had in former[1].items():
-            slot = table.slots[station.slot(table, port)]
+            slot = table.slots[sim_host.slot(table, port)]
             if had & ~bits.get(port, 0) and slot.passing is RuleState.ENABLED:
-                raise Violation("service goes on", f"host {station.host.host} gave up buckets of port {port}")
+                raise Violation("service goes on", f"host {sim_host.host.host} gave up buckets of port {port}")
 
     # --- connections ------------------------------------------------------------------------------------------------
 
-    def _watch_connections(self) -> None:
+    def _check_connections(self) -> None:
         segment = self._segment
         lost = []
         for connection in segment.connections:
-            keeper = segment.stations[connection.host]
-            table = keeper.filtering(segment.now_us)
-            if table is None or connection.life != keeper.life:
+            holder = segment.sim_hosts[connection.host]
+            table = holder.filtering(segment.now_us)
+            if table is None or connection.incarnation != holder.incarnation:
                 # Its host stopped, or was silent for too long: then connections are lost, as in the original.
                 lost.append(connection)
                 continue
-            slot = table.slots[keeper.slot(table, connection.port)]
+            slot = table.slots[holder.slot(table, connection.port)]
             if slot.passing is RuleState.DISABLED:
                 lost.append(connection)
                 continue
@@ -159,8 +159,8 @@ class InvariantChecker:
                     "connections stay",
                     f"host {connection.host} forgot one of port {connection.port}, bucket {connection.bucket}",
                 )
-            for other in segment.stations.values():
-                if other is keeper or self._excused(keeper.host.host, other.host.host):
+            for other in segment.sim_hosts.values():
+                if other is holder or self._excused(holder.host.host, other.host.host):
                     continue
                 theirs = other.filtering(segment.now_us)
                 if theirs is None:
@@ -182,16 +182,16 @@ class InvariantChecker:
         """Why the hosts have not settled yet, or nothing."""
         segment = self._segment
         views = {}
-        for host, station in segment.stations.items():
-            if not station.alive:
+        for host, sim_host in segment.sim_hosts.items():
+            if not sim_host.alive:
                 return f"host {host} is down"
-            views[host] = station.machine.view(station.clock(segment.now_us))
+            views[host] = sim_host.machine.view(sim_host.clock(segment.now_us))
         for host, view in views.items():
             if not view.state.startswith("converged"):
                 return f"host {host} is {view.state}: {view.because}"
-            if set(view.members) != set(segment.stations):
+            if set(view.members) != set(segment.sim_hosts):
                 return f"host {host} has converged with {view.members} only"
-            table = segment.stations[host].table
+            table = segment.sim_hosts[host].table
             if table is None or table.rules != view.rules:
                 return f"host {host} decides by former rules"
         maps = {(view.generation, view.maps) for view in views.values()}
@@ -201,24 +201,24 @@ class InvariantChecker:
         for port in self._probes:
             union = 0
             wanted = full
-            for station in segment.stations.values():
-                table = station.filtering(segment.now_us)
+            for sim_host in segment.sim_hosts.values():
+                table = sim_host.filtering(segment.now_us)
                 if table is None:
-                    return f"the filter of host {station.host.host} takes nothing"
-                slot = station.slot(table, port)
+                    return f"the filter of host {sim_host.host.host} takes nothing"
+                slot = sim_host.slot(table, port)
                 if slot < len(table.rules) and table.rules[slot].mode is FilteringMode.DISABLED:
                     wanted = 0
-                union |= self.taken(station).get(port, 0)
+                union |= self.taken(sim_host).get(port, 0)
             weighted = any(view.weights[self._slot_of(port)] for view in views.values())
             if union != (wanted if weighted else 0):
                 return f"port {port}: {wanted.bit_count() - union.bit_count()} buckets are taken by nobody"
         return ""
 
     def _slot_of(self, port: int) -> int:
-        station = next(iter(self._segment.stations.values()))
-        table = station.table
+        sim_host = next(iter(self._segment.sim_hosts.values()))
+        table = sim_host.table
         assert table is not None
-        return station.slot(table, port)
+        return sim_host.slot(table, port)
 
 
 def _bits(owners: tuple[int, ...], host: HostId) -> int:

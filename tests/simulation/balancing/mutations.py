@@ -27,7 +27,7 @@ class Mutation:
     """One way to break the product."""
 
     name: str
-    what: str
+    description: str
     """What the broken product does, in a sentence."""
     caught_as: frozenset[str]
     """The promises of the referee that count as noticed."""
@@ -59,98 +59,98 @@ def _only_ends_standby(self: Arbiter, host: HostId) -> None:
 MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="takes at once",
-        what="A host takes what it gains without waiting for the former owner's word.",
+        description="A host takes what it gains without waiting for the former owner's word.",
         caught_as=frozenset({"one taker"}),
         broken=broken_by((Handover, "taking", _takes_at_once)),
         seeds_max=20,
     ),
     Mutation(
         name="founds at once",
-        what="A host that starts does not listen for others before it shares out.",
+        description="A host that starts does not listen for others before it shares out.",
         caught_as=frozenset({"one taker"}),
         broken=broken_by((Negotiation, "_has_listened", lambda *_: True)),
         seeds_max=40,
     ),
     Mutation(
         name="no deadman",
-        what="A host whose agent stands still goes on to take clients.",
+        description="A host whose agent stands still goes on to take clients.",
         caught_as=frozenset({"one taker"}),
         broken=broken_by((LocalHost, "deadman_ms", 1_000_000)),
         seeds_max=200,
     ),
     Mutation(
         name="deadman as long as detection",
-        what="The filter stops only when others count the host as dead, whatever was lost before.",
+        description="The filter stops only when others count the host as dead, whatever was lost before.",
         caught_as=frozenset({"one taker"}),
         broken=broken_by((LocalHost, "deadman_ms", LocalHost.detection_ms)),
         seeds_max=1_500,
     ),
     Mutation(
         name="nobody is asked",
-        what="The lowest host adopts a map without hearing that the others see what it sees.",
+        description="The lowest host adopts a map without hearing that the others see what it sees.",
         caught_as=frozenset({"one taker", "one map", "connections stay"}),
         broken=broken_by((Negotiation, "_disagreeing", lambda *_: []), (Negotiation, "_not_stable", lambda *_: [])),
         seeds_max=100,
     ),
     Mutation(
         name="yields nothing",
-        what="After a cut, hosts of both sides keep what both have.",
+        description="After a cut, hosts of both sides keep what both have.",
         caught_as=frozenset({"one taker", "connections stay"}),
         broken=broken_by((Handover, "yield_to", lambda *_: None)),
         seeds_max=1_500,
     ),
     Mutation(
         name="nothing is dirty",
-        what="The new owner of a bucket answers packets of connections that are not its own.",
+        description="The new owner of a bucket answers packets of connections that are not its own.",
         caught_as=frozenset({"connections stay"}),
         broken=broken_by((Handover, "dirty", _nothing_dirty)),
         seeds_max=100,
     ),
     Mutation(
         name="keeps nothing",
-        what="The former owner of a bucket forgets that it has connections there.",
+        description="The former owner of a bucket forgets that it has connections there.",
         caught_as=frozenset({"connections stay"}),
         broken=broken_by((Handover, "track_connections", lambda *_: None)),
         seeds_max=60,
     ),
     Mutation(
         name="believes old frames",
-        what="A heartbeat that somebody recorded counts again.",
+        description="A heartbeat that somebody recorded counts again.",
         caught_as=frozenset({"one taker", "one map", "connections stay", "service goes on"}),
         broken=broken_by((PeerTable, "is_replay", lambda *_: False)),
         seeds_max=1_500,
     ),
     Mutation(
         name="believes anybody",
-        what="Heartbeats are not authenticated.",
+        description="Heartbeats are not authenticated.",
         caught_as=frozenset({"one taker", "one map", "connections stay", "service goes on"}),
         broken=broken_by((heartbeat, "_is_signed", lambda *_: True)),
         seeds_max=1_500,
     ),
     Mutation(
         name="quorum does not matter",
-        what="A host whose node has no quorum goes on.",
+        description="A host whose node has no quorum goes on.",
         caught_as=frozenset({"no quorum, no traffic"}),
         broken=broken_by((Convergence, "_why_excluded", _ignore_quorum)),
         seeds_max=60,
     ),
     Mutation(
         name="new rules at once",
-        what="A host takes buckets of new rules while another one decides by the old rules.",
+        description="A host takes buckets of new rules while another one decides by the old rules.",
         caught_as=frozenset({"one taker", "connections stay"}),
         broken=broken_by((Handover, "_uses_same_rules", lambda *_: True)),
         seeds_max=60,
     ),
     Mutation(
         name="a member is a stranger",
-        what="A member that has promised to adopt the map, and has not been heard since, counts as one without a map.",
+        description="A member that has promised to adopt the map, and has not been heard since, counts as one without a map.",
         caught_as=frozenset({"one taker"}),
         broken=broken_by((Handover, "may_take", lambda self, peer: peer.heartbeat.generation > 0)),
         seeds_max=4_000,
     ),
     Mutation(
         name="silence means death",
-        what="A host takes the clients of a silent host without asking it over the cluster network.",
+        description="A host takes the clients of a silent host without asking it over the cluster network.",
         caught_as=frozenset({"one taker"}),
         broken=broken_by((Arbiter, "undecided", lambda *_: [])),
         seeds_max=20,
@@ -158,7 +158,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     ),
     Mutation(
         name="a grant lasts for ever",
-        what="A host relies on a grant although it has heard the granting host again since.",
+        description="A host relies on a grant although it has heard the granting host again since.",
         caught_as=frozenset({"one taker"}),
         broken=broken_by((Arbiter, "record_heartbeat", _only_ends_standby)),
         seeds_max=200,
@@ -166,7 +166,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     ),
     Mutation(
         name="grants and keeps serving",
-        what="A host grants every claim and keeps its map.",
+        description="A host grants every claim and keeps its map.",
         caught_as=frozenset({"one taker"}),
         broken=broken_by((Convergence, "_judge", lambda *_: ClaimVerdict.GRANTED)),
         seeds_max=20,
@@ -184,7 +184,7 @@ def detect(mutation: Mutation) -> RunResult | None:
     """The first story that notices; None if none does."""
     for seed in range(mutation.first_seed, mutation.first_seed + mutation.seeds_max):
         with mutation.broken():
-            ending = run_scenario(draw_scenario(seed))
-        if ending.rule in mutation.caught_as:
-            return ending
+            result = run_scenario(draw_scenario(seed))
+        if result.rule in mutation.caught_as:
+            return result
     return None

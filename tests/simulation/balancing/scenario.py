@@ -91,10 +91,10 @@ def draw_scenario(seed: int) -> Scenario:
 class RunResult:
     """How a story ended. ``rule`` is empty if it ended well."""
 
-    plot: Scenario
+    scenario: Scenario
     rule: str
     what: str
-    words: tuple[str, ...]
+    trace: tuple[str, ...]
     """What happened, with times."""
     settled_ms: int
     """How long after the end of all faults the hosts had converged."""
@@ -105,25 +105,25 @@ class RunResult:
 class ScenarioRunner:
     """Tells one plot."""
 
-    def __init__(self, plot: Scenario) -> None:
-        self.plot = plot
+    def __init__(self, scenario: Scenario) -> None:
+        self.scenario = scenario
         self.rule_states: dict[Convergence, dict[int, RuleState]] = {}
-        self.random = Random(plot.seed + 1_000_003)
-        self.words: list[str] = []
+        self.random = Random(scenario.seed + 1_000_003)
+        self.trace: list[str] = []
         self.segment = Segment(
-            random=self.random, delay_us_max=plot.delay_us_max, loss=plot.loss, duplicates=plot.duplicates
+            random=self.random, delay_us_max=scenario.delay_us_max, loss=scenario.loss, duplicates=scenario.duplicates
         )
-        self.referee = InvariantChecker(
+        self.checker = InvariantChecker(
             self.segment,
             probes=PROBES,
-            buckets=plot.buckets,
-            settle_us=settle_us(self.segment, plot.period_ms),
+            buckets=scenario.buckets,
+            settle_us=settle_us(self.segment, scenario.period_ms),
         )
-        self.segment.watch = self.referee.watch
+        self.segment.check = self.checker.check
         self.rules: tuple[PortRule, ...] = parse_rules(RULES)[0]
         self.hosts = {
             HostId(number): HostParameters(node=f"n{number}", host=HostId(number))
-            for number in range(1, plot.hosts + 1)
+            for number in range(1, scenario.hosts + 1)
         }
         self.up: set[HostId] = set(self.hosts)
         self.without_quorum: set[HostId] = set()
@@ -134,60 +134,60 @@ class ScenarioRunner:
 
     # --- what happens -----------------------------------------------------------------------------------------------
 
-    def say(self, words: str) -> None:
+    def log(self, trace: str) -> None:
         """A line for people."""
-        self.words.append(f"{self.segment.now_us / 1_000_000:8.4f} {words}")
+        self.trace.append(f"{self.segment.now_us / 1_000_000:8.4f} {trace}")
 
     def cluster_parameters(self) -> ClusterParameters:
         """As the log has them now."""
-        return parameters(self.rules, buckets=self.plot.buckets, period_ms=self.plot.period_ms)
+        return parameters(self.rules, buckets=self.scenario.buckets, period_ms=self.scenario.period_ms)
 
     def later(self, low_ms: int, high_ms: int, what: Callable[[], None]) -> None:
         """Do this within that time."""
         self.segment.at(self.segment.now_us + self.random.randint(low_ms * MS, high_ms * MS), what)
 
-    def some(self, *, alive: bool = True) -> SimHost | None:
+    def pick_host(self, *, alive: bool = True) -> SimHost | None:
         """Any host that lives, or that does not."""
-        found = [station for station in self.segment.stations.values() if station.alive == alive]
+        found = [sim_host for sim_host in self.segment.sim_hosts.values() if sim_host.alive == alive]
         return self.random.choice(found) if found else None
 
     def spread_parameters(self) -> None:
         """A change reaches every host at its own moment, as the log does."""
-        for host, station in self.segment.stations.items():
+        for host, sim_host in self.segment.sim_hosts.items():
 
-            def change(station: SimHost = station, host: HostId = host) -> None:
-                self.segment.tell(station, ParametersChanged(cluster=self.cluster_parameters(), host=self.hosts[host]))
+            def change(sim_host: SimHost = sim_host, host: HostId = host) -> None:
+                self.segment.post(sim_host, ParametersChanged(cluster=self.cluster_parameters(), host=self.hosts[host]))
 
             self.later(0, 60, change)
 
     def spread_membership(self) -> None:
         """The log says who is up; each host reads it a little later, and never an older entry after a newer one."""
-        if not self.plot.cluster:
+        if not self.scenario.cluster:
             return
         self._entry += 1
-        for host, station in self.segment.stations.items():
+        for host, sim_host in self.segment.sim_hosts.items():
             if host in self.up or host in self._admitted:
-                self._read_log(station, self._entry, frozenset(self.up))
+                self._read_log(sim_host, self._entry, frozenset(self.up))
 
-    def _read_log(self, station: SimHost, entry: int, up: frozenset[HostId]) -> None:
-        host, life = station.host.host, station.life
+    def _read_log(self, sim_host: SimHost, entry: int, up: frozenset[HostId]) -> None:
+        host, incarnation = sim_host.host.host, sim_host.incarnation
 
         def read_it() -> None:
-            if self._read.get(host, 0) < entry and station.life == life:
+            if self._read.get(host, 0) < entry and sim_host.incarnation == incarnation:
                 self._read[host] = entry
-                self.segment.tell(station, NodesUp(hosts=up))
+                self.segment.post(sim_host, NodesUp(hosts=up))
                 if host in self._admitted and host in up:
                     self._admitted.discard(host)
-                    self.segment.tell(station, QuorumChanged(held=True))
+                    self.segment.post(sim_host, QuorumChanged(held=True))
 
         self.later(0, 30, read_it)
 
-    def admit(self, station: SimHost) -> None:
+    def admit(self, sim_host: SimHost) -> None:
         """The node becomes a member again, some time from now."""
-        host, life = station.host.host, station.life
+        host, incarnation = sim_host.host.host, sim_host.incarnation
 
         def admit() -> None:
-            if station.alive and station.life == life and host not in self.without_quorum:
+            if sim_host.alive and sim_host.incarnation == incarnation and host not in self.without_quorum:
                 self.up.add(host)
                 self._admitted.add(host)
                 self.spread_membership()
@@ -195,96 +195,96 @@ class ScenarioRunner:
         self.later(60, 200, admit)
 
     def crash(self) -> None:
-        station = self.some()
-        if station is None or sum(each.alive for each in self.segment.stations.values()) < 2:
+        sim_host = self.pick_host()
+        if sim_host is None or sum(each.alive for each in self.segment.sim_hosts.values()) < 2:
             return
-        host = station.host.host
-        self.say(f"host {host} dies")
-        self.segment.crash(station)
-        if self.plot.cluster:
-            life = station.life
+        host = sim_host.host.host
+        self.log(f"host {host} dies")
+        self.segment.crash(sim_host)
+        if self.scenario.cluster:
+            incarnation = sim_host.incarnation
 
             def declare() -> None:
-                if not station.alive and station.life == life:
+                if not sim_host.alive and sim_host.incarnation == incarnation:
                     self.up.discard(host)
                     self.spread_membership()
 
             self.later(DECLARED_MS // 4, DECLARED_MS, declare)
 
     def restart(self) -> None:
-        station = self.some(alive=False)
-        if station is not None:
-            self.start_again(station)
+        sim_host = self.pick_host(alive=False)
+        if sim_host is not None:
+            self.start_again(sim_host)
 
-    def start_again(self, station: SimHost) -> None:
-        host = station.host.host
-        self.say(f"host {host} starts again")
-        self.segment.restart(station, self.cluster_parameters(), self.hosts[host], quorum=not self.plot.cluster)
-        if self.plot.cluster:
+    def start_again(self, sim_host: SimHost) -> None:
+        host = sim_host.host.host
+        self.log(f"host {host} starts again")
+        self.segment.restart(sim_host, self.cluster_parameters(), self.hosts[host], quorum=not self.scenario.cluster)
+        if self.scenario.cluster:
             # A node that returns before it was declared down is declared down first.
             self.up.discard(host)
             self.spread_membership()
             if host not in self.without_quorum:
-                self.admit(station)
+                self.admit(sim_host)
 
     def pause(self) -> None:
-        station = self.some()
-        if station is None or station.paused:
+        sim_host = self.pick_host()
+        if sim_host is None or sim_host.paused:
             return
-        self.say(f"the agent of host {station.host.host} stands still")
-        self.segment.pause(station)
-        life = station.life
+        self.log(f"the agent of host {sim_host.host.host} stands still")
+        self.segment.pause(sim_host)
+        incarnation = sim_host.incarnation
 
         def resume() -> None:
-            if station.alive and station.life == life and station.paused:
-                self.say(f"the agent of host {station.host.host} goes on")
-                self.segment.go_on(station)
+            if sim_host.alive and sim_host.incarnation == incarnation and sim_host.paused:
+                self.log(f"the agent of host {sim_host.host.host} goes on")
+                self.segment.resume(sim_host)
 
-        self.later(20, 12 * self.plot.period_ms, resume)
+        self.later(20, 12 * self.scenario.period_ms, resume)
 
     def cut(self) -> None:
         """The segment alone is cut in two; the cluster notices nothing."""
-        if self.plot.cluster or len(self.segment.stations) < 2:
+        if self.scenario.cluster or len(self.segment.sim_hosts) < 2:
             return
         left = self._side()
-        self.say(f"the segment is cut: {sorted(left)} and the others")
+        self.log(f"the segment is cut: {sorted(left)} and the others")
         for one in left:
-            for other in set(self.segment.stations) - left:
+            for other in set(self.segment.sim_hosts) - left:
                 self.segment.cut(one, other)
 
     def _side(self) -> set[HostId]:
-        hosts = sorted(self.segment.stations)
+        hosts = sorted(self.segment.sim_hosts)
         return set(self.random.sample(hosts, self.random.randint(1, len(hosts) - 1)))
 
     def cut_one_way(self) -> None:
         """One host does not hear another one."""
-        hosts = sorted(self.segment.stations)
-        if len(hosts) < 2 or self.plot.cluster:
+        hosts = sorted(self.segment.sim_hosts)
+        if len(hosts) < 2 or self.scenario.cluster:
             return
         one, other = self.random.sample(hosts, 2)
-        self.say(f"host {other} does not hear host {one}")
+        self.log(f"host {other} does not hear host {one}")
         self.segment.cut(one, other, both_ways=False)
 
     def separate(self) -> None:
         """The cluster is cut in two with the segment: the smaller side loses its quorum."""
-        hosts = sorted(self.segment.stations)
-        if not self.plot.cluster or len(hosts) < 3 or self.without_quorum:
+        hosts = sorted(self.segment.sim_hosts)
+        if not self.scenario.cluster or len(hosts) < 3 or self.without_quorum:
             return
         small = set(self.random.sample(hosts, self.random.randint(1, (len(hosts) - 1) // 2)))
-        self.say(f"the cluster is cut: {sorted(small)} have no majority")
+        self.log(f"the cluster is cut: {sorted(small)} have no majority")
         self.without_quorum = set(small)
         end_us = self.segment.now_us + LEASE_MS * MS
         for one in small:
             for other in set(hosts) - small:
                 self.segment.cut(one, other)
-                self.referee.lease_until_us[frozenset({one, other})] = end_us
+                self.checker.lease_until_us[frozenset({one, other})] = end_us
         for host in small:
-            station = self.segment.stations[host]
-            life = station.life
+            sim_host = self.segment.sim_hosts[host]
+            incarnation = sim_host.incarnation
 
-            def lose(station: SimHost = station, life: int = life) -> None:
-                if station.life == life and station.host.host in self.without_quorum:
-                    self.segment.tell(station, QuorumChanged(held=False))
+            def lose(sim_host: SimHost = sim_host, incarnation: int = incarnation) -> None:
+                if sim_host.incarnation == incarnation and sim_host.host.host in self.without_quorum:
+                    self.segment.post(sim_host, QuorumChanged(held=False))
 
             self.segment.at(self.segment.now_us + self.random.randint(200, LEASE_MS - 20) * MS, lose)
 
@@ -295,79 +295,79 @@ class ScenarioRunner:
 
         self.segment.at(self.segment.now_us + DECLARED_MS * MS, declare)
 
-    def mend(self) -> None:
+    def heal(self) -> None:
         """Everything is whole again; who had no quorum is admitted anew."""
         if not any(link.cut for link in self.segment.links.values()):
             return
-        self.say("the segment is whole again")
-        self.segment.mend()
+        self.log("the segment is whole again")
+        self.segment.heal()
         back, self.without_quorum = self.without_quorum, set()
         for host in back:
-            station = self.segment.stations[host]
-            if not station.alive:
+            sim_host = self.segment.sim_hosts[host]
+            if not sim_host.alive:
                 continue
-            self.segment.tell(station, QuorumChanged(held=False))
+            self.segment.post(sim_host, QuorumChanged(held=False))
             self.up.discard(host)
-            self.admit(station)
+            self.admit(sim_host)
         if back:
             self.spread_membership()
 
-    def weigh(self) -> None:
+    def change_weight(self) -> None:
         """A host gets another weight, everywhere known."""
         host = self.random.choice(sorted(self.hosts))
         weight = self.random.choice((0, 10, 50, 100))
-        self.say(f"host {host} gets the weight {weight}")
+        self.log(f"host {host} gets the weight {weight}")
         scope = RuleScope(port=80)
         self.hosts[host] = replace(self.hosts[host], weights=(RuleNumber(scope=scope, number=weight),))
         self.spread_parameters()
 
-    def rewrite(self) -> None:
+    def change_rules(self) -> None:
         """The rules are changed."""
         texts = self.random.choice((RULES, OTHER_RULES, SAME_COUNT_RULES))
-        self.say(f"other rules: {texts}")
+        self.log(f"other rules: {texts}")
         self.rules = parse_rules(texts)[0]
         self.spread_parameters()
 
     def control(self) -> None:
         """A command for a host."""
-        station = self.some()
-        if station is None or station.paused:
+        sim_host = self.pick_host()
+        if sim_host is None or sim_host.paused:
             return
         what = self.random.choice(tuple(Control))
-        self.say(f"{what.value} on host {station.host.host}")
-        _, actions = station.machine.control(what, station.clock(self.segment.now_us))
-        self.segment.perform(station, actions)
+        self.log(f"{what.value} on host {sim_host.host.host}")
+        _, actions = sim_host.machine.control(what, sim_host.clock(self.segment.now_us))
+        self.segment.perform(sim_host, actions)
 
     def control_rule(self) -> None:
         """A command for a rule on a host."""
-        station = self.some()
-        if station is None or station.paused:
+        sim_host = self.pick_host()
+        if sim_host is None or sim_host.paused:
             return
         state = self.random.choice((RuleState.ENABLED, RuleState.DISABLED, RuleState.DRAINING))
         scope = RuleScope(port=self.random.choice(PROBES[:3]))
-        self.say(f"{scope.text()} is {state.value} on host {station.host.host}")
-        self.set_rules(station, state, scope)
+        self.log(f"{scope.text()} is {state.value} on host {sim_host.host.host}")
+        self.set_rules(sim_host, state, scope)
 
-    def set_rules(self, station: SimHost, state: RuleState, scope: RuleScope) -> None:
+    def set_rules(self, sim_host: SimHost, state: RuleState, scope: RuleScope) -> None:
         """Set the desired state of the rules in a scope on one host, until its process restarts."""
-        machine, now_ms = station.machine, station.clock(self.segment.now_us)
+        machine, now_ms = sim_host.machine, sim_host.clock(self.segment.now_us)
         states = self.rule_states.setdefault(machine, {})
         states |= {rule.code(): state for rule in machine.view(now_ms).rules if scope.matches(rule)}
-        self.segment.perform(station, machine.set_rule_states(states, now_ms))
+        self.segment.perform(sim_host, machine.set_rule_states(states, now_ms))
 
     def unplug(self) -> None:
         """The adapter of a host loses its carrier for a while."""
-        station = self.some()
-        if station is None:
+        sim_host = self.pick_host()
+        if sim_host is None:
             return
-        host = station.host.host
-        self.say(f"host {host} loses its link")
-        self.segment.tell(station, LinkChanged(up=False))
-        self.later(50, 800, lambda: self.segment.tell(station, LinkChanged(up=True)))
+        host = sim_host.host.host
+        self.log(f"host {host} loses its link")
+        self.segment.post(sim_host, LinkChanged(up=False))
+        self.later(50, 800, lambda: self.segment.post(sim_host, LinkChanged(up=True)))
 
     def forge(self) -> None:
         """Somebody on the segment sends what hosts must not believe."""
-        target = self.random.choice(sorted(self.segment.stations))
+        target = self.random.choice(sorted(self.segment.sim_hosts))
         for _ in range(20):
             if not self.segment.sent:
                 return
@@ -385,80 +385,82 @@ class ScenarioRunner:
         """A few clients come."""
         for _ in range(6):
             port = self.random.choice(PROBES)
-            self.segment.connect(port, self.random.randrange(self.plot.buckets), self.random.randint(50, 1_500) * MS)
-        self.segment.watch()
+            self.segment.connect(
+                port, self.random.randrange(self.scenario.buckets), self.random.randint(50, 1_500) * MS
+            )
+        self.segment.check()
 
     # --- telling ----------------------------------------------------------------------------------------------------
 
-    def tell(self) -> RunResult:
+    def run(self) -> RunResult:
         """The whole story."""
         rule = what = ""
         settled_ms = -1
         try:
-            settled_ms = self._tell()
+            settled_ms = self._run()
         except Violation as broken:
             rule, what = broken.rule, str(broken)
-            self.say(str(broken))
+            self.log(str(broken))
         return RunResult(
-            plot=self.plot,
+            scenario=self.scenario,
             rule=rule,
             what=what,
-            words=tuple(self.words),
+            trace=tuple(self.trace),
             settled_ms=settled_ms,
-            checks=self.referee.checks,
+            checks=self.checker.checks,
             frames=self.segment.frames,
         )
 
-    def _tell(self) -> int:
-        plot, segment, random = self.plot, self.segment, self.random
+    def _run(self) -> int:
+        scenario, segment, random = self.scenario, self.segment, self.random
         for host in self.hosts.values():
             start_us = random.choice((0, random.randint(0, 300 * MS), random.randint(0, 1_200 * MS)))
             segment.at(start_us, lambda host=host: self._first_start(host))  # type: ignore[misc]
         segment.run(1_500 * MS)
         kinds: tuple[Callable[[], None], ...] = (
             self.crash, self.crash, self.restart, self.restart, self.pause, self.cut, self.cut_one_way, self.separate,
-            self.mend, self.mend, self.weigh, self.rewrite, self.control, self.control, self.control_rule, self.unplug,
+            self.heal, self.heal, self.change_weight, self.change_rules, self.control, self.control, self.control_rule, self.unplug,
             self.forge,
         )  # fmt: skip
-        for _ in range(plot.steps):
+        for _ in range(scenario.steps):
             self.connect()
             random.choice(kinds)()
             segment.run(segment.now_us + random.choice((5, 40, 300, 900)) * random.randint(1, MS))
-        return self._come_back()
+        return self._recover()
 
     def _first_start(self, host: HostParameters) -> None:
-        station = self.segment.add(host, self.cluster_parameters())
-        if self.plot.cluster:
-            self.segment.tell(station, NodesUp(hosts=frozenset(self.up)))
+        sim_host = self.segment.add(host, self.cluster_parameters())
+        if self.scenario.cluster:
+            self.segment.post(sim_host, NodesUp(hosts=frozenset(self.up)))
 
-    def _come_back(self) -> int:
+    def _recover(self) -> int:
         """All faults end. Returns after how many milliseconds the hosts had settled."""
         segment = self.segment
-        self.say("all faults end")
-        self.mend()
+        self.log("all faults end")
+        self.heal()
         segment.run(segment.now_us + 250 * MS)
-        for station in segment.stations.values():
-            if not station.alive:
-                self.start_again(station)
-            if station.paused:
-                segment.go_on(station)
-            segment.tell(station, LinkChanged(up=True))
+        for sim_host in segment.sim_hosts.values():
+            if not sim_host.alive:
+                self.start_again(sim_host)
+            if sim_host.paused:
+                segment.resume(sim_host)
+            segment.post(sim_host, LinkChanged(up=True))
             for what in (Control.RESUME, Control.START):
-                _, actions = station.machine.control(what, station.clock(segment.now_us))
-                segment.perform(station, actions)
-            self.set_rules(station, RuleState.ENABLED, RuleScope())
+                _, actions = sim_host.machine.control(what, sim_host.clock(segment.now_us))
+                segment.perform(sim_host, actions)
+            self.set_rules(sim_host, RuleState.ENABLED, RuleScope())
         self.spread_parameters()
         begin_us = segment.now_us
-        why = self.referee.unsettled()
-        while why and segment.now_us < begin_us + self.plot.settle_ms * MS:
+        why = self.checker.unsettled()
+        while why and segment.now_us < begin_us + self.scenario.settle_ms * MS:
             segment.run(segment.now_us + 20 * MS)
-            why = self.referee.unsettled()
+            why = self.checker.unsettled()
         settled_ms = (segment.now_us - begin_us) // MS
         if why:
             raise Violation("one map", f"after {settled_ms} ms: {why}")
-        segment.run(segment.now_us + 3 * self.plot.period_ms * MS)
-        self.referee.watch()
-        why = self.referee.unsettled()
+        segment.run(segment.now_us + 3 * self.scenario.period_ms * MS)
+        self.checker.check()
+        why = self.checker.unsettled()
         if why:
             raise Violation("one map", f"the peace did not last: {why}")
         return settled_ms
@@ -467,58 +469,58 @@ class ScenarioRunner:
 class ArbitrationRunner(ScenarioRunner):
     """A story in which heartbeats are lost in any pattern while claims pass. No overlap is excused."""
 
-    def __init__(self, plot: Scenario) -> None:
-        super().__init__(plot)
-        self.referee.cuts_excuse = False
+    def __init__(self, scenario: Scenario) -> None:
+        super().__init__(scenario)
+        self.checker.cuts_excuse = False
         self.segment.compact = self.random.random() < 0.5
         self.segment.claim_delay_us_max = self.random.choice((2, 20, 300)) * MS
-        self.segment.send_client_traffic(plot.period_ms * MS)
+        self.segment.send_client_traffic(scenario.period_ms * MS)
 
     def _first_start(self, host: HostParameters) -> None:
         super()._first_start(host)
-        self._introduce(self.segment.stations[host.host])
+        self._introduce(self.segment.sim_hosts[host.host])
 
-    def start_again(self, station: SimHost) -> None:
-        super().start_again(station)
-        self._introduce(station)
+    def start_again(self, sim_host: SimHost) -> None:
+        super().start_again(sim_host)
+        self._introduce(sim_host)
 
-    def _introduce(self, station: SimHost) -> None:
-        self.segment.tell(station, HostsConfigured(hosts=frozenset(self.hosts)))
-        self.segment.tell(station, HostsOnline(hosts=frozenset(self.hosts)))
+    def _introduce(self, sim_host: SimHost) -> None:
+        self.segment.post(sim_host, HostsConfigured(hosts=frozenset(self.hosts)))
+        self.segment.post(sim_host, HostsOnline(hosts=frozenset(self.hosts)))
 
     def cut(self) -> None:
         """The segment is cut in two, and clients may be on one side only."""
         left = self._side()
         self.segment.without_clients = left if self.random.random() < 0.5 else set()
-        self.say(f"the segment is cut: {sorted(left)} and the others; no clients: {self.segment.without_clients}")
+        self.log(f"the segment is cut: {sorted(left)} and the others; no clients: {self.segment.without_clients}")
         for one in left:
             for other in set(self.hosts) - left:
                 self.segment.cut(one, other)
-        self._last()
+        self._let_fault_last()
 
     def cut_one_way(self) -> None:
         """The heartbeats from one host, or those to it, are lost."""
         host, outgoing = self.random.choice(sorted(self.hosts)), self.random.random() < 0.5
-        self.say(f"heartbeats {'from' if outgoing else 'to'} host {host} are lost")
+        self.log(f"heartbeats {'from' if outgoing else 'to'} host {host} are lost")
         for other in set(self.hosts) - {host}:
             self.segment.cut(*((host, other) if outgoing else (other, host)), both_ways=False)
-        self._last()
+        self._let_fault_last()
 
     def separate(self) -> None:
         """The switch drops all heartbeats."""
-        self.say("all heartbeats are lost")
+        self.log("all heartbeats are lost")
         for one, other in self.segment.links:
             self.segment.cut(one, other)
-        self._last()
+        self._let_fault_last()
 
-    def _last(self) -> None:
-        self.segment.run(self.segment.now_us + self.random.randint(0, 10 * self.plot.period_ms + REPEAT_MS) * MS)
+    def _let_fault_last(self) -> None:
+        self.segment.run(self.segment.now_us + self.random.randint(0, 10 * self.scenario.period_ms + REPEAT_MS) * MS)
 
-    def mend(self) -> None:
+    def heal(self) -> None:
         self.segment.without_clients = set()
-        super().mend()
+        super().heal()
 
 
-def run_scenario(plot: Scenario) -> RunResult:
+def run_scenario(scenario: Scenario) -> RunResult:
     """Tells a story from its plot."""
-    return (ArbitrationRunner if plot.arbitration else ScenarioRunner)(plot).tell()
+    return (ArbitrationRunner if scenario.arbitration else ScenarioRunner)(scenario).run()

@@ -77,7 +77,7 @@ class Connection:
     port: int
     bucket: int
     host: HostId
-    life: int
+    incarnation: int
     """Which life of the host; its later ones know nothing of it."""
 
 
@@ -98,13 +98,13 @@ class SimHost:
     offset_ms: int
     machine: Convergence
     alive: bool = True
-    life: int = 1
+    incarnation: int = 1
     paused: bool = False
     inbox: list[NlbEvent] = field(default_factory=list)
     table: OwnershipTable | None = None
     valid_until_ms: int = -1
     wake_us: int | None = None
-    notes: list[LogEvent] = field(default_factory=list)
+    log_events: list[LogEvent] = field(default_factory=list)
     quorum: bool = True
     slots_of: tuple[PortRule, ...] = ()
     slots: dict[int, int] = field(default_factory=dict)
@@ -140,10 +140,10 @@ class Segment:
         self.delay_us_max = delay_us_max
         self.loss = loss
         self.duplicates = duplicates
-        self.stations: dict[HostId, SimHost] = {}
+        self.sim_hosts: dict[HostId, SimHost] = {}
         self.links: dict[tuple[HostId, HostId], Link] = {}
         self.connections: list[Connection] = []
-        self.heard_together_us: dict[frozenset[HostId], int] = {}
+        self.healed_at_us: dict[frozenset[HostId], int] = {}
         """For two hosts, when the last cut between them was mended; absent: never cut."""
         self.sent: list[bytes] = []
         """The last frames, for those who replay them."""
@@ -154,24 +154,24 @@ class Segment:
         self.claim_delay_us_max = 20 * MS
         self.frames = 0
         self.refused = 0
-        self.watch: Callable[[], None] = lambda: None
+        self.check: Callable[[], None] = lambda: None
         self._queue: list[tuple[int, int, Callable[[], None]]] = []
         self._count = 0
         self._boots = 1_000
 
     # --- time -------------------------------------------------------------------------------------------------------
 
-    def at(self, when_us: int, what: Callable[[], None]) -> None:
+    def at(self, when_us: int, callback: Callable[[], None]) -> None:
         """Do this at that time."""
         self._count += 1
-        heapq.heappush(self._queue, (when_us, self._count, what))
+        heapq.heappush(self._queue, (when_us, self._count, callback))
 
     def run(self, until_us: int) -> None:
         """Let everything happen up to that time."""
         queue = self._queue
         while queue and queue[0][0] <= until_us:
-            self.now_us, _, what = heapq.heappop(queue)
-            what()
+            self.now_us, _, callback = heapq.heappop(queue)
+            callback()
         self.now_us = until_us
 
     # --- hosts ------------------------------------------------------------------------------------------------------
@@ -179,130 +179,130 @@ class Segment:
     def add(self, host: HostParameters, cluster: ClusterParameters, *, quorum: bool = True) -> SimHost:
         """A host that starts now."""
         random = self.random
-        station = SimHost(
+        sim_host = SimHost(
             host=host,
             rate_ppm=random.randint(-400, 400),
             offset_ms=random.randint(0, 10_000),
             machine=self._machine(host, cluster, quorum),
             quorum=quorum,
         )
-        for other in self.stations:
+        for other in self.sim_hosts:
             self.links[host.host, other] = Link()
             self.links[other, host.host] = Link()
-        self.stations[host.host] = station
-        self.tell(station, NlbTick())
-        self._look_at_connections(station)
-        return station
+        self.sim_hosts[host.host] = sim_host
+        self.post(sim_host, NlbTick())
+        self._poll_connections(sim_host)
+        return sim_host
 
     def _machine(self, host: HostParameters, cluster: ClusterParameters, quorum: bool) -> Convergence:
         # A host counts on by itself whenever it loses its map, so lives are a good deal apart, as clocks are.
         self._boots += 1_000
         return Convergence(cluster=cluster, host=host, host_code=0xC0DE00 + host.host, boot=self._boots, quorum=quorum)
 
-    def restart(self, station: SimHost, cluster: ClusterParameters, host: HostParameters, *, quorum: bool) -> None:
+    def restart(self, sim_host: SimHost, cluster: ClusterParameters, host: HostParameters, *, quorum: bool) -> None:
         """A host that had crashed starts again."""
-        station.host = host
-        station.machine = self._machine(host, cluster, quorum)
-        station.alive, station.paused = True, False
-        station.life += 1
-        station.table, station.wake_us, station.valid_until_ms = None, None, -1
-        station.inbox.clear()
-        station.quorum = quorum
-        self.tell(station, NlbTick())
+        sim_host.host = host
+        sim_host.machine = self._machine(host, cluster, quorum)
+        sim_host.alive, sim_host.paused = True, False
+        sim_host.incarnation += 1
+        sim_host.table, sim_host.wake_us, sim_host.valid_until_ms = None, None, -1
+        sim_host.inbox.clear()
+        sim_host.quorum = quorum
+        self.post(sim_host, NlbTick())
 
-    def crash(self, station: SimHost) -> None:
+    def crash(self, sim_host: SimHost) -> None:
         """The machine is gone at once, with all connections."""
-        station.alive = False
-        station.table = None
-        self.connections = [each for each in self.connections if each.host != station.host.host]
-        self.watch()
+        sim_host.alive = False
+        sim_host.table = None
+        self.connections = [each for each in self.connections if each.host != sim_host.host.host]
+        self.check()
 
-    def pause(self, station: SimHost) -> None:
+    def pause(self, sim_host: SimHost) -> None:
         """The agent is not run any more; the filter goes on."""
-        station.paused = True
+        sim_host.paused = True
 
-    def go_on(self, station: SimHost) -> None:
+    def resume(self, sim_host: SimHost) -> None:
         """The agent finds what has come in the meantime."""
-        station.paused = False
-        waiting, station.inbox = station.inbox, []
+        sim_host.paused = False
+        waiting, sim_host.inbox = sim_host.inbox, []
         for event in waiting or [NlbTick()]:
-            self.tell(station, event)
+            self.post(sim_host, event)
 
-    def tell(self, station: SimHost, event: NlbEvent) -> None:
+    def post(self, sim_host: SimHost, event: NlbEvent) -> None:
         """An event for a host's machine."""
-        if not station.alive:
+        if not sim_host.alive:
             return
-        if station.paused:
-            if len(station.inbox) < INBOX_MAX:
-                station.inbox.append(event)
+        if sim_host.paused:
+            if len(sim_host.inbox) < INBOX_MAX:
+                sim_host.inbox.append(event)
             return
         if isinstance(event, QuorumChanged):
-            station.quorum = event.held
-        self.perform(station, station.machine.handle(event, station.clock(self.now_us)))
+            sim_host.quorum = event.held
+        self.perform(sim_host, sim_host.machine.handle(event, sim_host.clock(self.now_us)))
 
-    def perform(self, station: SimHost, actions: tuple[NlbAction, ...]) -> None:
+    def perform(self, sim_host: SimHost, actions: tuple[NlbAction, ...]) -> None:
         """Do what a machine wants."""
         changed = False
         for action in actions:
             match action:
                 case UseTable(table=table):
-                    station.table = table
+                    sim_host.table = table
                     changed = True
                 case SendHeartbeat(heartbeat=heartbeat, valid_until_ms=valid_until_ms):
-                    self.broadcast(station, (encode_compact if self.compact else encode)(heartbeat, KEY))
-                    changed |= station.clock(self.now_us) >= station.valid_until_ms
-                    station.valid_until_ms = valid_until_ms
+                    self.broadcast(sim_host, (encode_compact if self.compact else encode)(heartbeat, KEY))
+                    changed |= sim_host.clock(self.now_us) >= sim_host.valid_until_ms
+                    sim_host.valid_until_ms = valid_until_ms
                 case SendMaps(part=part):
                     for payload in encode_maps(part, KEY):
-                        self.broadcast(station, payload)
+                        self.broadcast(sim_host, payload)
                 case SendClaim():
-                    self._carry_claim(station, action)
+                    self._carry_claim(sim_host, action)
                 case LogEvent():
-                    station.notes.append(action)
+                    sim_host.log_events.append(action)
         if changed:
-            self.watch()
-        self._wake(station)
+            self.check()
+        self._wake(sim_host)
 
-    def _wake(self, station: SimHost) -> None:
+    def _wake(self, sim_host: SimHost) -> None:
         """At the deadline of the machine, and not again for a deadline that is later than one that is set already."""
-        deadline_ms = station.machine.deadline_ms
+        deadline_ms = sim_host.machine.deadline_ms
         if deadline_ms is None:
             return
-        wait_ms = max(0, deadline_ms - station.clock(self.now_us))
+        wait_ms = max(0, deadline_ms - sim_host.clock(self.now_us))
         when_us = self.now_us + wait_ms * MS + (MS // 2 if wait_ms else 100)
-        if station.wake_us is not None and self.now_us < station.wake_us <= when_us:
+        if sim_host.wake_us is not None and self.now_us < sim_host.wake_us <= when_us:
             return
-        station.wake_us = when_us
-        life = station.life
+        sim_host.wake_us = when_us
+        incarnation = sim_host.incarnation
 
         def wake() -> None:
-            if station.life != life or station.wake_us != when_us:
+            if sim_host.incarnation != incarnation or sim_host.wake_us != when_us:
                 return
-            station.wake_us = None
-            due = station.machine.deadline_ms
-            if station.paused:
-                self.at(when_us + 5 * MS, lambda: self._wake(station))
-            elif due is not None and due <= station.clock(self.now_us):
-                self.tell(station, NlbTick())
+            sim_host.wake_us = None
+            due = sim_host.machine.deadline_ms
+            if sim_host.paused:
+                self.at(when_us + 5 * MS, lambda: self._wake(sim_host))
+            elif due is not None and due <= sim_host.clock(self.now_us):
+                self.post(sim_host, NlbTick())
             else:
-                self._wake(station)
+                self._wake(sim_host)
 
         self.at(when_us, wake)
 
-    def _look_at_connections(self, station: SimHost) -> None:
+    def _poll_connections(self, sim_host: SimHost) -> None:
         """Reports the connections of the filter from time to time."""
-        if station.alive and not station.paused and station.table is not None:
-            self.tell(station, self.report(station))
-        self.at(self.now_us + REPORT_MS * MS, lambda: self._look_at_connections(station))
+        if sim_host.alive and not sim_host.paused and sim_host.table is not None:
+            self.post(sim_host, self.report(sim_host))
+        self.at(self.now_us + REPORT_MS * MS, lambda: self._poll_connections(sim_host))
 
-    def report(self, station: SimHost) -> ConnectionsReported:
+    def report(self, sim_host: SimHost) -> ConnectionsReported:
         """What the filter of a host says of its connections."""
-        table = station.table
+        table = sim_host.table
         assert table is not None
-        mine = [each for each in self.connections if each.host == station.host.host]
+        mine = [each for each in self.connections if each.host == sim_host.host.host]
         buckets = [0] * (len(table.rules) + 1)
         for connection in mine:
-            buckets[station.slot(table, connection.port)] |= 1 << connection.bucket
+            buckets[sim_host.slot(table, connection.port)] |= 1 << connection.bucket
         return ConnectionsReported(number=table.number, total=len(mine), buckets=tuple(buckets))
 
     # --- the cluster network ----------------------------------------------------------------------------------------
@@ -313,10 +313,10 @@ class Segment:
 
         def answer(verdict: ClaimVerdict) -> None:
             if sender.machine is machine:
-                self.tell(sender, ClaimAnswered(host=sent.to, ticket=sent.ticket, verdict=verdict))
+                self.post(sender, ClaimAnswered(host=sent.to, ticket=sent.ticket, verdict=verdict))
 
         def arrive() -> None:
-            target = self.stations.get(sent.to)
+            target = self.sim_hosts.get(sent.to)
             if target is None or not target.alive:
                 # Nothing runs there. Whatever starts later has to send claims itself.
                 verdict = ClaimVerdict.UNREACHABLE
@@ -331,21 +331,21 @@ class Segment:
 
     def send_client_traffic(self, every_us: int) -> None:
         """From now on, tell the hosts that listen for clients that they have received some."""
-        for host, station in self.stations.items():
-            if host not in self.without_clients and not station.paused and station.machine.needs_client_polling:
-                self.tell(station, ClientTrafficSeen())
+        for host, sim_host in self.sim_hosts.items():
+            if host not in self.without_clients and not sim_host.paused and sim_host.machine.needs_client_polling:
+                self.post(sim_host, ClientTrafficSeen())
         self.at(self.now_us + every_us, lambda: self.send_client_traffic(every_us))
 
     # --- frames -----------------------------------------------------------------------------------------------------
 
-    def broadcast(self, station: SimHost, payload: bytes) -> None:
+    def broadcast(self, sim_host: SimHost, payload: bytes) -> None:
         """A frame for all others."""
         self.frames += 1
         self.sent.append(payload)
         del self.sent[:-400]
-        for host, other in self.stations.items():
-            if other is not station:
-                self._carry(station.host.host, host, payload)
+        for host, other in self.sim_hosts.items():
+            if other is not sim_host:
+                self._carry(sim_host.host.host, host, payload)
 
     def _carry(self, source: HostId, target: HostId, payload: bytes) -> None:
         link = self.links[source, target]
@@ -363,18 +363,18 @@ class Segment:
 
     def arrive(self, target: HostId, payload: bytes, source: str) -> None:
         """A frame reaches a host, wherever it comes from."""
-        station = self.stations[target]
-        if not station.alive:
+        sim_host = self.sim_hosts[target]
+        if not sim_host.alive:
             return
-        said = decode_frame(payload)
-        match said:
+        decoded = decode_frame(payload)
+        match decoded:
             case MembershipHeartbeat():
-                self.tell(station, HeartbeatReceived(heartbeat=said, source=source))
+                self.post(sim_host, HeartbeatReceived(heartbeat=decoded, source=source))
             case MapPart():
-                self.tell(station, MapsReceived(part=said))
+                self.post(sim_host, MapsReceived(part=decoded))
             case FrameRefusal():
                 self.refused += 1
-                self.tell(station, HeartbeatRefused(reason=said))
+                self.post(sim_host, HeartbeatRefused(reason=decoded))
             case HostName():
                 pass
 
@@ -383,14 +383,14 @@ class Segment:
         self.links[one, other].cut = True
         if both_ways:
             self.links[other, one].cut = True
-        self.heard_together_us.pop(frozenset({one, other}), None)
+        self.healed_at_us.pop(frozenset({one, other}), None)
 
-    def mend(self) -> None:
+    def heal(self) -> None:
         """Every link carries again."""
         for (one, other), link in self.links.items():
             if link.cut:
                 link.cut = False
-                self.heard_together_us[frozenset({one, other})] = self.now_us
+                self.healed_at_us[frozenset({one, other})] = self.now_us
 
     def is_cut(self, one: HostId, other: HostId) -> bool:
         """Whether some direction between two hosts is cut."""
@@ -398,25 +398,25 @@ class Segment:
 
     # --- clients ----------------------------------------------------------------------------------------------------
 
-    def takers(self, port: int, bucket: int) -> list[SimHost]:
+    def accepting_hosts(self, port: int, bucket: int) -> list[SimHost]:
         """The hosts whose filters accept a new connection."""
         found = []
-        for station in self.stations.values():
-            table = station.filtering(self.now_us)
+        for sim_host in self.sim_hosts.values():
+            table = sim_host.filtering(self.now_us)
             if table is None:
                 continue
-            slot = table.slots[station.slot(table, port)]
-            if slot.owners[bucket] == station.host.host and slot.passing is not RuleState.DISABLED:
-                found.append(station)
+            slot = table.slots[sim_host.slot(table, port)]
+            if slot.owners[bucket] == sim_host.host.host and slot.passing is not RuleState.DISABLED:
+                found.append(sim_host)
         return found
 
     def connect(self, port: int, bucket: int, lasts_us: int) -> SimHost | None:
         """A client opens a connection; the host that accepted it."""
-        takers = self.takers(port, bucket)
-        if not takers:
+        accepting_hosts = self.accepting_hosts(port, bucket)
+        if not accepting_hosts:
             return None
-        host = takers[0]
-        connection = Connection(port=port, bucket=bucket, host=host.host.host, life=host.life)
+        host = accepting_hosts[0]
+        connection = Connection(port=port, bucket=bucket, host=host.host.host, incarnation=host.incarnation)
         self.connections.append(connection)
 
         def end() -> None:

@@ -22,9 +22,9 @@ QUICK_MUTATIONS = tuple(mutation.name for mutation in MUTATIONS if mutation.seed
 """Those that are caught at once; ``python -m tests.simulation.balancing --mutations`` tries all."""
 
 
-def assert_passed(ending: RunResult) -> None:
+def assert_passed(result: RunResult) -> None:
     """Fail with the story in words unless it ended well."""
-    assert not ending.rule, "\n".join([f"seed {ending.plot.seed}: {ending.plot}", *ending.words])
+    assert not result.rule, "\n".join([f"seed {result.scenario.seed}: {result.scenario}", *result.trace])
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -50,26 +50,26 @@ def test_a_seed_tells_the_same_story() -> None:
 @pytest.mark.parametrize("seed", RECEIVE_FAULT_SEEDS)
 def test_a_deaf_host_lets_the_others_serve_all(seed: int) -> None:
     """On any segment: while one host hears nobody, the others have all buckets; when it hears, one map follows."""
-    story = ScenarioRunner(replace(draw_scenario(seed), cluster=True))
-    segment, period_us = story.segment, story.plot.period_ms * 1_000
-    everybody = frozenset(story.hosts)
-    for host in story.hosts.values():
-        segment.tell(segment.add(host, story.cluster_parameters()), NodesUp(hosts=everybody))
+    runner = ScenarioRunner(replace(draw_scenario(seed), cluster=True))
+    segment, period_us = runner.segment, runner.scenario.period_ms * 1_000
+    all_hosts = frozenset(runner.hosts)
+    for host in runner.hosts.values():
+        segment.post(segment.add(host, runner.cluster_parameters()), NodesUp(hosts=all_hosts))
     segment.run(30 * period_us)
-    for station in segment.stations.values():
-        segment.tell(station, HostsOnline(hosts=everybody))
-    deaf = story.random.choice(sorted(everybody))
-    for other in everybody - {deaf}:
-        segment.cut(other, deaf, both_ways=False)
+    for sim_host in segment.sim_hosts.values():
+        segment.post(sim_host, HostsOnline(hosts=all_hosts))
+    victim = runner.random.choice(sorted(all_hosts))
+    for other in all_hosts - {victim}:
+        segment.cut(other, victim, both_ways=False)
     segment.run(segment.now_us + 20 * period_us)
 
-    for bucket in range(story.plot.buckets):
-        takers = [station.host.host for station in segment.takers(80, bucket)]
-        assert len(takers) == 1 and takers[0] != deaf, (bucket, takers)
-    segment.mend()
+    for bucket in range(runner.scenario.buckets):
+        accepting_hosts = [sim_host.host.host for sim_host in segment.accepting_hosts(80, bucket)]
+        assert len(accepting_hosts) == 1 and accepting_hosts[0] != victim, (bucket, accepting_hosts)
+    segment.heal()
     segment.run(segment.now_us + 20 * period_us)
-    assert not story.referee.unsettled()
-    assert segment.stations[deaf].filtering(segment.now_us) is not None
+    assert not runner.checker.unsettled()
+    assert segment.sim_hosts[victim].filtering(segment.now_us) is not None
 
 
 @pytest.mark.parametrize("name", QUICK_MUTATIONS)
@@ -78,14 +78,14 @@ def test_a_mutation_is_caught_and_its_story_ends_well_without_it(name: str) -> N
     caught = detect(mutation_named(name))
 
     assert caught is not None, "the referee saw nothing"
-    assert_passed(run_scenario(caught.plot))
+    assert_passed(run_scenario(caught.scenario))
 
 
 def test_the_seeds_draw_every_sort_of_segment() -> None:
     """Small and large maps, with a cluster and without, on good networks and on bad ones."""
     plots = [draw_scenario(seed) for seed in SEEDS]
 
-    assert {plot.hosts for plot in plots} == {2, 3, 4, 5}
-    assert {plot.buckets for plot in plots} == {60, 960}
-    assert {plot.cluster for plot in plots} == {False, True}
-    assert {plot.loss for plot in plots} == {0.0, 0.02, 0.1, 0.3}
+    assert {scenario.hosts for scenario in plots} == {2, 3, 4, 5}
+    assert {scenario.buckets for scenario in plots} == {60, 960}
+    assert {scenario.cluster for scenario in plots} == {False, True}
+    assert {scenario.loss for scenario in plots} == {0.0, 0.02, 0.1, 0.3}

@@ -39,52 +39,52 @@ class HealthWatchers:
 
     def __init__(self, world: World) -> None:
         self._world = world
-        self._unreached_us: dict[tuple[NodeId, NodeId], int] = {}
+        self._unreachable_us: dict[tuple[NodeId, NodeId], int] = {}
         self._stalled_us: dict[NodeId, int] = {}
-        self._told: dict[NodeId, tuple[int, HealthProbe]] = {}
-        self._needless_us: dict[NodeId, int] = {}
+        self._reported: dict[NodeId, tuple[int, HealthProbe]] = {}
+        self._unhealthy_us: dict[NodeId, int] = {}
         """Since when a machine can do nothing for the cluster, which does without it."""
-        self._useless_us: dict[NodeId, int] = {}
+        self._running_unhealthy_us: dict[NodeId, int] = {}
         """The same while its service runs."""
-        self._stood_us: dict[NodeId, int] = {}
+        self._stalled_last_us: dict[NodeId, int] = {}
         """When a machine stood still last."""
         self._incarnations: dict[NodeId, int] = {}
         """What the log said of it a moment later."""
 
     def start(self) -> None:
         """Look from now on."""
-        self._world.scheduler.later(PROBE_INTERVAL_MS, self._look)
+        self._world.scheduler.later(PROBE_INTERVAL_MS, self._poll)
 
     def at_start(self, machine: Machine) -> HealthProbe:
         """What a service finds out before its core begins."""
-        abilities = HealthProbe(unwritable=self._unwritable(machine))
-        self._told[machine.id] = machine.boots, abilities
-        return abilities
+        probe = HealthProbe(unwritable=self._unwritable(machine))
+        self._reported[machine.id] = machine.boots, probe
+        return probe
 
-    def _look(self) -> None:
+    def _poll(self) -> None:
         machines = self._world.nodes.values()
         for machine in machines:
             if machine.awake:
                 self._watch(machine, machines)
-            self._judge(machine)
-        self._world.scheduler.later(PROBE_INTERVAL_MS, self._look)
+            self._check(machine)
+        self._world.scheduler.later(PROBE_INTERVAL_MS, self._poll)
 
     def _watch(self, machine: Machine, others: Iterable[Machine]) -> None:
         now_us = self._world.scheduler.now_us
-        unreached = {}
+        unreachable = {}
         for other in others:
             if other is machine or self._world.network.reaches(machine.id, other.id):
-                self._unreached_us.pop((machine.id, other.id), None)
-            elif now_us - self._unreached_us.setdefault((machine.id, other.id), now_us) >= UNREACHABLE_MS * 1000:
-                unreached[other.id] = "no answer"
+                self._unreachable_us.pop((machine.id, other.id), None)
+            elif now_us - self._unreachable_us.setdefault((machine.id, other.id), now_us) >= UNREACHABLE_MS * 1000:
+                unreachable[other.id] = "no answer"
         if machine.disk.stalled_until_us <= now_us:
             self._stalled_us[machine.id] = now_us
         stuck = now_us - self._stalled_us.setdefault(machine.id, now_us) >= STUCK_MS * 1000
         unwritable = "its disk does not answer" if stuck else self._unwritable(machine)
-        abilities = HealthProbe(unwritable=unwritable, stuck=stuck, unreachable=unreached)
-        if self._told.get(machine.id) != (machine.boots, abilities):
-            self._told[machine.id] = machine.boots, abilities
-            self._world.post(machine, HealthProbed(probe=abilities))
+        probe = HealthProbe(unwritable=unwritable, stuck=stuck, unreachable=unreachable)
+        if self._reported.get(machine.id) != (machine.boots, probe):
+            self._reported[machine.id] = machine.boots, probe
+            self._world.post(machine, HealthProbed(probe=probe))
 
     @staticmethod
     def _unwritable(machine: Machine) -> str:
@@ -92,26 +92,26 @@ class HealthWatchers:
 
     # --- the rule ---------------------------------------------------------------------------------------------------
 
-    def _judge(self, machine: Machine) -> None:
-        if not self._is_needless(machine):
-            for known in (self._needless_us, self._useless_us, self._incarnations):
+    def _check(self, machine: Machine) -> None:
+        if not self._should_withdraw(machine):
+            for known in (self._unhealthy_us, self._running_unhealthy_us, self._incarnations):
                 known.pop(machine.id, None)
             return
         now_us, timing = self._world.scheduler.now_us, self._world.timing
         member = self._world.config.nodes.get(machine.id)
-        passed_ms = (now_us - self._needless_us.setdefault(machine.id, now_us)) // 1000
-        stands = not machine.awake or machine.excused or machine.stalled_until_us > now_us
-        if stands:
-            self._stood_us[machine.id] = now_us
+        passed_ms = (now_us - self._unhealthy_us.setdefault(machine.id, now_us)) // 1000
+        stalled = not machine.awake or machine.excused or machine.stalled_until_us > now_us
+        if stalled:
+            self._stalled_last_us[machine.id] = now_us
             self._incarnations.pop(machine.id, None)
         # Who stood still cannot know yet what has become of its connections.
-        looked_ms = min(passed_ms, (now_us - self._stood_us.get(machine.id, 0)) // 1000)
-        if member is None or looked_ms < ADMISSION_SLACK_MS:
-            self._useless_us.pop(machine.id, None)
+        running_ms = min(passed_ms, (now_us - self._stalled_last_us.get(machine.id, 0)) // 1000)
+        if member is None or running_ms < ADMISSION_SLACK_MS:
+            self._running_unhealthy_us.pop(machine.id, None)
             return
         if member.incarnation != self._incarnations.setdefault(machine.id, member.incarnation):
             raise Violation("fitness", f"n{machine.id} was admitted {passed_ms} ms after it could act last")
-        passed_ms = ADMISSION_SLACK_MS + (now_us - self._useless_us.setdefault(machine.id, now_us)) // 1000
+        passed_ms = ADMISSION_SLACK_MS + (now_us - self._running_unhealthy_us.setdefault(machine.id, now_us)) // 1000
         limit_ms = (
             withdraw_after_ms(timing) + timing.release_budget_ms + DETECTION_SLACK_MS + 3 * timing.heartbeat_interval_ms
         )
@@ -121,26 +121,28 @@ class HealthWatchers:
         if passed_ms > limit_ms + timing.silence_ms() + DETECTION_SLACK_MS and member.up:
             raise Violation("fitness", f"n{machine.id} is up by the log {passed_ms} ms after it could act last")
 
-    def _is_needless(self, machine: Machine) -> bool:
+    def _should_withdraw(self, machine: Machine) -> bool:
         """Whether others are a cluster without the machine, which can do nothing for them, but may be heard."""
         world, network = self._world, self._world.network
         leader = world.leader
         if not (network.closed or machine.disk.full) or leader is None or leader == machine.id:
             return False
-        if network.loss or network.late or not world.referee.strict or not world.log.entries:
+        if network.loss or network.late or not world.checker.strict or not world.log.entries:
             return False
         config, known = world.config, machine.config
         if known is None or (known.voters, known.timing, known.quorum) != (config.voters, config.timing, config.quorum):
             # It judges by what it has read last.
             return False
-        fit = {
-            other.id for other in world.nodes.values() if other is not machine and self._is_fit(other, machine, leader)
+        healthy = {
+            other.id
+            for other in world.nodes.values()
+            if other is not machine and self._is_healthy(other, machine, leader)
         }
-        if leader not in fit or not is_majority(fit, config.voters):
+        if leader not in healthy or not is_majority(healthy, config.voters):
             return False
-        return machine.disk.full or not any(network.talk(machine.id, other) for other in fit)
+        return machine.disk.full or not any(network.connected(machine.id, other) for other in healthy)
 
-    def _is_fit(self, other: Machine, machine: Machine, leader: NodeId) -> bool:
+    def _is_healthy(self, other: Machine, machine: Machine, leader: NodeId) -> bool:
         """Whether it follows the log of that leader, can write, and hears the machine and is heard by it."""
         network, now_us = self._world.network, self._world.scheduler.now_us
         return (
@@ -148,7 +150,7 @@ class HealthWatchers:
             and not other.excused
             and not other.disk.full
             and max(other.stalled_until_us, other.disk.stalled_until_us) <= now_us
-            and (other.id == leader or network.talk(other.id, leader))
+            and (other.id == leader or network.connected(other.id, leader))
             and network.passes(other.id, machine.id, 0)
             and network.passes(machine.id, other.id, 0)
         )

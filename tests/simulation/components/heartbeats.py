@@ -35,7 +35,7 @@ class SimHeartbeats:
         scheduler: Scheduler,
         awake: Callable[[], bool],
         send: Callable[[bytes], None],
-        news: Callable[[], None],
+        wake_core: Callable[[], None],
         heard: Callable[[NodeId, int, int], None],
         sent: int = 0,
     ) -> None:
@@ -46,7 +46,7 @@ class SimHeartbeats:
         self._scheduler = scheduler
         self._awake = awake
         self._send_to_all = send
-        self._news = news
+        self._wake_core = wake_core
         self._heard = heard
         self._interval_ms = 100
         self._next_ms = 0
@@ -64,7 +64,7 @@ class SimHeartbeats:
         """Who the others are."""
         self._native.set_peers(peers, self._clock.now_ms)
 
-    def vouch(self, action: SendHeartbeats) -> None:
+    def set_payload(self, action: SendHeartbeats) -> None:
         """The core lives."""
         if self._watched != (action.watched, action.watch_ms):
             self._watched = action.watched, action.watch_ms
@@ -137,9 +137,9 @@ class SimHeartbeats:
         if answer:
             self._send()
         if news:
-            self._news()
+            self._wake_core()
 
-    def goes_on(self) -> None:
+    def resume(self) -> None:
         """The process runs again: what has waited is read, and the timer rings; nothing yet if the machine stands."""
         while self._waiting and self._awake():
             self.arrive(*self._waiting.popleft())

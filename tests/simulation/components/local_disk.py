@@ -28,8 +28,8 @@ class DiskCopy:
 class Disk:
     """Implements the Storage port of the log for one machine."""
 
-    def __init__(self, folder: Path, rng: random.Random, now_us: Callable[[], int]) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path, rng: random.Random, now_us: Callable[[], int]) -> None:
+        self.directory = directory
         self._rng = rng
         self._now_us = now_us
         self._journals: dict[Path, bytearray] = {}
@@ -89,9 +89,9 @@ class Disk:
                 self._not_yet.append((self.stalled_until_us, path, self._durable.get(path, 0)))
             self._durable[path] = len(self._journals[path])
 
-    def sync_directory(self, folder: Path) -> None:
+    def sync_directory(self, directory: Path) -> None:
         """See Storage."""
-        snapshot = folder / SNAPSHOT_NAME
+        snapshot = directory / SNAPSHOT_NAME
         self._snapshot_names[snapshot] = snapshot.read_bytes() if snapshot.exists() else None
 
     # --- what the journal file does ---------------------------------------------------------------------------------
@@ -135,10 +135,10 @@ class Disk:
         journals = {path: bytes(content[: self._durable.get(path, 0)]) for path, content in self._journals.items()}
         waiting = {path: durable for done_us, path, durable in reversed(self._not_yet) if done_us > self._now_us()}
         journals |= {path: journals[path][:durable] for path, durable in waiting.items()}
-        files = {path: path.read_bytes() for path in sorted(self.folder.rglob("*")) if path.is_file()}
+        files = {path: path.read_bytes() for path in sorted(self.directory.rglob("*")) if path.is_file()}
         return DiskCopy(journals, files)
 
-    def put_back(self, copy: DiskCopy) -> None:
+    def revert(self, copy: DiskCopy) -> None:
         """Have the disk be what it was."""
         self.erase()
         for path, content in copy.files.items():
@@ -155,17 +155,17 @@ class Disk:
         self._durable.clear()
         self._not_yet.clear()
         self._snapshot_names.clear()
-        if self.folder.name and self.folder.exists():
-            shutil.rmtree(self.folder)
+        if self.directory.name and self.directory.exists():
+            shutil.rmtree(self.directory)
 
-    def erase_folder(self, folder: Path) -> None:
+    def erase_directory(self, directory: Path) -> None:
         """Forget what is in one folder."""
         for known in (self._journals, self._durable, self._snapshot_names):
-            for path in [path for path in known if path.parent == folder]:
+            for path in [path for path in known if path.parent == directory]:
                 del known[path]
-        self._not_yet = [waiting for waiting in self._not_yet if waiting[1].parent != folder]
-        shutil.rmtree(folder, ignore_errors=True)
-        folder.mkdir(parents=True)
+        self._not_yet = [waiting for waiting in self._not_yet if waiting[1].parent != directory]
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.mkdir(parents=True)
 
 
 class _JournalFile:

@@ -40,10 +40,10 @@ class Machine:
     monitors: dict[str, SimMonitor] = field(default_factory=dict)
     occupied: set[str] = field(default_factory=set)
     """The monitors of which something may run, as marked in their folders."""
-    will: tuple[int, bytes] | None = None
+    last_will: tuple[int, bytes] | None = None
     """What the last monitor sends when the service is dead, and of which incarnation."""
-    memory_of_peers: PeerProgress = field(default_factory=PeerProgress)
-    beacon: SimHeartbeats | None = None
+    peer_progress: PeerProgress = field(default_factory=PeerProgress)
+    heartbeats: SimHeartbeats | None = None
     """The heartbeats of its service; they go on while the core is stalled."""
     links_down: set[int] = field(default_factory=set)
     """The networks of which its cable is pulled."""
@@ -55,7 +55,7 @@ class Machine:
     draining: bool = False
     stored: list[tuple[int, Config]] = field(default_factory=list)
     """What the configuration database holds, newest last; a crash may lose the newest."""
-    has_forgotten: bool = False
+    reverted: bool = False
     """Its disk was put back to an earlier moment, and it does not have everything again."""
     forked: bool = False
     """It has used a private copy of the quorum disk, and has a history that the referee does not follow."""
@@ -64,7 +64,7 @@ class Machine:
     tick_us: int = -1
     tick_of: int = -1
     """When the next tick comes, and for which generation; -1: none is scheduled."""
-    read: Config | None = None
+    last_config: Config | None = None
     """What the service has read from the log, also after its end."""
 
     def __hash__(self) -> int:
@@ -90,7 +90,7 @@ class Machine:
     @property
     def config(self) -> Config | None:
         """What its service has read from the log."""
-        return self.core.config if self.core is not None else self.read
+        return self.core.config if self.core is not None else self.last_config
 
     @property
     def excused(self) -> bool:

@@ -109,13 +109,13 @@ class SimMonitor:
         """The process is gone; what it started may run on until its successor has cleaned up."""
         self._waiting: list[MonitorCommand] = []
         self._hung: list[MonitorCommand] = []
-        self._ends: list[Callable[[tuple[ResourceId, ...]], None]] = []
+        self._terminations: list[Callable[[tuple[ResourceId, ...]], None]] = []
         """Ends of everything that are under way or wait for their turn, each with what is done when it is over."""
         self._interrupted = False
         """One was under way when the process was stopped."""
         self._due_ms: list[int] = []
         """By when ends of everything that are under way, or left something, must be over (the last resort)."""
-        self._unheard = False
+        self._deadman_unacknowledged = False
         """The deadman has fired, and the service has not said since that it knows; nothing starts before."""
         self._undoing: set[ResourceId] = set()
         """What a dead monitor has left of these takes long to undo, and others need not wait for that."""
@@ -136,8 +136,8 @@ class SimMonitor:
         """The process is ready: without being asked it ends what one before it has left."""
         self._undoing = {resource for resource, epoch in self.running.items() if _has_slow_cleanup(resource, epoch)}
         for resource in sorted(self._undoing):
-            self._later(CLEANUP_MS, partial(self._undone, resource))
-        self._end_everything(lambda left: None, piecemeal=True)
+            self._later(CLEANUP_MS, partial(self._cleanup_finished, resource))
+        self._begin_termination(lambda left: None, piecemeal=True)
 
     def online(self) -> set[ResourceId]:
         """What runs with nothing under way."""
@@ -145,7 +145,7 @@ class SimMonitor:
 
     # --- commands ---------------------------------------------------------------------------------------------------
 
-    def obey(self, command: MonitorCommand) -> None:
+    def handle_command(self, command: MonitorCommand) -> None:
         """Take a command; a stopped process reads it when it goes on."""
         if self.dead:
             return
@@ -168,7 +168,7 @@ class SimMonitor:
             case SyncSetAnswered():
                 self._environment.behaviour.answered(self._environment.node, command)
 
-    def say(self, report: MonitorReport) -> None:
+    def send_report(self, report: MonitorReport) -> None:
         """A resource tells the service something."""
         self._report(report)
 
@@ -182,21 +182,21 @@ class SimMonitor:
         self._use_last_resort()
         if self._interrupted:
             self._interrupted = False
-            self._later(self._environment.behaviour.terminate_ms, self._end_is_due)
+            self._later(self._environment.behaviour.terminate_ms, self._finish_termination)
         if self.lease_until_ms < self._environment.clock.now_ms:
             self._fire(self.lease_until_ms)
         else:
             self._arm(self.lease_until_ms)
         waiting, self._waiting = self._waiting, []
         for command in waiting:
-            self.obey(command)
+            self.handle_command(command)
 
     def recover(self) -> None:
         """It hangs no more, and does what it was told meanwhile."""
         self.hangs = False
         hung, self._hung = self._hung, []
         for command in hung:
-            self.obey(command)
+            self.handle_command(command)
 
     def kill(self, *, leaving: bool) -> None:
         """The process dies. ``leaving``: what it started does not die with it."""
@@ -213,8 +213,8 @@ class SimMonitor:
                 self._environment.emptied(self.name)
 
         if not self.dead:
-            self._must_be_over(max(self.lease_until_ms, self._environment.clock.now_ms))
-            self._end_everything(over)
+            self._set_release_deadline(max(self.lease_until_ms, self._environment.clock.now_ms))
+            self._begin_termination(over)
 
     def _later(self, range_ms: tuple[float, float], action: Callable[[], None]) -> None:
         low, high = range_ms
@@ -232,7 +232,7 @@ class SimMonitor:
     # --- the deadman ------------------------------------------------------------------------------------------------
 
     def _arm(self, until_ms: int) -> None:
-        def look() -> None:
+        def check() -> None:
             if self.lease_until_ms == until_ms and not self.frozen and not self.dead:
                 if self._environment.clock.now_ms <= until_ms:
                     # The clock has slowed down meanwhile.
@@ -240,17 +240,17 @@ class SimMonitor:
                     return
                 self._fire(until_ms)
 
-        self._environment.scheduler.later(self._environment.clock.until_ms(until_ms) + 1, look)
+        self._environment.scheduler.later(self._environment.clock.until_ms(until_ms) + 1, check)
 
     def _fire(self, until_ms: int) -> None:
         if not self.running and not self.busy:
             return
 
-        self._unheard = True
-        self._must_be_over(until_ms)
-        self._end_everything(lambda left: self._report(DeadmanFired(lease_ended_ms=until_ms, left=left)))
+        self._deadman_unacknowledged = True
+        self._set_release_deadline(until_ms)
+        self._begin_termination(lambda left: self._report(DeadmanFired(lease_ended_ms=until_ms, left=left)))
 
-    def _must_be_over(self, lease_ended_ms: int) -> None:
+    def _set_release_deadline(self, lease_ended_ms: int) -> None:
         """What begins now has a release budget from the end of the lease on."""
         if not self.running and not self.busy:
             return
@@ -264,25 +264,25 @@ class SimMonitor:
             self._due_ms.clear()
             self._environment.fence("a monitor could not terminate everything within the release budget")
 
-    def _end_everything(self, then: Callable[[tuple[ResourceId, ...]], None], *, piecemeal: bool = False) -> None:
+    def _begin_termination(self, then: Callable[[tuple[ResourceId, ...]], None], *, piecemeal: bool = False) -> None:
         """Terminate everything, which takes a while; nothing is started meanwhile, and one end follows the other."""
         self.busy.clear()
         if not piecemeal:
             self._undoing.clear()
-        self._ends.append(then)
-        if len(self._ends) == 1:
-            self._later(self._environment.behaviour.terminate_ms, self._end_is_due)
+        self._terminations.append(then)
+        if len(self._terminations) == 1:
+            self._later(self._environment.behaviour.terminate_ms, self._finish_termination)
 
-    def _end_is_due(self) -> None:
+    def _finish_termination(self) -> None:
         if self.dead:
             return
         if self.frozen:
             # It is in the middle of it, and goes on when the process does.
             self._interrupted = True
             return
-        self._ends.pop(0)(self._clear())
-        if self._ends:
-            self._later(self._environment.behaviour.terminate_ms, self._end_is_due)
+        self._terminations.pop(0)(self._clear())
+        if self._terminations:
+            self._later(self._environment.behaviour.terminate_ms, self._finish_termination)
 
     def _clear(self) -> tuple[ResourceId, ...]:
         """Terminate everything that can be terminated; what is left."""
@@ -298,17 +298,17 @@ class SimMonitor:
         if self.hangs:
             self._hung.append(command)
             return
-        self._unheard = False
+        self._deadman_unacknowledged = False
 
         def answer(left: tuple[ResourceId, ...]) -> None:
             undoing = tuple(sorted(self._undoing - set(left)))
             self._report(EverythingTerminated(ticket=command.ticket, left=left, undoing=undoing))
 
-        self._end_everything(answer, piecemeal=command.piecemeal)
+        self._begin_termination(answer, piecemeal=command.piecemeal)
 
-    def _undone(self, resource: ResourceId) -> None:
+    def _cleanup_finished(self, resource: ResourceId) -> None:
         if self.frozen and not self.dead:
-            self._later(CLEANUP_MS, partial(self._undone, resource))
+            self._later(CLEANUP_MS, partial(self._cleanup_finished, resource))
         elif resource in self._undoing and not self.dead:
             self._undoing.discard(resource)
             self.running.pop(resource, None)
@@ -324,9 +324,9 @@ class SimMonitor:
         self.epochs[group] = command.epoch
         if not isinstance(command, BringOnline):
             self._stop(command)
-        elif self._unheard:
+        elif self._deadman_unacknowledged:
             self._refuse(command, "everything was terminated, and the service does not know it yet", ending=True)
-        elif self._ends:
+        elif self._terminations:
             self._refuse(command, "everything is being terminated")
         elif command.resource in self._undoing:
             self._refuse(command, "what a dead monitor has left of it is still being undone")

@@ -62,7 +62,7 @@ class Network:
         yet."""
         self.closed: set[tuple[NodeId, NodeId]] = set()
         """From whom to whom no connection can be made, since a firewall is in the way; see close_ports."""
-        self._told: set[tuple[NodeId, NodeId]] = set()
+        self._known_up: set[tuple[NodeId, NodeId]] = set()
         """Who believes that it has a connection, and to whom."""
         self.slow_ms: dict[tuple[NodeId, NodeId], float] = {}
         """By how much every datagram in a direction is late; they keep their order."""
@@ -94,7 +94,7 @@ class Network:
         up = stream is not None and stream.up and (sender, receiver) not in self.closed
         return up and self.both_ways(sender, receiver)
 
-    def talk(self, one: NodeId, other: NodeId) -> bool:
+    def connected(self, one: NodeId, other: NodeId) -> bool:
         """Whether streams lead from each to the other, as soon as they are made."""
         return self.both_ways(one, other) and not self.closed & {(one, other), (other, one)}
 
@@ -149,19 +149,19 @@ class Network:
             if stream.up or not self.both_ways(one, other) or not (self._alive(one) and self._alive(other)):
                 return
             stream.up = True
-            self._tell(one, other, up=True)
-            self._tell(other, one, up=True)
+            self._notify(one, other, up=True)
+            self._notify(other, one, up=True)
 
         self._scheduler.later(5 + 200 * self._rng.random(), connect)
 
-    def _tell(self, node: NodeId, other: NodeId, *, up: bool) -> None:
+    def _notify(self, node: NodeId, other: NodeId, *, up: bool) -> None:
         """Of a connection that the node has made itself."""
         pair = node, other
         if up and pair not in self.closed:
-            self._told.add(pair)
+            self._known_up.add(pair)
             self._changed(node, other, True)
-        elif pair in self._told:
-            self._told.discard(pair)
+        elif pair in self._known_up:
+            self._known_up.discard(pair)
             self._changed(node, other, False)
 
     def close_ports(self, pairs: set[tuple[NodeId, NodeId]]) -> None:
@@ -171,7 +171,7 @@ class Network:
 
             def give_up(node: NodeId = node, other: NodeId = other) -> None:
                 if (node, other) in self.closed:
-                    self._tell(node, other, up=False)
+                    self._notify(node, other, up=False)
 
             self._scheduler.later(CONNECTION_TIMEOUT_MS, give_up)
 
@@ -185,8 +185,8 @@ class Network:
         """The other way may have worked all the time."""
 
         def dial() -> None:
-            if (node, other) not in self._told and self.reaches(node, other):
-                self._tell(node, other, up=True)
+            if (node, other) not in self._known_up and self.reaches(node, other):
+                self._notify(node, other, up=True)
 
         self._scheduler.later(5 + 500 * self._rng.random(), dial)
 
@@ -202,12 +202,12 @@ class Network:
         stream.number += 1
         stream.held.clear()
         stream.free_us.clear()
-        self._tell(gone, other, up=False)
+        self._notify(gone, other, up=False)
         number = stream.number
 
         def notice() -> None:
             if stream.number == number and not stream.up:
-                self._tell(other, gone, up=False)
+                self._notify(other, gone, up=False)
 
         self._scheduler.later(delay_ms, notice)
 
@@ -223,7 +223,7 @@ class Network:
                     self.connect_soon(one, other)
                     continue
                 for way in ((one, other), (other, one)):
-                    if way not in self._told and way not in self.closed:
+                    if way not in self._known_up and way not in self.closed:
                         self._dial_soon(*way)
             elif stream.up:
                 self._give_up_later(stream, one, other)

@@ -83,7 +83,7 @@ class SharedDisk:
         block = decode_superblock(self._sectors[0])
         return block is not None and block.left
 
-    def make_good(self) -> None:
+    def clear_faults(self) -> None:
         """End every fault."""
         self.cut_off.clear()
         self.stalled_until_us.clear()

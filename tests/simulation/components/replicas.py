@@ -38,7 +38,7 @@ class _Primary:
     required: frozenset = frozenset()
     mark: int = 0
     confirmed: dict = field(default_factory=dict)
-    followers: ReplicaTracker | None = None
+    tracker: ReplicaTracker | None = None
     ticket: int = 0
     waits_until_ms: int = 0
 
@@ -52,9 +52,9 @@ class SimDatabase:
         self._data = defaultdict(list)
         self._terms = defaultdict(int)
         self._slow_until_ms = defaultdict(int)
-        self._leaders: dict[int, _Primary] = {}
+        self._primaries: dict[int, _Primary] = {}
         self.acknowledged: list[tuple[int, int]] = []
-        self.troubled = True
+        self.faults_enabled = True
         world.behaviour.answered = self._answered
         self._step()
 
@@ -62,98 +62,102 @@ class SimDatabase:
         world = self._world
         world.scheduler.later(STEP_MS, self._step)
         for node, machine in world.nodes.items():
-            home = next((each for each in machine.monitors.values() if self._resource in each.online()), None)
-            leader = self._leaders.pop(node, None)
-            if home is None:
+            monitor = next((each for each in machine.monitors.values() if self._resource in each.online()), None)
+            primary = self._primaries.pop(node, None)
+            if monitor is None:
                 continue
-            epoch = home.running[self._resource]
-            if leader is None or (leader.monitor, leader.epoch) != (home, epoch):
-                leader = _Primary(home, epoch)
-            self._leaders[node] = leader
+            epoch = monitor.running[self._resource]
+            if primary is None or (primary.monitor, primary.epoch) != (monitor, epoch):
+                primary = _Primary(monitor, epoch)
+            self._primaries[node] = primary
             if not machine.suspended:
-                connected = self._write(node, leader) if leader.agreed else []
-                if not (home.frozen or home.dead) and world.now_ms >= leader.waits_until_ms:
-                    self._keep(node, leader, connected)
+                connected = self._write(node, primary) if primary.agreed else []
+                if not (monitor.frozen or monitor.dead) and world.now_ms >= primary.waits_until_ms:
+                    self._manage_sync_set(node, primary, connected)
         known = world.config.resources[self._resource]
         for node in known.in_step:
-            self._has_everything(node, "may lead")
-        if self.troubled and self._rng.random() < 0.01 and (awake := [m for m in world.nodes.values() if m.awake]):
+            self._check_has_commits(node, "may lead")
+        if (
+            self.faults_enabled
+            and self._rng.random() < 0.01
+            and (awake := [m for m in world.nodes.values() if m.awake])
+        ):
             move = MoveGroup(group=known.group, to=None, cause=MoveCause.ADMIN, because="a story")
             world.command(move, on=self._rng.choice(awake).name)
 
-    def _has_everything(self, node, does: str) -> None:
+    def _check_has_commits(self, node, does: str) -> None:
         if self._data[node][: len(self.acknowledged)] != self.acknowledged:
             raise Violation(
                 "commits", f"n{node} {does} and lacks some of {len(self.acknowledged)} acknowledged commits"
             )
 
-    def _write(self, node, leader: _Primary) -> list[ReplicaConnection]:
+    def _write(self, node, primary: _Primary) -> list[ReplicaConnection]:
         """One more commit; copies get what they can, and what all required ones have is acknowledged."""
         world, mine, connected = self._world, self._data[node], []
-        mine.append((leader.term, len(mine)))
+        mine.append((primary.term, len(mine)))
         for other, machine in world.nodes.items():
             name, theirs = world.config.node_name(other), self._data[other]
-            reached = machine.alive and not machine.suspended and world.network.talk(node, other)
-            if other in self._leaders or not reached or self._terms[other] > leader.term:
+            reached = machine.alive and not machine.suspended and world.network.connected(node, other)
+            if other in self._primaries or not reached or self._terms[other] > primary.term:
                 continue
             if theirs != mine[: len(theirs)]:
-                if name in leader.required:
+                if name in primary.required:
                     continue
                 theirs.clear()  # It is copied anew.
-            if self.troubled and self._rng.random() < 0.02:
+            if self.faults_enabled and self._rng.random() < 0.02:
                 self._slow_until_ms[other] = world.now_ms + self._rng.randint(*SLOW_MS)
             if world.now_ms >= self._slow_until_ms[other]:
                 theirs += mine[len(theirs) : len(theirs) + self._rng.randint(0, 60)]
-            self._terms[other], leader.confirmed[name] = leader.term, len(theirs)
+            self._terms[other], primary.confirmed[name] = primary.term, len(theirs)
             connected.append(ReplicaConnection(name=name, confirmed=len(theirs)))
-        safe = mine[: min((leader.confirmed.get(name, 0) for name in leader.required), default=len(mine))]
+        safe = mine[: min((primary.confirmed.get(name, 0) for name in primary.required), default=len(mine))]
         shorter, longer = sorted((self.acknowledged, safe), key=len)
         if longer[: len(shorter)] != shorter:
             raise Violation("commits", f"n{node} acknowledges beside another leader")
         self.acknowledged = longer
         return connected
 
-    def _keep(self, node, leader: _Primary, connected) -> None:
+    def _manage_sync_set(self, node, primary: _Primary, connected) -> None:
         """What the keeper of a real database does."""
         name, written = self._world.config.node_name(node), len(self._data[node])
-        if not leader.agreed:
-            self._tell(leader, frozenset({name}) if leader.term else None)
+        if not primary.agreed:
+            self._request_sync_set(primary, frozenset({name}) if primary.term else None)
             return
-        seen = leader.followers.evaluate(
+        seen = primary.tracker.evaluate(
             now_ms=self._world.now_ms,
-            required=leader.required,
-            agreed=leader.agreed,
+            required=primary.required,
+            agreed=primary.agreed,
             connected=connected,
             written=written,
-            mark=leader.mark,
+            mark=primary.mark,
         )
-        match sync_set.next_step(name, leader.agreed, leader.asked, seen):
+        match sync_set.next_step(name, primary.agreed, primary.asked, seen):
             case sync_set.SetRequired(replicas=required):
-                leader.required, leader.mark = required, written
+                primary.required, primary.mark = required, written
             case sync_set.SetPromotable(nodes=nodes):
-                self._tell(leader, nodes)
+                self._request_sync_set(primary, nodes)
 
-    def _tell(self, leader: _Primary, nodes) -> None:
-        leader.asked, leader.ticket = nodes, self._world.scheduler.number()
-        leader.waits_until_ms = self._world.now_ms + REPLY_TIMEOUT_MS
-        said = None if nodes is None else tuple(sorted(nodes))
-        leader.monitor.say(
+    def _request_sync_set(self, primary: _Primary, nodes) -> None:
+        primary.asked, primary.ticket = nodes, self._world.scheduler.number()
+        primary.waits_until_ms = self._world.now_ms + REPLY_TIMEOUT_MS
+        requested = None if nodes is None else tuple(sorted(nodes))
+        primary.monitor.send_report(
             SyncSetRequested(
-                resource=self._resource, epoch=leader.epoch, ticket=leader.ticket, term=leader.term, nodes=said
+                resource=self._resource, epoch=primary.epoch, ticket=primary.ticket, term=primary.term, nodes=requested
             )
         )
 
     def _answered(self, node, answer: SyncSetAnswered) -> None:
-        leader = self._leaders.get(node)
-        if leader is None or leader.ticket != answer.ticket:
+        primary = self._primaries.get(node)
+        if primary is None or primary.ticket != answer.ticket:
             return
         if answer.refusal:
-            leader.monitor.fail(self._resource)
+            primary.monitor.fail(self._resource)
             return
-        if not leader.term:
+        if not primary.term:
             if answer.term == self._world.config.resources[self._resource].term:
-                self._has_everything(node, "begins to lead")
-            leader.term = self._terms[node] = answer.term
-            leader.required = frozenset(answer.nodes) - {self._world.config.node_name(node)}
-            leader.followers = ReplicaTracker(now_ms=self._world.now_ms, down=answer.down)
-        leader.agreed, leader.asked, leader.waits_until_ms = frozenset(answer.nodes), None, 0
+                self._check_has_commits(node, "begins to lead")
+            primary.term = self._terms[node] = answer.term
+            primary.required = frozenset(answer.nodes) - {self._world.config.node_name(node)}
+            primary.tracker = ReplicaTracker(now_ms=self._world.now_ms, down=answer.down)
+        primary.agreed, primary.asked, primary.waits_until_ms = frozenset(answer.nodes), None, 0

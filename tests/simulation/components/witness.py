@@ -34,13 +34,13 @@ class SharedWitness:
         self.slow_ms = 0.0
         self.asked = 0
 
-    def make_good(self) -> None:
+    def clear_faults(self) -> None:
         """End every fault."""
         self.cut_off.clear()
         self.stalled_until_us.clear()
         self.failing = self.slow_ms = 0.0
 
-    def ask(self, machine: Machine, question: QueryWitness) -> None:
+    def ask(self, machine: Machine, query: QueryWitness) -> None:
         """Perform the action of a service."""
         world = self._world
         self.asked += 1
@@ -56,20 +56,20 @@ class SharedWitness:
             if fails:
                 # The request may be on its way all the same.
                 if fate < 0.5:
-                    world.scheduler.later(LATE_MS_MAX * fate, lambda: self._write(question))
-                reply = WitnessAnswered(version=question.version, decision=None, trouble="the share does not answer")
+                    world.scheduler.later(LATE_MS_MAX * fate, lambda: self._write(query))
+                reply = WitnessAnswered(version=query.version, decision=None, trouble="the share does not answer")
             else:
-                self._write(question)
-                reply = WitnessAnswered(version=question.version, decision=self.decisions.get(question.version))
+                self._write(query)
+                reply = WitnessAnswered(version=query.version, decision=self.decisions.get(query.version))
             if machine.generation == generation:
                 world.post(machine, reply)
 
         world.scheduler.later(wait_ms, answer)
 
-    def _write(self, question: QueryWitness) -> None:
+    def _write(self, query: QueryWitness) -> None:
         """Once; what comes later finds it written."""
-        if question.drop is not None and question.version not in self.decisions:
-            self.decisions[question.version] = WitnessDecision(
-                version=question.version, voters=question.voters, dropped=question.drop
+        if query.drop is not None and query.version not in self.decisions:
+            self.decisions[query.version] = WitnessDecision(
+                version=query.version, voters=query.voters, dropped=query.drop
             )
-            self._world.tell(None, f"the witness drops the vote of n{question.drop} in version {question.version}")
+            self._world.trace(None, f"the witness drops the vote of n{query.drop} in version {query.version}")

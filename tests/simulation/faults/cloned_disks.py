@@ -42,7 +42,7 @@ def fork(world: World, owner: Machine) -> None:
     disk = disk_of(world)
     disk.private[owner.id] = disk.copy()
     owner.forked = True
-    world.referee.hold_ended(owner)
+    world.checker.disk_lease_ended(owner)
     isolate(world, owner)
 
 
@@ -52,19 +52,19 @@ def propose_entry(world: World, on: Machine) -> None:
     world.command(CreateGroup(group=GroupId(name), name=name), on=on.name)
 
 
-def owner_and_standby(trouble: FaultInjector, step: Step) -> tuple[Machine, Machine] | None:
+def owner_and_standby(injector: FaultInjector, step: Step) -> tuple[Machine, Machine] | None:
     """The owner and a standby; None unless the cluster is whole."""
-    world = trouble.world
+    world = injector.world
     if world.leader is None or len(world.members()) < max(2, len(world.nodes)):
         return None
     others = [each for each in world.nodes.values() if each.id != world.leader]
     return world.nodes[world.leader], others[int(step.picks[0] * len(others))]
 
 
-def restore_disk(trouble: FaultInjector, step: Step) -> None:
+def restore_disk(injector: FaultInjector, step: Step) -> None:
     """An older copy replaces the disk, by a rename or in place. Then the owner crashes or is isolated."""
-    world, disk = trouble.world, disk_of(trouble.world)
-    if (roles := owner_and_standby(trouble, step)) is None:
+    world, disk = injector.world, disk_of(injector.world)
+    if (roles := owner_and_standby(injector, step)) is None:
         return
     owner, copy, later = roles[0], disk.copy(), world.scheduler.later
     propose_entry(world, owner)
@@ -77,10 +77,10 @@ def restore_disk(trouble: FaultInjector, step: Step) -> None:
         later(step.for_ms + 3 * DETECTION_MS, world.heal)
 
 
-def standby_sees_copy(trouble: FaultInjector, step: Step) -> None:
+def standby_sees_copy(injector: FaultInjector, step: Step) -> None:
     """A standby finds a copy under the name of the disk, as below a missing mount. Then it is isolated."""
-    world, disk = trouble.world, disk_of(trouble.world)
-    if (roles := owner_and_standby(trouble, step)) is None:
+    world, disk = injector.world, disk_of(injector.world)
+    if (roles := owner_and_standby(injector, step)) is None:
         return
     standby, later = roles[1], world.scheduler.later
     disk.private[standby.id] = disk.copy()
@@ -89,10 +89,10 @@ def standby_sees_copy(trouble: FaultInjector, step: Step) -> None:
     later(DETECTION_MS + SPLIT_MS, lambda: _reconnect(disk, standby))
 
 
-def two_owners(trouble: FaultInjector, step: Step) -> None:
+def two_owners(injector: FaultInjector, step: Step) -> None:
     """Storage and network split together, and both sides go on. The former owner may restart before they meet."""
-    world, disk = trouble.world, disk_of(trouble.world)
-    if (roles := owner_and_standby(trouble, step)) is None:
+    world, disk = injector.world, disk_of(injector.world)
+    if (roles := owner_and_standby(injector, step)) is None:
         return
     (owner, standby), later = roles, world.scheduler.later
     fork(world, owner)

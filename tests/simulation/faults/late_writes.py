@@ -16,22 +16,22 @@ TAKEOVER_MS: Final = 2_500
 """Enough for a hold to end and for the next owner to begin."""
 
 
-def late_slot_write(trouble: FaultInjector, step: Step) -> None:
+def late_slot_write(injector: FaultInjector, step: Step) -> None:
     """A renewal of the owner arrives after the same node has owned the disk again and crashed."""
-    disk, later = disk_of(trouble.world), trouble.world.scheduler.later
-    if (roles := owner_and_standby(trouble, step)) is None:
+    disk, later = disk_of(injector.world), injector.world.scheduler.later
+    if (roles := owner_and_standby(injector, step)) is None:
         return
     owner, standby = roles
     disk.cut_off.add(standby.id)
     disk.delay_next_write(owner.id, of_log=False)
     later(TAKEOVER_MS, lambda: disk.cut_off.discard(owner.id))
-    later(2 * TAKEOVER_MS, lambda: _crash_and_deliver(trouble, owner))
+    later(2 * TAKEOVER_MS, lambda: _crash_and_deliver(injector, owner))
 
 
-def late_log_write(trouble: FaultInjector, step: Step) -> None:
+def late_log_write(injector: FaultInjector, step: Step) -> None:
     """An entry of one owner arrives after the next owner has written a longer log and crashed."""
-    world, disk, later = trouble.world, disk_of(trouble.world), trouble.world.scheduler.later
-    if (roles := owner_and_standby(trouble, step)) is None:
+    world, disk, later = injector.world, disk_of(injector.world), injector.world.scheduler.later
+    if (roles := owner_and_standby(injector, step)) is None:
         return
     first, second = roles
 
@@ -44,11 +44,11 @@ def late_log_write(trouble: FaultInjector, step: Step) -> None:
     later(TAKEOVER_MS, hand_back)
     for number in range(30):
         later(2 * TAKEOVER_MS + 10 * number, lambda: propose_entry(world, first))
-    later(2 * TAKEOVER_MS + 500, lambda: _crash_and_deliver(trouble, first))
+    later(2 * TAKEOVER_MS + 500, lambda: _crash_and_deliver(injector, first))
 
 
-def _crash_and_deliver(trouble: FaultInjector, owner: Machine) -> None:
-    world, disk = trouble.world, disk_of(trouble.world)
+def _crash_and_deliver(injector: FaultInjector, owner: Machine) -> None:
+    world, disk = injector.world, disk_of(injector.world)
     world.crash(owner.name)
     disk.deliver_delayed_writes()
     disk.cut_off.clear()

@@ -23,7 +23,7 @@ from tests.simulation.logs.switching import log_frame
 class _RaftFaultScript(FaultScript):
     """A scene in which frames of the log are watched, and commands given that fill it."""
 
-    def give(self, machine: Machine, *, count: int, every_ms: float) -> None:
+    def submit_changes(self, machine: Machine, *, count: int, every_ms: float) -> None:
         """Have an administrator change something on this machine again and again; one entry each."""
         group = next(iter(self.world.config.groups))
 
@@ -39,10 +39,10 @@ class _RaftFaultScript(FaultScript):
         send = self._send = self.network.send
 
         def watched(sender: NodeId, receiver: NodeId, frame: bytes) -> None:
-            if self.trouble.over or self.carry(sender, receiver, frame):
+            if self.injector.over or self.carry(sender, receiver, frame):
                 send(sender, receiver, frame)
             inner = log_frame(frame)
-            if inner is not None and not self.trouble.over:
+            if inner is not None and not self.injector.over:
                 seen(sender, receiver, wire.decode(inner))
 
         self.network.send = watched  # type: ignore[method-assign]  # the network of this story alone
@@ -57,23 +57,23 @@ class _RaftFaultScript(FaultScript):
         self.network.send = self._send  # type: ignore[method-assign]
 
 
-def _isolated_leader_appends(trouble: FaultInjector, step: Step) -> None:
+def _isolated_leader_appends(injector: FaultInjector, step: Step) -> None:
     """A leader is isolated and takes changes that it cannot commit; the others go on until their logs are compacted."""
-    scene = _RaftFaultScript(trouble, step)
-    leader, other, *_ = scene.roles
-    links = scene.all_links(leader)
-    scene.cut(*links)
-    scene.give(leader, count=8, every_ms=5)
-    scene.at(1_000, lambda: scene.give(other, count=90, every_ms=25))
-    scene.at(step.for_ms, lambda: scene.mend(*links))
+    fault = _RaftFaultScript(injector, step)
+    leader, other, *_ = fault.roles
+    links = fault.all_links(leader)
+    fault.cut(*links)
+    fault.submit_changes(leader, count=8, every_ms=5)
+    fault.at(1_000, lambda: fault.submit_changes(other, count=90, every_ms=25))
+    fault.at(step.for_ms, lambda: fault.heal(*links))
 
 
-def _power_fails_after_a_vote(trouble: FaultInjector, step: Step) -> None:
+def _power_fails_after_a_vote(injector: FaultInjector, step: Step) -> None:
     """Two candidates cannot hear each other. The voter between them loses its power as soon as one has its vote, and
     that one its links; the other one asks when the voter is back. ``picks[2]`` below 0.5: it had decided to do so
     before, but its disk stands still, and the request waits for the disk."""
-    scene = _RaftFaultScript(trouble, step)
-    voter, one, other = scene.roles[:3]
+    fault = _RaftFaultScript(injector, step)
+    voter, one, other = fault.roles[:3]
     candidates = {one.id: one, other.id: other}
     waiting: list[Machine] = []
     elected: list[Machine] = []
@@ -84,58 +84,58 @@ def _power_fails_after_a_vote(trouble: FaultInjector, step: Step) -> None:
             return
         if isinstance(message, wire.PreVoteReply) and message.granted and step.picks[2] < 0.5 and not waiting:
             waiting.append(candidate)
-            candidate.disk.stalled_until_us = scene.world.scheduler.now_us + 1_500_000
+            candidate.disk.stalled_until_us = fault.world.scheduler.now_us + 1_500_000
         elif isinstance(message, wire.VoteReply) and candidate not in waiting:
             elected.append(candidate)
-            scene.cut((candidate, voter))
-            scene.at(3, lambda: part(candidate))
+            fault.cut((candidate, voter))
+            fault.at(3, lambda: separate(candidate))
 
-    def part(candidate: Machine) -> None:
-        scene.world.crash(voter.name)
-        scene.cut(*scene.all_links(candidate))
-        scene.give(candidate, count=5, every_ms=5)
-        scene.at(60, lambda: scene.world.start(voter.name))
+    def separate(candidate: Machine) -> None:
+        fault.world.crash(voter.name)
+        fault.cut(*fault.all_links(candidate))
+        fault.submit_changes(candidate, count=5, every_ms=5)
+        fault.at(60, lambda: fault.world.start(voter.name))
 
     def end() -> None:
-        scene.stop_watching()
-        scene.mend(*scene.all_links(one), *scene.all_links(other))
+        fault.stop_watching()
+        fault.heal(*fault.all_links(one), *fault.all_links(other))
 
-    scene.watch(seen)
-    scene.cut((one, other), (other, one))
-    scene.world.crash(voter.name)
-    scene.at(50, lambda: scene.world.start(voter.name))
-    scene.at(step.for_ms, end)
+    fault.watch(seen)
+    fault.cut((one, other), (other, one))
+    fault.world.crash(voter.name)
+    fault.at(50, lambda: fault.world.start(voter.name))
+    fault.at(step.for_ms, end)
 
 
-def _power_fails_in_truncation(trouble: FaultInjector, step: Step) -> None:
+def _power_fails_in_truncation(injector: FaultInjector, step: Step) -> None:
     """One follower is off and the other one was started anew, while changes keep coming; should it cut off entries, its
     power fails in that very write, and the leader loses its links, so that the other two must go on."""
-    scene = _RaftFaultScript(trouble, step)
-    leader, follower, absent = scene.roles[:3]
-    links = scene.all_links(leader)
+    fault = _RaftFaultScript(injector, step)
+    leader, follower, absent = fault.roles[:3]
+    links = fault.all_links(leader)
     disk = follower.disk
     write = disk.append
 
     def append(path: Path, data: bytes) -> None:
-        if not trouble.over and _has_truncation(data) and scene.random.random() < 0.5:
+        if not injector.over and _has_truncation(data) and fault.random.random() < 0.5:
             disk.append = write  # type: ignore[method-assign]
             disk.writes_left = 0
-            scene.at(0, lambda: scene.cut(*links))
-            scene.at(20, lambda: scene.world.start(absent.name))
+            fault.at(0, lambda: fault.cut(*links))
+            fault.at(20, lambda: fault.world.start(absent.name))
         write(path, data)
 
     def end() -> None:
         disk.append = write  # type: ignore[method-assign]
-        scene.mend(*links)
-        scene.world.start(absent.name, follower.name)
-        trouble.good_weather()
+        fault.heal(*links)
+        fault.world.start(absent.name, follower.name)
+        injector.restore_network()
 
     disk.append = append  # type: ignore[method-assign]  # the disk of this story alone
-    scene.world.crash(absent.name)
-    scene.network.delay_ms = (5.0, 40.0)
-    scene.give(leader, count=80, every_ms=8)
-    scene.at(100, lambda: scene.restart_service(follower, 20))
-    scene.at(step.for_ms, end)
+    fault.world.crash(absent.name)
+    fault.network.delay_ms = (5.0, 40.0)
+    fault.submit_changes(leader, count=80, every_ms=8)
+    fault.at(100, lambda: fault.restart_service(follower, 20))
+    fault.at(step.for_ms, end)
 
 
 def _has_truncation(data: bytes) -> bool:
@@ -156,43 +156,43 @@ class _StaleTermReply(_RaftFaultScript):
     and that follower lose their power. The streams stand still here, and do not break; heartbeats pass all the time.
     """
 
-    def __init__(self, trouble: FaultInjector, step: Step) -> None:
-        super().__init__(trouble, step)
+    def __init__(self, injector: FaultInjector, step: Step) -> None:
+        super().__init__(injector, step)
         self.leader, self.follower, *self.others = self.roles
-        self.still: dict[tuple[NodeId, NodeId], list[bytes]] = {}
+        self.held: dict[tuple[NodeId, NodeId], list[bytes]] = {}
         self.leading = self.leader
         self.elections = 0
         self.term = 0
         self.stop(self.leader, *self.others)
         self.stop(self.follower, *self.others)
-        self.stand(self.follower, self.leader)
+        self.hold(self.follower, self.leader)
         self.watch(self.seen)
-        self.give(self.leader, count=40, every_ms=2)
-        self.at(110, lambda: self.stand(self.leader, self.follower))
+        self.submit_changes(self.leader, count=40, every_ms=2)
+        self.at(110, lambda: self.hold(self.leader, self.follower))
         self.at(step.for_ms, self.end)
 
     # --- streams ----------------------------------------------------------------------------------------------------
 
-    def stand(self, sender: Machine, receiver: Machine) -> None:
+    def hold(self, sender: Machine, receiver: Machine) -> None:
         """Frames in this direction wait from now on."""
-        self.still.setdefault((sender.id, receiver.id), [])
+        self.held.setdefault((sender.id, receiver.id), [])
 
     def stop(self, machine: Machine, *others: Machine) -> None:
         """The same in both directions with each of these."""
         for other in others:
-            self.stand(machine, other)
-            self.stand(other, machine)
+            self.hold(machine, other)
+            self.hold(other, machine)
 
     def flow(self, *machines: Machine) -> None:
         """What waits between these machines arrives, and the rest follows."""
         ids = {machine.id for machine in machines}
-        for pair in [pair for pair in self.still if ids.issuperset(pair)]:
-            for frame in self.still.pop(pair):
+        for pair in [pair for pair in self.held if ids.issuperset(pair)]:
+            for frame in self.held.pop(pair):
                 self._send(*pair, frame)
 
     def carry(self, sender: NodeId, receiver: NodeId, frame: bytes) -> bool:
         """See _LogScene."""
-        waiting = self.still.get((sender, receiver))
+        waiting = self.held.get((sender, receiver))
         if waiting is None:
             return True
         waiting.append(frame)
@@ -220,27 +220,27 @@ class _StaleTermReply(_RaftFaultScript):
         self.stop(self.leading, self.leader, self.follower, *self.others)
         self.stop(*self.others)
         for other in self.others:
-            self.stand(self.follower, other)
+            self.hold(self.follower, other)
 
     def arrive(self) -> None:
         """One follower gets the newest entry; the old answers arrive; then leader and follower are gone."""
         near, far = self.others
-        self.stand(self.leader, far)
-        self.give(self.leader, count=1, every_ms=0)
+        self.hold(self.leader, far)
+        self.submit_changes(self.leader, count=1, every_ms=0)
         self.at(5, lambda: self.release(self.follower, self.leader))
         self.at(25, lambda: self.lose(self.leader, near))
 
     def release(self, sender: Machine, receiver: Machine) -> None:
         """What waits in this direction arrives."""
-        for frame in self.still.pop((sender.id, receiver.id), []):
+        for frame in self.held.pop((sender.id, receiver.id), []):
             self._send(sender.id, receiver.id, frame)
 
     def lose(self, *machines: Machine) -> None:
         """Their power fails; the streams of the rest flow again."""
         self.world.crash(*(machine.name for machine in machines))
         lost = {machine.id for machine in machines}
-        for pair in [pair for pair in self.still if not lost.isdisjoint(pair)]:
-            del self.still[pair]
+        for pair in [pair for pair in self.held if not lost.isdisjoint(pair)]:
+            del self.held[pair]
         self.flow(*self.world.nodes.values())
 
     def end(self) -> None:
@@ -250,9 +250,9 @@ class _StaleTermReply(_RaftFaultScript):
         self.world.start(*(machine.name for machine in self.roles))
 
 
-def _stale_term_reply(trouble: FaultInjector, step: Step) -> None:
+def _stale_term_reply(injector: FaultInjector, step: Step) -> None:
     """See the class."""
-    _StaleTermReply(trouble, step)
+    _StaleTermReply(injector, step)
 
 
 KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {

@@ -27,7 +27,7 @@ class MachineSnapshot:
 
     disk: DiskCopy
     stored: list[tuple[int, Config]]
-    part: LogMetadata
+    metadata: LogMetadata
     entries: int
     """So many entries were in the log when the copy was made."""
 
@@ -38,42 +38,42 @@ def take_snapshot(world: World, machine: Machine) -> MachineSnapshot:
     return MachineSnapshot(
         disk=machine.disk.copy(),
         stored=list(machine.stored),
-        part=world.log.part_of(machine),
+        metadata=world.log.metadata_of(machine),
         entries=len(world.entries),
     )
 
 
-def may_revert(world: World, machine: Machine, earlier: MachineSnapshot) -> bool:
+def may_revert(world: World, machine: Machine, snapshot: MachineSnapshot) -> bool:
     """Whether every majority that there was since then keeps a node that has forgotten nothing."""
-    configs = [config for _, config, _ in world.entries[max(0, earlier.entries - 1) :] if config is not None]
+    configs = [config for _, config, _ in world.entries[max(0, snapshot.entries - 1) :] if config is not None]
     fewest = min((len(config.voters) for config in configs), default=0)
-    forgetful = {each.id for each in world.nodes.values() if each.has_forgotten} | {machine.id}
-    return len(forgetful) <= fewest // 2
+    reverted_nodes = {each.id for each in world.nodes.values() if each.reverted} | {machine.id}
+    return len(reverted_nodes) <= fewest // 2
 
 
-def revert(world: World, machine: Machine, earlier: MachineSnapshot) -> None:
+def revert(world: World, machine: Machine, snapshot: MachineSnapshot) -> None:
     """The machine loses its power, and has the disk of that moment when it starts again."""
     assert isinstance(world.log, SwitchingLog)
     world.crash(machine.name)
-    world.tell(machine.id, f"its disk is put back to what it was at entry {earlier.entries}")
-    machine.disk.put_back(earlier.disk)
-    machine.stored = list(earlier.stored)
-    world.log.put_back(machine, earlier.part)
-    machine.has_forgotten = True
+    world.trace(machine.id, f"its disk is put back to what it was at entry {snapshot.entries}")
+    machine.disk.revert(snapshot.disk)
+    machine.stored = list(snapshot.stored)
+    world.log.revert(machine, snapshot.metadata)
+    machine.reverted = True
 
 
-def revert_machine(trouble: FaultInjector, step: Step) -> None:
+def revert_machine(injector: FaultInjector, step: Step) -> None:
     """A copy is made now; it takes the place of the disk later."""
-    world, machine = trouble.world, trouble.machine(step.picks[0])
+    world, machine = injector.world, injector.machine(step.picks[0])
     if not machine.alive or machine.id not in world.config.voters:
         return
-    earlier = take_snapshot(world, machine)
+    snapshot = take_snapshot(world, machine)
 
     def later() -> None:
-        if machine.wiped or not may_revert(world, machine, earlier):
+        if machine.wiped or not may_revert(world, machine, snapshot):
             return
-        revert(world, machine, earlier)
+        revert(world, machine, snapshot)
         pause_ms = 20 + 2_000 * step.picks[1] ** 2
-        world.scheduler.later(pause_ms, lambda: None if trouble.over else world.start(machine.name))
+        world.scheduler.later(pause_ms, lambda: None if injector.over else world.start(machine.name))
 
-    trouble.later(step, later)
+    injector.later(step, later)

@@ -53,7 +53,7 @@ class FaultInjector:
     def perform(self, step: Step) -> None:
         """Begin a step; its end comes by itself."""
         if not self.over:
-            self.world.tell(None, f"--- {step.kind} for {step.for_ms} ms")
+            self.world.trace(None, f"--- {step.kind} for {step.for_ms} ms")
             known = (
                 KINDS
                 | DISK_KINDS
@@ -130,11 +130,11 @@ class FaultInjector:
         self.world.network.cut |= pairs
         self.world.network_changed()
 
-        def mend() -> None:
+        def heal() -> None:
             self.world.network.cut -= pairs
             self.world.network_changed()
 
-        self.later(step, mend)
+        self.later(step, heal)
 
     def swizzle(self, step: Step) -> None:
         """Cut the links of some machines one after another, and mend them in another order."""
@@ -150,24 +150,24 @@ class FaultInjector:
                     self.world.network.cut |= pairs
                     self.world.network_changed()
 
-            def mend(pairs: set[tuple[NodeId, NodeId]] = pairs) -> None:
+            def heal(pairs: set[tuple[NodeId, NodeId]] = pairs) -> None:
                 if not self.over:
                     self.world.network.cut -= pairs
                     self.world.network_changed()
 
             self.world.scheduler.later(begin_ms, cut)
-            self.world.scheduler.later(end_ms, mend)
+            self.world.scheduler.later(end_ms, heal)
 
-    def bad_weather(self, step: Step) -> None:
+    def degrade_network(self, step: Step) -> None:
         """Losses, doubles, and datagrams that overtake each other."""
         network = self.world.network
         network.loss = step.picks[0] ** 3 * 0.4
         network.duplication = step.picks[1] ** 2 * 0.3
         network.late = step.picks[2] ** 2 * 0.3
         network.delay_ms = (0.1, 2.0 + 30 * step.picks[3] ** 4)
-        self.later(step, self.good_weather)
+        self.later(step, self.restore_network)
 
-    def good_weather(self) -> None:
+    def restore_network(self) -> None:
         """As it was."""
         network = self.world.network
         network.loss = network.duplication = network.late = 0.0
@@ -272,8 +272,8 @@ class FaultInjector:
         machine.clock.run_at(int((step.picks[1] - 0.5) * 400_000))
         after_us = 5 * self.world.timing.silence_ms() * 1000
         end_us = self.world.scheduler.now_us + step.for_ms * 1000 + after_us
-        referee = self.world.referee
-        referee.lenient_until_us = max(referee.lenient_until_us, end_us)
+        checker = self.world.checker
+        checker.lenient_until_us = max(checker.lenient_until_us, end_us)
         self.later(step, lambda: machine.clock.run_at(0))
 
     def wall_clock_jumps(self, step: Step) -> None:
@@ -453,7 +453,7 @@ class FaultInjector:
         if name is not None:
             self.world.fail_resource(name)
 
-    def resource_will_not(self, step: Step) -> None:
+    def break_resource(self, step: Step) -> None:
         """A resource will not start on some nodes, will not stop, or cannot be killed."""
         name = self.resource(step.picks[0])
         if name is None:
@@ -535,11 +535,11 @@ class FaultInjector:
 
     # --- the end ----------------------------------------------------------------------------------------------------
 
-    def make_good(self) -> None:
+    def clear_faults(self) -> None:
         """End every fault, and have everything run that can."""
         self.over = True
         world = self.world
-        self.good_weather()
+        self.restore_network()
         world.network.slow_ms.clear()
         world.network.cut_streams.clear()
         world.open_ports()
@@ -548,8 +548,8 @@ class FaultInjector:
         for faulty in (behaviour.fails, behaviour.dead, behaviour.stuck, behaviour.unkillable):
             faulty.clear()
         for disk in world.log.disks.values() if isinstance(world.log, SwitchingLog) else ():
-            disk.make_good()
-        world.witness.make_good()
+            disk.clear_faults()
+        world.witness.clear_faults()
         for machine in world.nodes.values():
             machine.disk.full = False
             machine.disk.writes_left = None
@@ -571,7 +571,7 @@ KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
     "one-way cut": FaultInjector.cut_one_way,
     "cut links": FaultInjector.cut_links,
     "swizzled links": FaultInjector.swizzle,
-    "bad weather": FaultInjector.bad_weather,
+    "bad weather": FaultInjector.degrade_network,
     "crash": FaultInjector.crash,
     "crash of several": FaultInjector.crash_some,
     "crash of a service": FaultInjector.crash_service,
@@ -589,7 +589,7 @@ KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
     "stopped monitor": FaultInjector.freeze_monitor,
     "hanging monitor": FaultInjector.hang_monitor,
     "failing resource": FaultInjector.fail_resource,
-    "unwilling resource": FaultInjector.resource_will_not,
+    "unwilling resource": FaultInjector.break_resource,
     "administration": FaultInjector.administer,
     "new node": FaultInjector.add_node,
     "eviction": FaultInjector.evict_node,

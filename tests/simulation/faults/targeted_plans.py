@@ -131,10 +131,10 @@ def _scenario(seed: int, steps: list[Step], *, log: str, nodes: int, compaction_
 class FaultScript:
     """What several faults need that belong together. Roles are given from the leader on, the others as drawn."""
 
-    def __init__(self, trouble: FaultInjector, step: Step) -> None:
-        self.trouble = trouble
-        self.world = trouble.world
-        self.network = trouble.world.network
+    def __init__(self, injector: FaultInjector, step: Step) -> None:
+        self.injector = injector
+        self.world = injector.world
+        self.network = injector.world.network
         self.random = random.Random(step.picks[0])
         machines = [machine for machine in self.world.nodes.values() if not machine.wiped]
         self.random.shuffle(machines)
@@ -142,14 +142,14 @@ class FaultScript:
 
     def at(self, after_ms: float, action: Callable[[], None]) -> None:
         """Do something so much later; nothing if everything was made good meanwhile."""
-        self.world.scheduler.later(after_ms, lambda: None if self.trouble.over else action())
+        self.world.scheduler.later(after_ms, lambda: None if self.injector.over else action())
 
     def cut(self, *pairs: tuple[Machine, Machine]) -> None:
         """Nothing passes in these directions any more."""
         self.network.cut |= _ids(pairs)
         self.world.network_changed()
 
-    def mend(self, *pairs: tuple[Machine, Machine]) -> None:
+    def heal(self, *pairs: tuple[Machine, Machine]) -> None:
         """It does again."""
         self.network.cut -= _ids(pairs)
         self.world.network_changed()
@@ -159,7 +159,7 @@ class FaultScript:
         self.network.cut_streams |= _ids(pairs)
         self.world.network_changed()
 
-    def mend_streams(self, *pairs: tuple[Machine, Machine]) -> None:
+    def heal_streams(self, *pairs: tuple[Machine, Machine]) -> None:
         """They do again."""
         self.network.cut_streams -= _ids(pairs)
         self.world.network_changed()
@@ -179,144 +179,144 @@ def _ids(pairs: tuple[tuple[Machine, Machine], ...]) -> set[tuple[NodeId, NodeId
     return {(one.id, other.id) for one, other in pairs}
 
 
-def _streams_recover_late(trouble: FaultInjector, step: Step) -> None:
+def _streams_recover_late(injector: FaultInjector, step: Step) -> None:
     """A node is isolated until the others have declared it down; then heartbeats come back before the log does."""
-    scene = FaultScript(trouble, step)
-    links = scene.all_links(trouble.machine(step.picks[1]))
-    scene.cut_streams(*links)
-    scene.cut(*links)
-    scene.at(step.for_ms, lambda: scene.mend(*links))
-    scene.at(step.for_ms + 500, lambda: scene.mend_streams(*links))
+    fault = FaultScript(injector, step)
+    links = fault.all_links(injector.machine(step.picks[1]))
+    fault.cut_streams(*links)
+    fault.cut(*links)
+    fault.at(step.for_ms, lambda: fault.heal(*links))
+    fault.at(step.for_ms + 500, lambda: fault.heal_streams(*links))
 
 
-def _admission_is_read_late(trouble: FaultInjector, step: Step) -> None:
+def _admission_is_read_late(injector: FaultInjector, step: Step) -> None:
     """A service is started anew and asks, and is admitted; it is isolated before it reads so, and declared down."""
-    scene = FaultScript(trouble, step)
-    _, newborn, *_ = scene.roles
-    links = scene.all_links(newborn)
-    scene.cut_streams(*links)
-    scene.restart_service(newborn, 20)
-    scene.at(step.for_ms, lambda: scene.cut(*links))
-    scene.at(step.for_ms + 1_100, lambda: scene.mend(*links))
-    scene.at(step.for_ms + 1_600, lambda: scene.mend_streams(*links))
+    fault = FaultScript(injector, step)
+    _, restarted, *_ = fault.roles
+    links = fault.all_links(restarted)
+    fault.cut_streams(*links)
+    fault.restart_service(restarted, 20)
+    fault.at(step.for_ms, lambda: fault.cut(*links))
+    fault.at(step.for_ms + 1_100, lambda: fault.heal(*links))
+    fault.at(step.for_ms + 1_600, lambda: fault.heal_streams(*links))
 
 
-def _restarted_behind_a_firewall(trouble: FaultInjector, step: Step) -> None:
+def _restarted_behind_a_firewall(injector: FaultInjector, step: Step) -> None:
     """A service is started anew while streams reach its machine no more; heartbeats do."""
-    scene = FaultScript(trouble, step)
-    machine = scene.roles[1]
-    pairs = _ids(scene.all_links(machine))
-    scene.world.close_ports(pairs)
-    scene.restart_service(machine, 2_500)
-    scene.at(step.for_ms, lambda: scene.world.open_ports(pairs))
+    fault = FaultScript(injector, step)
+    machine = fault.roles[1]
+    pairs = _ids(fault.all_links(machine))
+    fault.world.close_ports(pairs)
+    fault.restart_service(machine, 2_500)
+    fault.at(step.for_ms, lambda: fault.world.open_ports(pairs))
 
 
-def _slow_report(trouble: FaultInjector, step: Step) -> None:
+def _slow_report(injector: FaultInjector, step: Step) -> None:
     """What a voter reports to the coordinator is late; first the one, then the other hears nothing of a node."""
-    scene = FaultScript(trouble, step)
-    judge, reporter, node = scene.roles[:3]
+    fault = FaultScript(injector, step)
+    coordinator, reporter, node = fault.roles[:3]
     late_ms = 250
-    scene.network.slow_ms[reporter.id, judge.id] = late_ms
-    scene.at(600, lambda: scene.cut((node, reporter)))
-    scene.at(600 + late_ms - 50, lambda: scene.cut((node, judge)))
-    scene.at(600 + step.for_ms, lambda: scene.mend((node, reporter)))
-    scene.at(2_000, lambda: scene.mend((node, judge)))
-    scene.at(2_500, scene.network.slow_ms.clear)
+    fault.network.slow_ms[reporter.id, coordinator.id] = late_ms
+    fault.at(600, lambda: fault.cut((node, reporter)))
+    fault.at(600 + late_ms - 50, lambda: fault.cut((node, coordinator)))
+    fault.at(600 + step.for_ms, lambda: fault.heal((node, reporter)))
+    fault.at(2_000, lambda: fault.heal((node, coordinator)))
+    fault.at(2_500, fault.network.slow_ms.clear)
 
 
-def _consecutive_silences(trouble: FaultInjector, step: Step) -> None:
+def _consecutive_silences(injector: FaultInjector, step: Step) -> None:
     """First a voter hears nothing of a node, then the coordinator does. What the voter reported last says that it was
     silent for long, and is not followed by its next report until the coordinator's own silence is as long."""
-    scene = FaultScript(trouble, step)
-    judge, reporter, node = scene.roles[:3]
-    scene.cut((node, reporter))
-    scene.at(650, lambda: scene.cut((node, judge)))
-    scene.at(1_050, lambda: scene.mend((node, reporter)))
-    scene.at(1_060, lambda: scene.cut((reporter, judge)))
-    scene.at(1_480, lambda: scene.mend((reporter, judge)))
-    scene.at(step.for_ms, lambda: scene.mend((node, judge)))
+    fault = FaultScript(injector, step)
+    coordinator, reporter, node = fault.roles[:3]
+    fault.cut((node, reporter))
+    fault.at(650, lambda: fault.cut((node, coordinator)))
+    fault.at(1_050, lambda: fault.heal((node, reporter)))
+    fault.at(1_060, lambda: fault.cut((reporter, coordinator)))
+    fault.at(1_480, lambda: fault.heal((reporter, coordinator)))
+    fault.at(step.for_ms, lambda: fault.heal((node, coordinator)))
 
 
-def _isolated_with_unkillable_resources(trouble: FaultInjector, step: Step) -> None:
+def _isolated_with_unkillable_resources(injector: FaultInjector, step: Step) -> None:
     """A node is isolated while nothing that runs on it can be terminated."""
-    scene = FaultScript(trouble, step)
-    machine = trouble.machine(step.picks[1])
-    links = scene.all_links(machine)
-    stubborn = set(machine.running) - scene.world.behaviour.unkillable
-    scene.world.behaviour.unkillable.update(stubborn)
-    scene.cut(*links)
-    scene.at(step.for_ms, lambda: scene.mend(*links))
-    scene.at(step.for_ms + 500, lambda: scene.world.behaviour.unkillable.difference_update(stubborn))
+    fault = FaultScript(injector, step)
+    machine = injector.machine(step.picks[1])
+    links = fault.all_links(machine)
+    unkillable = set(machine.running) - fault.world.behaviour.unkillable
+    fault.world.behaviour.unkillable.update(unkillable)
+    fault.cut(*links)
+    fault.at(step.for_ms, lambda: fault.heal(*links))
+    fault.at(step.for_ms + 500, lambda: fault.world.behaviour.unkillable.difference_update(unkillable))
 
 
-def _killed_with_unkillable_resources(trouble: FaultInjector, step: Step) -> None:
+def _killed_with_unkillable_resources(injector: FaultInjector, step: Step) -> None:
     """A service is killed while nothing that runs on its node can be terminated."""
-    scene = FaultScript(trouble, step)
-    machine = trouble.machine(step.picks[1])
-    stubborn = set(machine.running) - scene.world.behaviour.unkillable
-    scene.world.behaviour.unkillable.update(stubborn)
-    scene.world.crash_service(machine.name)
-    scene.world.start_later(machine)
-    scene.at(step.for_ms, lambda: scene.world.behaviour.unkillable.difference_update(stubborn))
+    fault = FaultScript(injector, step)
+    machine = injector.machine(step.picks[1])
+    unkillable = set(machine.running) - fault.world.behaviour.unkillable
+    fault.world.behaviour.unkillable.update(unkillable)
+    fault.world.crash_service(machine.name)
+    fault.world.start_later(machine)
+    fault.at(step.for_ms, lambda: fault.world.behaviour.unkillable.difference_update(unkillable))
 
 
-def _voter_restarts_during_silence(trouble: FaultInjector, step: Step) -> None:
+def _voter_restarts_during_silence(injector: FaultInjector, step: Step) -> None:
     """The coordinator hears nothing of a node; the other voter did, until its service was started anew."""
-    scene = FaultScript(trouble, step)
-    judge, reporter, node = scene.roles[:3]
-    scene.cut((node, judge))
+    fault = FaultScript(injector, step)
+    coordinator, reporter, node = fault.roles[:3]
+    fault.cut((node, coordinator))
 
     def restart() -> None:
-        scene.restart_service(reporter, 20)
-        scene.cut((node, reporter))
+        fault.restart_service(reporter, 20)
+        fault.cut((node, reporter))
 
-    scene.at(step.for_ms, restart)
-    scene.at(2_500, lambda: scene.mend((node, judge), (node, reporter)))
+    fault.at(step.for_ms, restart)
+    fault.at(2_500, lambda: fault.heal((node, coordinator), (node, reporter)))
 
 
-def _missed_faster_profile(trouble: FaultInjector, step: Step) -> None:
+def _missed_faster_profile(injector: FaultInjector, step: Step) -> None:
     """The cluster becomes faster while a node cannot read the log; then nobody hears it any more."""
-    scene = FaultScript(trouble, step)
-    machine = trouble.machine(step.picks[1])
-    links = scene.all_links(machine)
-    trouble.administrator.run(admin.change_profile("lan"))
-    scene.at(1_500, lambda: scene.cut_streams(*links))
-    scene.at(1_600, lambda: trouble.administrator.run(admin.change_profile("fast")))
-    scene.at(3_500, lambda: scene.cut(*links))
-    scene.at(3_500 + step.for_ms, lambda: scene.mend(*links))
-    scene.at(3_500 + step.for_ms, lambda: scene.mend_streams(*links))
+    fault = FaultScript(injector, step)
+    machine = injector.machine(step.picks[1])
+    links = fault.all_links(machine)
+    injector.administrator.run(admin.change_profile("lan"))
+    fault.at(1_500, lambda: fault.cut_streams(*links))
+    fault.at(1_600, lambda: injector.administrator.run(admin.change_profile("fast")))
+    fault.at(3_500, lambda: fault.cut(*links))
+    fault.at(3_500 + step.for_ms, lambda: fault.heal(*links))
+    fault.at(3_500 + step.for_ms, lambda: fault.heal_streams(*links))
 
 
-def _frozen_after_faster_profile(trouble: FaultInjector, step: Step) -> None:
+def _frozen_after_faster_profile(injector: FaultInjector, step: Step) -> None:
     """The cluster becomes faster; a moment later a service stands still, and its monitors have the former lease."""
-    scene = FaultScript(trouble, step)
-    machine = trouble.machine(step.picks[1])
-    links = scene.all_links(machine)
-    trouble.administrator.run(admin.change_profile("lan"))
+    fault = FaultScript(injector, step)
+    machine = injector.machine(step.picks[1])
+    links = fault.all_links(machine)
+    injector.administrator.run(admin.change_profile("lan"))
 
     def stop() -> None:
-        scene.world.freeze(machine.name)
-        scene.cut(*links)
+        fault.world.freeze(machine.name)
+        fault.cut(*links)
 
-    def go_on() -> None:
-        scene.mend(*links)
-        scene.world.thaw(machine.name)
+    def resume() -> None:
+        fault.heal(*links)
+        fault.world.thaw(machine.name)
 
-    scene.at(1_600, lambda: trouble.administrator.run(admin.change_profile("fast")))
-    scene.at(1_600 + 20 + 100 * step.picks[2], stop)
-    scene.at(1_800 + step.for_ms, go_on)
+    fault.at(1_600, lambda: injector.administrator.run(admin.change_profile("fast")))
+    fault.at(1_600 + 20 + 100 * step.picks[2], stop)
+    fault.at(1_800 + step.for_ms, resume)
 
 
-def _late_proposals(trouble: FaultInjector, step: Step) -> None:
+def _late_proposals(injector: FaultInjector, step: Step) -> None:
     """What a service proposes may be taken for lost, and reach the log long after it was proposed anew."""
-    world = trouble.world
+    world = injector.world
     rng = random.Random(step.picks[0])
     in_time = world.log.propose
 
     def propose(machine: Machine, action: Propose) -> None:
         update = action.proposal.update
         parts = update.updates if isinstance(update, Batch) else (update,)
-        if trouble.over or rng.random() < 0.4 or not any(isinstance(each, _DELAYED_UPDATES) for each in parts):
+        if injector.over or rng.random() < 0.4 or not any(isinstance(each, _DELAYED_UPDATES) for each in parts):
             in_time(machine, action)
             return
         lost = ProposalFailed(
@@ -331,11 +331,11 @@ def _late_proposals(trouble: FaultInjector, step: Step) -> None:
 _DELAYED_UPDATES = (NodeUp, NodeDown, GroupReleased)
 
 
-def _move(trouble: FaultInjector, step: Step) -> None:
+def _move(injector: FaultInjector, step: Step) -> None:
     """An administrator moves a group."""
-    group = trouble.group(step.picks[0])
+    group = injector.group(step.picks[0])
     if group is not None:
-        trouble.administrator.run(admin.move_group(group, trouble.member(step.picks[1])))
+        injector.administrator.run(admin.move_group(group, injector.member(step.picks[1])))
 
 
 KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {

@@ -92,8 +92,8 @@ class _Member:
     """What has happened while the process stood still."""
     tick_us: int = -1
     held: DiskLeaseRenewed | None = None
-    gives_back: bool = False
-    troubles: list[str] = field(default_factory=list)
+    releasing: bool = False
+    problems: list[str] = field(default_factory=list)
 
 
 class DiskQuorumLog:
@@ -138,14 +138,14 @@ class DiskQuorumLog:
     def stop(self, machine: Machine) -> None:
         """See LogModel."""
         member = self._members.pop(machine.id, None)
-        gave_back = member is not None and member.gives_back
-        self.world.referee.hold_ended(machine, self._generation, gave_back=gave_back)
-        if member is not None and member.gives_back and member.power == machine.power:
+        released = member is not None and member.releasing
+        self.world.checker.disk_lease_ended(machine, self._generation, released=released)
+        if member is not None and member.releasing and member.power == machine.power:
             # The process ends when the disk has taken note that it is free.
             self._lingering[machine.id] = member
-            self.world.scheduler.later(LINGER_MS, lambda: self._linger_no_more(machine, member))
+            self.world.scheduler.later(LINGER_MS, lambda: self._stop_lingering(machine, member))
 
-    def _linger_no_more(self, machine: Machine, member: _Member) -> None:
+    def _stop_lingering(self, machine: Machine, member: _Member) -> None:
         if self._lingering.get(machine.id) is member:
             del self._lingering[machine.id]
 
@@ -156,7 +156,7 @@ class DiskQuorumLog:
         """See LogModel."""
         member = self._members.get(machine.id)
         if member is not None:
-            self._go_on(machine, member)
+            self._resume(machine, member)
 
     def network_changed(self) -> None:
         """See LogModel: the network itself tells what changed."""
@@ -182,7 +182,7 @@ class DiskQuorumLog:
             if fate is CommandResult.COMMITTED or machine.generation != generation:
                 return
             failed = ProposalFailure.NOT_APPLIED if fate is CommandResult.NOT_APPLIED else ProposalFailure.UNKNOWN
-            self._tell_core(machine, ProposalFailed(request=request, fate=failed, detail=detail))
+            self._notify_core(machine, ProposalFailed(request=request, fate=failed, detail=detail))
 
         try:
             command = codec.encode_proposal(action.proposal)
@@ -211,7 +211,7 @@ class DiskQuorumLog:
         """See LogModel."""
         member = self._members.get(machine.id)
         if member is not None:
-            member.gives_back = True
+            member.releasing = True
             log = member.log
             self._soon(machine, lambda now_ms: log.give_back(now_ms=now_ms))
 
@@ -267,7 +267,7 @@ class DiskQuorumLog:
             return
         self._run(machine, member, call)
 
-    def _go_on(self, machine: Machine, member: _Member) -> None:
+    def _resume(self, machine: Machine, member: _Member) -> None:
         while member.waiting and machine.awake and self._current(machine, member):
             self._run(machine, member, member.waiting.popleft())
         if machine.awake:
@@ -287,7 +287,7 @@ class DiskQuorumLog:
 
     def _diverged(self, machine: Machine, member: _Member, error: Diverged) -> None:
         """The service ends, and starts again without its state."""
-        if not machine.forked and self.world.referee.strict:
+        if not machine.forked and self.world.checker.strict:
             raise Violation("one log", f"n{machine.id} has the common history, but reports: {error}")
         if self._members.get(machine.id) is member:
             self.world.service_died(machine, member.generation, str(error))
@@ -304,14 +304,14 @@ class DiskQuorumLog:
                     if self._members.get(machine.id) is member:
                         self._send_frame(machine.id, action.node, wire.encode(action.message))
                 case DiskLeaseRenewed() | DiskLost() | YieldDisk() | DiskChecked() | DiskRewritten():
-                    self._tell(machine, member, action)
+                    self._notify(machine, member, action)
                 case OwnerKnown():
                     if self._members.get(machine.id) is member:
                         leads = action.node == machine.id
                         event = LeadershipChanged(leader=action.node, leads=leads, members=frozenset())
-                        self._tell_core(machine, event)
+                        self._notify_core(machine, event)
                 case DeviceProblem():
-                    member.troubles.append(action.detail)
+                    member.problems.append(action.detail)
                     if action.code == "quorum-damaged":
                         raise Violation("one log", f"n{machine.id}: {action.detail}")
         if member.log.role is DiskRole.FOLLOWING and self._lingering.get(machine.id) is member:
@@ -319,21 +319,21 @@ class DiskQuorumLog:
             return
         self._schedule_tick(machine, member)
 
-    def _tell(self, machine: Machine, member: _Member, action: DiskEvent) -> None:
+    def _notify(self, machine: Machine, member: _Member, action: DiskEvent) -> None:
         world = self.world
         if isinstance(action, DiskLeaseRenewed):
             member.held = action
             until_us = world.scheduler.now_us + int(machine.clock.until_ms(action.until_ms) * 1000)
             if not machine.forked:
-                world.referee.held(machine, until_us, self._generation)
+                world.checker.disk_lease_renewed(machine, until_us, self._generation)
         elif isinstance(action, DiskLost):
             member.held = None
-            if member.gives_back:
-                world.referee.hold_ended(machine, self._generation, gave_back=True)
+            if member.releasing:
+                world.checker.disk_lease_ended(machine, self._generation, released=True)
         if self._members.get(machine.id) is member:
-            self._tell_core(machine, action)
+            self._notify_core(machine, action)
 
-    def _tell_core(self, machine: Machine, event: LeadershipChanged | ProposalFailed | DiskEvent) -> None:
+    def _notify_core(self, machine: Machine, event: LeadershipChanged | ProposalFailed | DiskEvent) -> None:
         self.world.post(machine, FromLog(generation=self._generation, event=event))
 
     def _answer_to(self, machine: Machine, member: _Member) -> Callable[[bytes | DiskFailed], None]:

@@ -103,7 +103,7 @@ class SimState:
             entry = self._log.entry(self._machine, index, command, self._config)
         self._config = entry.applied.config if cluster_exists(entry.applied.config) else None
         if self._config is not None:
-            self._tell(
+            self._notify(
                 Committed(
                     index=index,
                     proposal=entry.proposal,
@@ -131,9 +131,9 @@ class SimState:
             raise Violation("equal state", f"n{self._machine.id} restores another state of index {index} than applied")
         self._config = known
         if self._config is not None:
-            self._tell(ConfigInstalled(index=index, config=self._config))
+            self._notify(ConfigInstalled(index=index, config=self._config))
 
-    def _tell(self, event: Committed | ConfigInstalled) -> None:
+    def _notify(self, event: Committed | ConfigInstalled) -> None:
         if self._machine.generation != self._generation:
             return
         world = self._log.world
@@ -174,7 +174,7 @@ class CommonHistory:
         entry = _Entry(command, before, proposal, apply(before, proposal))
         self._entries.append(entry)
         self.entries.append((proposal, entry.applied.config, entry.applied.refusal))
-        self.world.referee.committed(index, proposal, before, entry.applied.config)
+        self.world.checker.committed(index, proposal, before, entry.applied.config)
         return entry
 
     def has(self, index: int, command: bytes) -> bool:

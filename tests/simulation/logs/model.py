@@ -43,7 +43,7 @@ class OrderedLog:
         applied = apply(before, proposal)
         self.entries.append((proposal, applied.config, applied.refusal))
         self._records.append(applied.records)
-        self._world.referee.committed(len(self.entries), proposal, before, applied.config)
+        self._world.checker.committed(len(self.entries), proposal, before, applied.config)
         return applied.refusal
 
     # --- the port ---------------------------------------------------------------------------------------------------
@@ -53,7 +53,7 @@ class OrderedLog:
         del members, joining
         self._members |= {machine.id}
         self._applied[machine.id] = machine.stored[-1][0] if machine.stored else 0
-        self._tell_leadership(machine)
+        self._notify_leadership(machine)
         self._catch_up_soon(machine)
         self._consider_election()
 
@@ -64,7 +64,7 @@ class OrderedLog:
 
     def thawed(self, machine: Machine) -> None:
         """See LogModel."""
-        self._tell_leadership(machine)
+        self._notify_leadership(machine)
         self._catch_up_soon(machine)
 
     def leader(self) -> NodeId | None:
@@ -76,7 +76,7 @@ class OrderedLog:
         """See LogModel."""
         request = action.proposal.request
         leader = self.leader()
-        if leader is None or not self._world.network.talk(machine.id, leader):
+        if leader is None or not self._world.network.connected(machine.id, leader):
             failed = ProposalFailed(request=request, fate=ProposalFailure.NOT_APPLIED, detail="no leader is known")
             self._world.post_later(machine, 1, failed)
             return
@@ -124,14 +124,14 @@ class OrderedLog:
             self._members |= {action.node}
         else:
             self._members -= {action.node}
-        self._tell_leadership(machine)
+        self._notify_leadership(machine)
 
     def network_changed(self) -> None:
         """See LogModel."""
         if self._leader is not None and not self._majority(self._leader):
             self._world.scheduler.later(self._world.timing.raft_election_ms, self._step_down)
         for machine in self._world.nodes.values():
-            self._tell_leadership(machine)
+            self._notify_leadership(machine)
             self._catch_up_soon(machine)
         self._consider_election()
 
@@ -143,7 +143,7 @@ class OrderedLog:
         def catch_up() -> None:
             if machine.generation != generation or not machine.awake or self._leader is None:
                 return
-            if not self._world.network.talk(machine.id, self._leader):
+            if not self._world.network.connected(machine.id, self._leader):
                 return
             while machine.awake and self._applied[machine.id] < len(self.entries):
                 index = self._applied[machine.id] = self._applied[machine.id] + 1
@@ -171,14 +171,14 @@ class OrderedLog:
             other
             for other in self._members
             if self._world.nodes[other].awake
-            if other == node or self._world.network.talk(node, other)
+            if other == node or self._world.network.connected(node, other)
         }
         return is_majority(reachable, set(self._members))
 
     def _lose_leader(self) -> None:
         self._leader = None
         for machine in self._world.nodes.values():
-            self._tell_leadership(machine)
+            self._notify_leadership(machine)
         self._consider_election()
 
     def _step_down(self) -> None:
@@ -201,11 +201,11 @@ class OrderedLog:
             return
         self._leader = self._rng.choice(candidates)
         for machine in self._world.nodes.values():
-            self._tell_leadership(machine)
+            self._notify_leadership(machine)
             self._catch_up_soon(machine)
 
-    def _tell_leadership(self, machine: Machine) -> None:
-        reached = self._leader is not None and self._world.network.talk(machine.id, self._leader)
+    def _notify_leadership(self, machine: Machine) -> None:
+        reached = self._leader is not None and self._world.network.connected(machine.id, self._leader)
         leader = self._leader if reached else None
         event = LeadershipChanged(leader=leader, leads=leader == machine.id, members=self._members)
         self._world.post_later(machine, 0.1, event)

@@ -42,7 +42,7 @@ class _Member:
     generation: int
     wake_us: int = -1
     """When the next step is scheduled; -1: not at all."""
-    told: tuple[int | None, bool, frozenset[int]] = (None, False, frozenset())
+    last_notified: tuple[int | None, bool, frozenset[int]] = (None, False, frozenset())
     blocked_until_us: int = -1
     """The disk does not answer until then: what the step before has written is not durable, and nothing goes on."""
 
@@ -91,7 +91,7 @@ class RaftLog:
             node_id=machine.id,
             cluster_id=CLUSTER,
             members=begins,
-            directory=self.folder_of(machine),
+            directory=self.directory_of(machine),
             first_boot=machine.id not in self._booted,
             begun=begun,
             state_machine=SimState(self._history, machine, of_log=self._generation),
@@ -104,7 +104,7 @@ class RaftLog:
             storage=machine.disk,
             prior=PriorProgress(
                 applied=machine.stored[-1][0] if machine.stored else 0,
-                reverted=machine.has_forgotten,
+                reverted=machine.reverted,
             ),
             wall_s=lambda: machine.clock.wall_ms / 1000,
         )
@@ -113,25 +113,25 @@ class RaftLog:
         member_of.append(member)
         self._wake(machine, member, 0)
 
-    def folder_of(self, machine: Machine) -> Path:
+    def directory_of(self, machine: Machine) -> Path:
         """Where the machine keeps this log."""
-        return machine.disk.folder / f"log-{self._generation}"
+        return machine.disk.directory / f"log-{self._generation}"
 
     def begin(self, machine: Machine, snapshot: Snapshot) -> None:
         """The machine begins to take part with a snapshot, made durable here. Raises OSError."""
-        folder = self.folder_of(machine)
-        machine.disk.erase_folder(folder)
-        self._begun[machine.id] = store_initial_snapshot(folder, machine.disk, snapshot, node_id=machine.id)
+        directory = self.directory_of(machine)
+        machine.disk.erase_directory(directory)
+        self._begun[machine.id] = store_initial_snapshot(directory, machine.disk, snapshot, node_id=machine.id)
 
     def snapshot_of(self, machine: Machine) -> bytes | None:
         """The snapshot that the machine has."""
-        return machine.disk.read(self.folder_of(machine) / SNAPSHOT_NAME)
+        return machine.disk.read(self.directory_of(machine) / SNAPSHOT_NAME)
 
-    def part_of(self, machine: Machine) -> tuple[bool, tuple[frozenset[int], bool] | None]:
+    def metadata_of(self, machine: Machine) -> tuple[bool, tuple[frozenset[int], bool] | None]:
         """What the machine knows of this log besides its files."""
         return machine.id in self._booted, self._begun.get(machine.id)
 
-    def put_back(self, machine: Machine, part: tuple[bool, tuple[frozenset[int], bool] | None]) -> None:
+    def revert(self, machine: Machine, part: tuple[bool, tuple[frozenset[int], bool] | None]) -> None:
         """It knows again what it knew then."""
         booted, begun = part
         self._booted.discard(machine.id)
@@ -179,7 +179,7 @@ class RaftLog:
             if outcome.kind is OutcomeKind.COMMITTED or machine.generation != generation:
                 return
             fate = ProposalFailure.NOT_APPLIED if outcome.kind is OutcomeKind.REFUSED else ProposalFailure.UNKNOWN
-            self._tell_core(machine, ProposalFailed(request=request, fate=fate, detail=outcome.detail))
+            self._notify_core(machine, ProposalFailed(request=request, fate=fate, detail=outcome.detail))
 
         if member is None:
             return
@@ -233,7 +233,7 @@ class RaftLog:
 
         def done(_: Outcome) -> None:
             if self._members.get(machine.id) is member:
-                self._tell(machine, member, always=True)
+                self._notify(machine, member, always=True)
 
         act = member.node.add_member if isinstance(action, AddLogMember) else member.node.remove_member
         act(int(action.node), done)
@@ -300,8 +300,8 @@ class RaftLog:
         member.node.step()
         if self._members.get(machine.id) is not member:
             return
-        machine.has_forgotten = member.node.reverted
-        self._tell(machine, member)
+        machine.reverted = member.node.reverted
+        self._notify(machine, member)
         wait_s = member.node.next_wake_s() - machine.clock.now_us / 1_000_000
         self._wake(machine, member, max(0.2, wait_s * 1000))
 
@@ -311,18 +311,18 @@ class RaftLog:
         if first != machine.id:
             raise Violation("one leader", f"n{first} and n{machine.id} lead in term {term}")
 
-    def _tell(self, machine: Machine, member: _Member, *, always: bool = False) -> None:
+    def _notify(self, machine: Machine, member: _Member, *, always: bool = False) -> None:
         node = member.node
         leads = node.is_leader_with_lease
         now = (node.leader, leads, node.members if leads else frozenset())
-        if now == member.told and not always:
+        if now == member.last_notified and not always:
             return
-        member.told = now
+        member.last_notified = now
         if leads:
             self._check_leader(machine, member)
         leader = NodeId(now[0]) if now[0] is not None else None
         members = frozenset(NodeId(other) for other in node.members)
-        self._tell_core(machine, LeadershipChanged(leader=leader, leads=leads, members=members))
+        self._notify_core(machine, LeadershipChanged(leader=leader, leads=leads, members=members))
 
-    def _tell_core(self, machine: Machine, event: LeadershipChanged | ProposalFailed) -> None:
+    def _notify_core(self, machine: Machine, event: LeadershipChanged | ProposalFailed) -> None:
         self.world.post(machine, FromLog(generation=self._generation, event=event))

@@ -47,7 +47,7 @@ class LogMetadata:
     """What a machine knows of the logs besides their files, at some moment."""
 
     quorum: Quorum
-    beginning: tuple[int, Config] | None
+    initial_state: tuple[int, Config] | None
     logs: dict[int, tuple[bool, tuple[frozenset[int], bool] | None]]
 
 
@@ -68,9 +68,9 @@ class SwitchingLog:
         self._models: dict[int, RaftLog | DiskQuorumLog] = {}
         self.disks: dict[str, SharedDisk] = {}
         """Every disk that was prepared, by its identifier."""
-        self._takes_part: dict[NodeId, Quorum] = {}
+        self._quorums: dict[NodeId, Quorum] = {}
         """Durable: in the log of which quorum each machine takes part."""
-        self._beginning: dict[NodeId, tuple[int, Config]] = {}
+        self._initial_state: dict[NodeId, tuple[int, Config]] = {}
         """Durable: with what it began, if that log is on a disk."""
         self._lingering: dict[NodeId, int] = {}
         self._connected: set[tuple[NodeId, NodeId]] = set()
@@ -93,7 +93,7 @@ class SwitchingLog:
     @property
     def disk(self) -> SharedDisk | None:
         """The disk of the newest quorum that anybody has read of; None: it is none."""
-        newest = max(self._takes_part.values(), key=lambda each: each.generation, default=self._first)
+        newest = max(self._quorums.values(), key=lambda each: each.generation, default=self._first)
         return self.disks.get(newest.disk)
 
     def _model(self, quorum: Quorum) -> RaftLog | DiskQuorumLog:
@@ -114,13 +114,13 @@ class SwitchingLog:
         """The quorum in whose log the machine takes part; of a new one, that of the cluster when it joins."""
         newest = self.entries[-1][1] if self.entries else None
         known = newest is not None and newest.cluster and machine.id in newest.nodes
-        return self._takes_part.setdefault(machine.id, newest.quorum if newest is not None and known else self._first)
+        return self._quorums.setdefault(machine.id, newest.quorum if newest is not None and known else self._first)
 
     def begins_with(self, machine: Machine) -> tuple[int, Config] | None:
         """What a machine begins with whose database is of another generation than its log."""
-        return self._beginning.get(machine.id) if self.quorum_of(machine).on_disk else None
+        return self._initial_state.get(machine.id) if self.quorum_of(machine).on_disk else None
 
-    def _present(self, machine: Machine) -> RaftLog | DiskQuorumLog:
+    def _current_log(self, machine: Machine) -> RaftLog | DiskQuorumLog:
         return self._model(self.quorum_of(machine))
 
     # --- the port ---------------------------------------------------------------------------------------------------
@@ -133,7 +133,7 @@ class SwitchingLog:
     def boot(self, machine: Machine, *, members: frozenset[NodeId], joining: bool) -> None:
         """See LogModel."""
         self._readers[machine.id] = StateAssembler()
-        self._present(machine).boot(machine, members=members, joining=joining)
+        self._current_log(machine).boot(machine, members=members, joining=joining)
 
     def change(self, machine: Machine, action: SwitchLog) -> None:
         """Perform the action. Raises ClusterError or OSError when the new log cannot be begun."""
@@ -151,11 +151,11 @@ class SwitchingLog:
                 )
             model.begin(machine, snapshot)
         else:
-            folder = machine.disk.folder / f"log-{action.quorum.generation}"
-            machine.disk.erase_folder(folder)
-            machine.disk.write_synced(folder / "beginning", codec.encode_config(action.config))
-            self._beginning[machine.id] = (action.index, action.config)
-        self._takes_part[machine.id] = action.quorum
+            directory = machine.disk.directory / f"log-{action.quorum.generation}"
+            machine.disk.erase_directory(directory)
+            machine.disk.write_synced(directory / "beginning", codec.encode_config(action.config))
+            self._initial_state[machine.id] = (action.index, action.config)
+        self._quorums[machine.id] = action.quorum
         self.changes += 1
         model.boot(machine, members=frozenset(action.config.nodes) | {machine.id}, joining=False)
         for other in self._peers_of(machine):
@@ -182,23 +182,23 @@ class SwitchingLog:
         """See LogModel."""
         for model in self._models.values():
             model.erase(machine)
-        self._takes_part.pop(machine.id, None)
-        self._beginning.pop(machine.id, None)
+        self._quorums.pop(machine.id, None)
+        self._initial_state.pop(machine.id, None)
 
-    def part_of(self, machine: Machine) -> LogMetadata:
+    def metadata_of(self, machine: Machine) -> LogMetadata:
         """For a copy of its disk."""
-        logs = {number: log.part_of(machine) for number, log in self._models.items() if isinstance(log, RaftLog)}
-        return LogMetadata(quorum=self.quorum_of(machine), beginning=self._beginning.get(machine.id), logs=logs)
+        logs = {number: log.metadata_of(machine) for number, log in self._models.items() if isinstance(log, RaftLog)}
+        return LogMetadata(quorum=self.quorum_of(machine), initial_state=self._initial_state.get(machine.id), logs=logs)
 
-    def put_back(self, machine: Machine, part: LogMetadata) -> None:
+    def revert(self, machine: Machine, metadata: LogMetadata) -> None:
         """It knows again what it knew when the copy was made."""
-        self._takes_part[machine.id] = part.quorum
-        self._beginning.pop(machine.id, None)
-        if part.beginning is not None:
-            self._beginning[machine.id] = part.beginning
+        self._quorums[machine.id] = metadata.quorum
+        self._initial_state.pop(machine.id, None)
+        if metadata.initial_state is not None:
+            self._initial_state[machine.id] = metadata.initial_state
         for number, model in self._models.items():
             if isinstance(model, RaftLog):
-                model.put_back(machine, part.logs.get(number, (False, None)))
+                model.revert(machine, metadata.logs.get(number, (False, None)))
 
     def thawed(self, machine: Machine) -> None:
         """See LogModel."""
@@ -211,42 +211,42 @@ class SwitchingLog:
     def leader(self) -> NodeId | None:
         """See LogModel."""
         # A machine that is about to join may be meant for a log that nobody has opened yet.
-        begun = [each.generation for each in self._takes_part.values() if each.generation in self._models]
+        begun = [each.generation for each in self._quorums.values() if each.generation in self._models]
         return self._models[max(begun, default=self._first.generation)].leader()
 
     def propose(self, machine: Machine, action: Propose) -> None:
         """See LogModel."""
-        self._present(machine).propose(machine, action)
+        self._current_log(machine).propose(machine, action)
 
     def set_timing(self, machine: Machine, timing: Timing) -> None:
         """See LogModel."""
-        self._present(machine).set_timing(machine, timing)
+        self._current_log(machine).set_timing(machine, timing)
 
     def contest(self, machine: Machine, action: SeekQuorumDisk) -> None:
         """See LogModel."""
-        self._present(machine).contest(machine, action)
+        self._current_log(machine).contest(machine, action)
 
     def give_back(self, machine: Machine) -> None:
         """See LogModel."""
-        self._present(machine).give_back(machine)
+        self._current_log(machine).give_back(machine)
 
     def forget_leader(self, machine: Machine, node: NodeId) -> None:
         """See LogModel."""
-        self._present(machine).forget_leader(machine, node)
+        self._current_log(machine).forget_leader(machine, node)
 
     def use_decision(self, machine: Machine, decision: WitnessDecision) -> None:
         """See LogModel."""
-        self._present(machine).use_decision(machine, decision)
+        self._current_log(machine).use_decision(machine, decision)
 
     def remind(self, machine: Machine, node: NodeId, applied: int) -> None:
         """The machine tells another one that it has said that it had applied so much."""
-        model = self._present(machine)
+        model = self._current_log(machine)
         if isinstance(model, RaftLog):
             model.remind(machine, node, applied)
 
     def change_members(self, machine: Machine, action: AddLogMember | RemoveLogMember) -> None:
         """See LogModel."""
-        self._present(machine).change_members(machine, action)
+        self._current_log(machine).change_members(machine, action)
 
     # --- network ----------------------------------------------------------------------------------------------------
 
@@ -262,15 +262,15 @@ class SwitchingLog:
             self._connected.discard((node, other))
             if node in self._readers:
                 self._readers[node].forget(other)
-        for model in self._at(machine):
+        for model in self._open_logs(machine):
             model.link_changed(node, other, up)
         if up and machine.awake:
             self._notice(machine, [other])
 
-    def _at(self, machine: Machine) -> list[RaftLog | DiskQuorumLog]:
+    def _open_logs(self, machine: Machine) -> list[RaftLog | DiskQuorumLog]:
         """The log in which it takes part, and the one that it has just left."""
         lingers = self._lingering.get(machine.id)
-        return [self._present(machine), *([self._models[lingers]] if lingers is not None else [])]
+        return [self._current_log(machine), *([self._models[lingers]] if lingers is not None else [])]
 
     def deliver(self, sender: NodeId, receiver: NodeId, frame: bytes) -> None:
         """See LogModel."""
@@ -278,7 +278,9 @@ class SwitchingLog:
         body, machine = frame[_HEAD.size :], self.world.nodes[receiver]
         own = self.quorum_of(machine).generation
         if form == _CONTROL:
-            self._heard(machine, sender, codec.decode_one_of(GenerationNotice | StateChunk, body, CONTROL_BYTES_MAX))
+            self._receive_control(
+                machine, sender, codec.decode_one_of(GenerationNotice | StateChunk, body, CONTROL_BYTES_MAX)
+            )
             return
         if number in (own, self._lingering.get(receiver)):
             self._models[number].deliver(sender, receiver, body)
@@ -287,8 +289,8 @@ class SwitchingLog:
         elif number > own and machine.awake:
             self._notice(machine, [sender])
 
-    def _say(self, machine: Machine, receiver: NodeId, word: GenerationNotice | StateChunk) -> None:
-        frame = _HEAD.pack(0, _CONTROL) + codec.encode_value(word, max_bytes=CONTROL_BYTES_MAX)
+    def _send_control(self, machine: Machine, receiver: NodeId, message: GenerationNotice | StateChunk) -> None:
+        frame = _HEAD.pack(0, _CONTROL) + codec.encode_value(message, max_bytes=CONTROL_BYTES_MAX)
         self.world.network.send(machine.id, receiver, frame)
 
     def _notice(self, machine: Machine, receivers: list[NodeId]) -> None:
@@ -296,33 +298,35 @@ class SwitchingLog:
         for receiver in receivers:
             if now_us >= self._noticed_us.get((machine.id, receiver), 0):
                 self._noticed_us[machine.id, receiver] = now_us + NOTICE_PAUSE_MS * 1000
-                self._say(machine, receiver, GenerationNotice(generation=self.quorum_of(machine).generation))
+                self._send_control(machine, receiver, GenerationNotice(generation=self.quorum_of(machine).generation))
 
-    def _heard(self, machine: Machine, sender: NodeId, word: GenerationNotice | StateChunk) -> None:
+    def _receive_control(self, machine: Machine, sender: NodeId, message: GenerationNotice | StateChunk) -> None:
         if not machine.awake:
             return
         own = self.quorum_of(machine).generation
-        if isinstance(word, GenerationNotice):
-            if word.generation < own:
+        if isinstance(message, GenerationNotice):
+            if message.generation < own:
                 self.world.post(machine, PeerOnOldLog(node=sender))
-            elif word.generation > own:
+            elif message.generation > own:
                 self._notice(machine, [sender])
             return
-        whole = self._readers[machine.id].add(sender, word)
-        if whole is None or word.generation < own or (word.generation == own and word.snapshot):
+        whole = self._readers[machine.id].add(sender, message)
+        if whole is None or message.generation < own or (message.generation == own and message.snapshot):
             return
-        image = decode_snapshot(whole, cluster_id=CLUSTER, source="the news").image if word.snapshot else whole
-        config = self.history.config_at(word.index)
+        image = decode_snapshot(whole, cluster_id=CLUSTER, source="the news").image if message.snapshot else whole
+        config = self.history.config_at(message.index)
         if codec.decode_config(image) != config or config is None:
             raise ClusterError("malformed-configuration", f"n{sender} tells n{machine.id} of another state")
         self.world.post(
             machine,
-            QuorumChangeReceived(index=word.index, config=config, initial_snapshot=whole if word.snapshot else b""),
+            QuorumChangeReceived(
+                index=message.index, config=config, initial_snapshot=whole if message.snapshot else b""
+            ),
         )
 
-    def tell_news(self, machine: Machine, action: SendQuorumChange) -> None:
+    def send_quorum_change(self, machine: Machine, action: SendQuorumChange) -> None:
         """Perform the action."""
-        model, quorum = self._present(machine), self.quorum_of(machine)
+        model, quorum = self._current_log(machine), self.quorum_of(machine)
         replicated = isinstance(model, RaftLog) and not action.newcomer
         if isinstance(model, RaftLog) and replicated:
             data = model.snapshot_of(machine)
@@ -333,4 +337,4 @@ class SwitchingLog:
         else:
             data, index = codec.encode_config(action.config), action.index
         for piece in split_state(generation=quorum.generation, index=index, snapshot=replicated, data=data):
-            self._say(machine, action.node, piece)
+            self._send_control(machine, action.node, piece)

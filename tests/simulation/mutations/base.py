@@ -18,13 +18,13 @@ class Mutation:
     name: str
     breaks: str
     """The rule that rests on what is taken away."""
-    what: str
+    description: str
     """What the broken product does, in a sentence."""
     caught_as: frozenset[str]
     """The rules of the referee that count as noticed; ``liveness`` only where coming back is what is promised."""
     broken: Callable[[], AbstractContextManager[None]]
     """The product is broken while this is entered."""
-    plot: ScenarioFactory
+    scenario: ScenarioFactory
     """The story of a seed, with the faults that tempt this weakness."""
     seeds_max: int
     """Within how many seeds, from 1 on, it must be noticed."""

@@ -20,8 +20,8 @@ _CLOSED = repeated("closed port", every_ms=18_000, for_ms=(16_000, 18_000), pick
 def _withdraw_before_release(health: HealthSupervisor) -> None:
     """As soon as something ails the node, and whatever runs."""
     context, known = health._context, health._context.member
-    ails = health.fault is not HealthFault.NONE
-    if known is not None and known.up and ails and context.phase is NodePhase.MEMBER:
+    unhealthy = health.fault is not HealthFault.NONE
+    if known is not None and known.up and unhealthy and context.phase is NodePhase.MEMBER:
         assert context.config is not None
         gone = NodeDown(
             node=context.node,
@@ -41,53 +41,53 @@ HEALTH_MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="heard is fit",
         breaks="fitness",
-        what="A node that is heard keeps its groups, though it cannot act.",
+        description="A node that is heard keeps its groups, though it cannot act.",
         caught_as=_HEALTH_RULES,
-        broken=broken_by((NodeHealth, "must_withdraw", lambda fitness, timing, now_ms: False)),
-        plot=_CLOSED,
+        broken=broken_by((NodeHealth, "must_withdraw", lambda health, timing, now_ms: False)),
+        scenario=_CLOSED,
         seeds_max=10,
     ),
     Mutation(
         name="gone and still heard",
         breaks="fitness",
-        what="A node that has let go of everything goes on with its heartbeats, and nobody takes it at its word.",
+        description="A node that has let go of everything goes on with its heartbeats, and nobody takes it at its word.",
         caught_as=_HEALTH_RULES,
         broken=broken_by(
             (HealthSupervisor, "suppresses_heartbeats", property(lambda health: False)),
             (HealthSupervisor, "propose_withdrawal", lambda health: None),
             (regroup, "withdrawal_received", lambda table, member: False),
         ),
-        plot=_CLOSED,
+        scenario=_CLOSED,
         seeds_max=10,
     ),
     Mutation(
         name="admitted without proof",
         breaks="fitness",
-        what="A node asks whether or not it can follow the log, and the coordinator lets in whoever asks.",
+        description="A node asks whether or not it can follow the log, and the coordinator lets in whoever asks.",
         caught_as=_HEALTH_RULES,
         broken=broken_by(
-            (NodeHealth, "may_request_admission", lambda fitness, contact, timing, now_ms: True),
+            (NodeHealth, "may_request_admission", lambda health, contact, timing, now_ms: True),
             (health_module, "unhealthy_nodes", lambda *_: {}),
         ),
-        plot=repeated("restarted behind a firewall", every_ms=18_000, for_ms=(16_000, 18_000)),
+        scenario=repeated("restarted behind a firewall", every_ms=18_000, for_ms=(16_000, 18_000)),
         seeds_max=10,
     ),
     Mutation(
         name="word before deed",
         breaks="R1",
-        what="A node that cannot act says that it has let go before it has.",
+        description="A node that cannot act says that it has let go before it has.",
         caught_as=frozenset({"R1", "one owner"}),
         broken=broken_by((HealthSupervisor, "propose_withdrawal", _withdraw_before_release)),
-        plot=repeated("full disk", every_ms=9_000, for_ms=(7_000, 8_000)),
+        scenario=repeated("full disk", every_ms=9_000, for_ms=(7_000, 8_000)),
         seeds_max=10,
     ),
     Mutation(
         name="any word of an ill node",
         breaks="R1",
-        what="A node that says that something ails it counts as one that has let go.",
+        description="A node that says that something ails it counts as one that has let go.",
         caught_as=frozenset({"R1", "R3", "one owner"}),
         broken=broken_by((regroup, "withdrawal_received", _fault_counts_as_withdrawal)),
-        plot=_CLOSED,
+        scenario=_CLOSED,
         seeds_max=10,
     ),
 )

@@ -38,19 +38,19 @@ def _changing(*, log: str, nodes: int, kinds: dict[str, float], rate_per_s: floa
     return focused({CHANGE: 6.0} | kinds, log=log, nodes=nodes, rate_per_s=rate_per_s, for_ms=(300, 4_000))
 
 
-def _cut_off_from_the_new_owner(trouble: FaultInjector, step: Step) -> None:
+def _cut_off_from_the_new_owner(injector: FaultInjector, step: Step) -> None:
     """The leader chooses a quorum disk, and loses its link to a node with resources as soon as that is committed."""
-    scene = FaultScript(trouble, step)
-    owner, *others = scene.roles
+    fault = FaultScript(injector, step)
+    owner, *others = fault.roles
     victim = max(others, key=lambda machine: len(machine.running))
     link = (owner, victim), (victim, owner)
 
     def script() -> Generator[Any, Any, None]:
-        yield prepare_change(scene.world, RESERVATIONS, owner.id)
-        scene.cut(*link)
-        scene.at(step.for_ms, lambda: scene.mend(*link))
+        yield prepare_change(fault.world, RESERVATIONS, owner.id)
+        fault.cut(*link)
+        fault.at(step.for_ms, lambda: fault.heal(*link))
 
-    trouble.administrator.run(script())
+    injector.administrator.run(script())
 
 
 SCRIPTED_KINDS["cut off from the new owner"] = _cut_off_from_the_new_owner
@@ -68,14 +68,14 @@ def _ignore_former_disk(jury: FailureQuorum, node: NodeId, *, silence_ms: int, l
 _not_before = FailureQuorum.not_before_ms
 
 
-def _never_settles(mandate: QuorumLease, table: HeartbeatTable, *_: Any, **__: Any) -> bool:
+def _never_settles(lease: QuorumLease, table: HeartbeatTable, *_: Any, **__: Any) -> bool:
     """It says that it acts by the disk alone, and goes on by the majority."""
     return False
 
 
-def _extended_bridge(mandate: QuorumLease, table: HeartbeatTable, voters: frozenset[NodeId], now_ms: int) -> int:
-    until_ms = _until(mandate, table, voters, now_ms)
-    return max(until_ms, mandate.bridge_until_ms + 5_000) if mandate.bridge_until_ms > 0 else until_ms
+def _extended_bridge(lease: QuorumLease, table: HeartbeatTable, voters: frozenset[NodeId], now_ms: int) -> int:
+    until_ms = _until(lease, table, voters, now_ms)
+    return max(until_ms, lease.bridge_until_ms + 5_000) if lease.bridge_until_ms > 0 else until_ms
 
 
 _until = QuorumLease.until_ms
@@ -85,48 +85,48 @@ QUORUM_MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="unsettled nodes judged by the owner alone",
         breaks="R3",
-        what="The owner of the new disk declares a node down that may act by the former majority.",
+        description="The owner of the new disk declares a node down that may act by the former majority.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((regroup, "proven_silence_ms", _by_the_owner_alone)),
-        plot=repeated("cut off from the new owner", every_ms=60_000, for_ms=(4_000, 6_000), log="raft", nodes=5),
+        scenario=repeated("cut off from the new owner", every_ms=60_000, for_ms=(4_000, 6_000), log="raft", nodes=5),
         seeds_max=20,
     ),
     Mutation(
         name="entries after a cut",
         breaks="log",
-        what="What follows the last entry of a log is applied.",
+        description="What follows the last entry of a log is applied.",
         caught_as=_LOG_RULES | {"no exception"},
         broken=broken_by((SimState, "retired", property(lambda state: False))),
-        plot=_changing(log="disk-leases", nodes=3, kinds=_POWER | {"administration": 6.0}),
+        scenario=_changing(log="disk-leases", nodes=3, kinds=_POWER | {"administration": 6.0}),
         seeds_max=40,
     ),
     Mutation(
         name="leases of the disk that was left are forgotten",
         breaks="R3",
-        what="After a change away from a disk nobody waits for the last leases of its owner.",
+        description="After a change away from a disk nobody waits for the last leases of its owner.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((FailureQuorum, "not_before_ms", _ignore_former_disk)),
-        plot=_changing(log="disk-leases", nodes=4, kinds=_NETWORK | _POWER),
+        scenario=_changing(log="disk-leases", nodes=4, kinds=_NETWORK | _POWER),
         seeds_max=80,
     ),
     Mutation(
         name="back to the majority",
         breaks="R2",
-        what="A node acts by the former majority though it has said that it acts by the disk alone.",
+        description="A node acts by the former majority though it has said that it acts by the disk alone.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by(
-            (QuorumLease, "try_settle", _never_settles), (QuorumLease, "settled", lambda mandate, now_ms: True)
+            (QuorumLease, "try_settle", _never_settles), (QuorumLease, "settled", lambda lease, now_ms: True)
         ),
-        plot=_changing(log="raft", nodes=5, kinds=_NETWORK),
+        scenario=_changing(log="raft", nodes=5, kinds=_NETWORK),
         seeds_max=60,
     ),
     Mutation(
         name="a bridge that is too long",
         breaks="R2",
-        what="After a change away from a disk a node goes on for seconds by what it had.",
+        description="After a change away from a disk a node goes on for seconds by what it had.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((QuorumLease, "until_ms", _extended_bridge)),
-        plot=_changing(log="disk-leases", nodes=3, kinds=_NETWORK | _POWER),
+        scenario=_changing(log="disk-leases", nodes=3, kinds=_NETWORK | _POWER),
         seeds_max=40,
     ),
 )

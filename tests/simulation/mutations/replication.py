@@ -29,15 +29,15 @@ def _unrequired_while_promotable(leader, agreed, asked, seen):
     )
 
 
-def _mutation(name, what, *changes):
+def _mutation(name, description, *changes):
     draw = focused({"crash": 3.0, "isolation": 3.0, "failing resource": 1.0}, rate_per_s=0.7)
     return Mutation(
         name=name,
         breaks="commits",
-        what=what,
+        description=description,
         caught_as=frozenset({"commits"}),
         broken=broken_by(*changes),
-        plot=lambda seed: replace(draw(seed), copies=True),
+        scenario=lambda seed: replace(draw(seed), copies=True),
         seeds_max=20,
     )
 

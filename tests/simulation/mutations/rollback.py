@@ -15,7 +15,7 @@ _LOG_RULES = frozenset({"one log", "one leader", "acknowledged", "equal state", 
 _REVERTS = {"machine put back": 4.0, "crash": 4.0, "isolation": 3.0, "administration": 6.0}
 
 
-def _vote_for_any_candidate(promises: VoteSafety, last_term: int, last_index: int) -> bool:
+def _vote_for_any_candidate(safety: VoteSafety, last_term: int, last_index: int) -> bool:
     return True
 
 
@@ -23,10 +23,10 @@ REVERT_MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="votes of who has forgotten",
         breaks="the log",
-        what="A node whose disk was put back votes for who lacks what it has forgotten.",
+        description="A node whose disk was put back votes for who lacks what it has forgotten.",
         caught_as=_LOG_RULES,
         broken=broken_by((VoteSafety, "may_vote_for", _vote_for_any_candidate)),
-        plot=focused(_REVERTS, log="raft", rate_per_s=4.0, for_ms=(300, 5_000)),
+        scenario=focused(_REVERTS, log="raft", rate_per_s=4.0, for_ms=(300, 5_000)),
         seeds_max=60,
     ),
 )

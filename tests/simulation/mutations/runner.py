@@ -23,7 +23,7 @@ def report(*, jobs: int) -> int:
             elif control:
                 verdict = f"NOTHING PROVED: the same story breaks {control!r} without the mutation"
             else:
-                verdict = f"{caught.rule}: {caught.what}"
+                verdict = f"{caught.rule}: {caught.description}"
             failed += not caught.seed or bool(control)
             print(
                 f"{mutation.name:<32} {mutation.breaks:<14} {caught.seed or '-':>4} {mutation.seeds_max:>4}"
@@ -38,4 +38,4 @@ def _detect_with_control(name: str) -> tuple[Detection, str]:
     """The mutation's end, and the rule that its story breaks without it (none, it is to be hoped)."""
     logging.disable(logging.CRITICAL)
     caught = detect(name)
-    return caught, run_scenario(mutation_named(name).plot(caught.seed)).rule if caught.seed else ""
+    return caught, run_scenario(mutation_named(name).scenario(caught.seed)).rule if caught.seed else ""
