@@ -1,4 +1,4 @@
-"""``python -m tests.simulation``: tell one story, or sweep over many; see ``--help``."""
+"""Command line of the simulator, ``python -m tests.simulation``: run one seed, many seeds, or the mutations."""
 
 from __future__ import annotations
 
@@ -29,14 +29,16 @@ TRACE_LINES_SHOWN = 110
 
 
 def main() -> int:
-    """The command; 1 when a promise was broken."""
-    parser = argparse.ArgumentParser(prog="python -m tests.simulation", description="Whole clusters from a seed.")
+    """Run the command. Return 1 if an invariant was violated."""
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.simulation", description="Simulate whole clusters under faults."
+    )
     what = parser.add_mutually_exclusive_group(required=True)
-    what.add_argument("--seed", type=int, help="tell this story; its trace hash is the last line")
-    what.add_argument("--seeds", metavar="A..B", help="tell all these stories")
-    what.add_argument("--mutations", action="store_true", help="break the product on purpose, and see it caught")
-    parser.add_argument("--jobs", type=int, default=1, help="processes to use (default 1)")
-    parser.add_argument("--nodes", type=int, help="cluster size instead of the one that the seed draws")
+    what.add_argument("--seed", type=int, help="run one scenario; the last line is its trace hash")
+    what.add_argument("--seeds", metavar="A..B", help="run the scenarios of this range of seeds")
+    what.add_argument("--mutations", action="store_true", help="inject known bugs and check that each is detected")
+    parser.add_argument("--jobs", type=int, default=1, help="number of processes (default 1)")
+    parser.add_argument("--nodes", type=int, help="override the seed's cluster size")
     parser.add_argument(
         "--log",
         choices=(
@@ -50,11 +52,11 @@ def main() -> int:
             REVERTED,
             *TIE_BREAKERS,
         ),
-        help="log instead of the one that the seed draws",
+        help="override the seed's log or kind of scenario",
     )
-    parser.add_argument("--minutes", type=float, help="stop a sweep after so long")
-    parser.add_argument("--shrink", action="store_true", help="look for a shorter story that fails the same way")
-    parser.add_argument("--steps", action="store_true", help="print the steps of the story")
+    parser.add_argument("--minutes", type=float, help="stop a range of seeds after this time")
+    parser.add_argument("--shrink", action="store_true", help="search for a shorter scenario that fails the same way")
+    parser.add_argument("--steps", action="store_true", help="print the steps of the scenario")
     arguments = parser.parse_args()
     if arguments.mutations:
         from tests.simulation.mutations.runner import report
@@ -84,19 +86,19 @@ def _run_one(arguments: argparse.Namespace) -> int:
             _print_failure(shorter)
     else:
         counted = ", ".join(f"{count} {what}" for what, count in sorted(result.counts.items()))
-        print(f"seed {scenario.seed} ended well after {result.cluster_ms / 1000:.1f} s of cluster time: {counted}")
+        print(f"seed {scenario.seed} passed after {result.cluster_ms / 1000:.1f} s of cluster time: {counted}")
     print(result.trace_hash)
     return 1 if result.rule else 0
 
 
 def _print_failure(result: RunResult) -> None:
-    print(f"\nseed {result.scenario.seed} broke the rule '{result.rule}': {result.what.splitlines()[0]}\n")
+    print(f"\nseed {result.scenario.seed} violated the rule '{result.rule}': {result.what.splitlines()[0]}\n")
     print("\n".join(result.trace[-TRACE_LINES_SHOWN:]))
 
 
 def _run_seed(task: tuple[int, int | None, str | None]) -> RunResult:
     seed, nodes, log = task
-    # A story makes much and keeps little; what it leaves is swept when it is over.
+    # A run allocates many short-lived objects. Collect garbage only between runs.
     gc.disable()
     gc.collect()
     return run_scenario(_draw_scenario(seed, nodes, log))
@@ -118,15 +120,18 @@ def _sweep(arguments: argparse.Namespace) -> int:
         if result.rule:
             failures.append(result)
             print(
-                f"seed {result.scenario.seed} ({result.scenario}) broke '{result.rule}': {result.what.splitlines()[0]}"
+                f"seed {result.scenario.seed} ({result.scenario}) violated '{result.rule}':"
+                f" {result.what.splitlines()[0]}"
             )
         if finished % 500 == 0:
-            print(f"... {finished} stories, {cluster_ms // 1000} s of cluster time, {len(failures)} failed", flush=True)
+            print(
+                f"... {finished} scenarios, {cluster_ms // 1000} s of cluster time, {len(failures)} failed", flush=True
+            )
     passed_s = time.monotonic() - started_s
     times = os.times()
     cpu_s = times.user + times.system + times.children_user + times.children_system
     print(
-        f"{finished} stories, {cluster_ms / 1000:.0f} s of cluster time in {passed_s:.0f} s"
+        f"{finished} scenarios, {cluster_ms / 1000:.0f} s of cluster time in {passed_s:.0f} s"
         f" ({cpu_s:.0f} s of processor time: {cluster_ms / 1000 / max(cpu_s, 0.001):.0f} x real time on one core);"
         f" {len(failures)} failed"
     )

@@ -1,25 +1,25 @@
-"""The referee: knows what is really so on every machine, and compares it with what was promised, after every event.
+"""Invariant checker: compares the true state of every machine with the safety rules after every event.
 
-It believes nobody. What runs is read from the monitors, what was heard from the network, and the rules are worked out
-anew from that, without the code that is under test:
+The checker does not use the code under test. It reads what runs from the monitors and what was received from the
+network, and evaluates these rules itself:
 
-* **one owner** -- nothing of a group runs on two machines, cut-off ones included;
-* **one instance** -- a machine has at most one instance of a parallel group, in the log and in what runs;
-* **R1** -- an epoch has one owner; a group changes hands only when it was released, and when the log says that it is
-  released, or that a node is down, nothing of it runs there any more; a start is backed by an assignment in the log;
-* **R2, R4** -- nothing runs longer than the release budget after the moment when the node can last have known a
-  majority that heard it;
-* **R3** -- who proposes that a node is down is right: a majority has truly heard nothing of it for long enough, or it
-  runs nothing and has said so;
-* **changes of the quorum** -- a node may act by what any quorum that it can know of gave it; it may be declared down
-  only when all of that is over;
-* **the log** -- one entry at one index everywhere, the same state after it, acknowledged changes in it once, and none
-  of which somebody was told that nothing was changed;
-* **dependencies** -- a resource starts only above providers that are online.
+* **one owner**: a group never runs on two machines, including isolated ones (no split brain).
+* **one instance**: a machine has at most one instance of a parallel group, both in the log and running.
+* **R1**: an epoch has one owner, and a group changes owner only after it was released. When the log records a release
+  or a node as down, the affected resources no longer run there. Every start has an assignment in the log.
+* **R2, R4**: nothing runs for longer than the release budget after the last moment at which the node could have known
+  that a majority received its heartbeats.
+* **R3**: a proposal that a node is down is correct. Either a majority has received nothing from it for long enough, or
+  it runs nothing and has announced that.
+* **quorum changes**: a node may act on a lease from any quorum that it can know of. It may be declared down only when
+  all those leases have expired.
+* **the log**: all nodes have the same entry at an index and the same state after it. An acknowledged change is in the
+  log once. A change that was reported as not made is not in it.
+* **dependencies**: a resource starts only when its providers are online.
 
-Faults beyond what the promise assumes *excuse* a machine: both its processes stopped while its resources run on,
-unless the others must fence it before they take over; or a clock that drifts beyond the budget. What is excused is
-told in ``docs/safety.md``.
+A fault outside the safety assumptions *excuses* a machine. One is that its service and monitors are both stopped while
+its resources keep running, unless the other nodes must fence it before they take over. Another is clock drift beyond
+the allowed rate. ``docs/safety.md`` lists the assumptions.
 """
 
 from __future__ import annotations
@@ -38,20 +38,20 @@ from clussvc.quorum.majority import is_majority
 from clussvc.quorum.virtual_voter import WitnessDecision
 
 RECEPTIONS_KEPT = 200
-"""How many receptions are remembered for each pair of nodes."""
+"""The number of heartbeat receptions remembered for each pair of nodes."""
 
 SLACK_MS = 60
-"""How long ending a machine, a deadman's timer and the referee's own rounding may take beyond the budget."""
+"""Tolerance beyond the release budget, for powering off a machine, the deadman's timer and rounding."""
 
 CLEANUP_MS = 10_000
-"""So long after its start a service has cleaned up after its earlier life, or has fenced itself."""
+"""Within this time after its start, a service has cleaned up after its previous boot or has self-fenced."""
 
 FIRST_ATTEMPT_MS = 10_000
-"""Nobody asks for the same change a second time so soon after the first, unless the answer was "unknown"."""
+"""A change is not requested again within this time, unless its outcome was reported as unknown."""
 
 
 class Violation(AssertionError):
-    """A promise was broken."""
+    """A violated invariant."""
 
     def __init__(self, rule: str, what: str) -> None:
         super().__init__(f"{rule}: {what}")
@@ -60,68 +60,68 @@ class Violation(AssertionError):
 
 
 class ObservedMachine(Protocol):
-    """What the referee looks at on a machine."""
+    """The part of a machine that the checker inspects."""
 
     id: NodeId
 
     def all_running(self) -> dict[ResourceId, int]:
-        """All that runs now, with its epoch."""
+        """Return all running resources with their epochs."""
 
     def all_online(self) -> set[ResourceId]:
-        """All of it that is online, with no transition under way."""
+        """Return the resources that are online with no transition in progress."""
 
     @property
     def config(self) -> Config | None:
-        """What its service has read from the log."""
+        """The configuration that the service has read from the log."""
 
     @property
     def excused(self) -> bool:
-        """Whether something beyond the assumptions happened to it."""
+        """Whether a fault outside the safety assumptions affects the machine or has just ended."""
 
 
 @dataclass
 class _MachineFacts:
-    """What the referee remembers of one machine. Times in microseconds of the world."""
+    """The checker's records about one machine. Times are microseconds of simulated time."""
 
     received_by: dict[NodeId, int] = field(default_factory=dict)
-    """When the newest heartbeat that each other node has received was sent."""
+    """For each other node, the send time of the newest heartbeat that it has received from this machine."""
     received_boot: dict[NodeId, int] = field(default_factory=dict)
-    """Of which boot that was."""
+    """For each other node, the boot number in that heartbeat."""
     receptions_us: dict[tuple[NodeId, int], deque[int]] = field(default_factory=dict)
-    """When each other node has received one of each boot, newest last."""
+    """For each other node and each boot of this machine, the reception times of heartbeats, newest last."""
     first_us: dict[tuple[NodeId, int], int] = field(default_factory=dict)
-    """When each other node has received the first one of each boot."""
+    """For each other node and each boot of this machine, the reception time of the first heartbeat."""
     voters: frozenset[NodeId] = frozenset()
     electorates: tuple[frozenset[NodeId], ...] = ()
     voters_since_us: int = 0
     timing: Timing | None = None
-    """By which it acted when it was looked at last."""
+    """The timing that the machine used at the last check."""
     slower: tuple[tuple[Timing, int], ...] = ()
-    """After a change to a faster one, leases of the slower kind run out until then; there may have been several."""
+    """Earlier, slower timings, each with the time until which its leases may still be valid."""
     disk_lease_us: dict[int, int] = field(default_factory=dict)
-    """Where the quorum is a disk: until when its process holds it, and grants leases, for each generation."""
+    """For each quorum generation, the time until which the process holds the disk lease and grants leases."""
     monitor_lease_us: dict[int, int] = field(default_factory=dict)
-    """Until when its monitors may go on by that hold, whatever becomes of the process."""
+    """For each generation, until when the monitors may rely on that disk lease, even if the process is gone."""
     generation: int = 0
-    """Of the quorum by which it acted when it was looked at last."""
+    """The quorum generation that the machine used at the last check."""
     changed_us: int = -(10**15)
-    """When it was seen first to act by that."""
+    """When the machine was first seen to use that generation."""
     granted_us: dict[int, int] = field(default_factory=dict)
-    """When the newest heartbeat of each of its boots was sent that an owner has heard while it was one."""
+    """For each boot, the send time of the newest heartbeat that a node received while it owned the quorum disk."""
 
     @property
     def monitor_lease_until_us(self) -> int:
-        """Until when its monitors may go on by its hold of any quorum disk."""
+        """The time until which the monitors may rely on the lease of any quorum disk."""
         return max(self.monitor_lease_us.values(), default=-1)
 
     @property
     def disk_lease_until_us(self) -> int:
-        """Until when its process holds any quorum disk."""
+        """The time until which the process holds the lease of any quorum disk."""
         return max(self.disk_lease_us.values(), default=-1)
 
 
 class InvariantChecker:
-    """One for a world. ``timing`` is asked for whenever it is needed, since it can be changed."""
+    """The invariant checker of one world. ``timing`` is a callable because the profile can change."""
 
     def __init__(
         self,
@@ -136,31 +136,31 @@ class InvariantChecker:
         self._owner_of: dict[tuple[GroupId, int], NodeId] = {}
         self._groups: dict[ResourceId, GroupId] = {}
         self._patterns: dict[GroupId, GroupId] = {}
-        """The parallel group of each instance that there ever was."""
+        """The parallel group of every instance that has ever existed."""
         self._moved_from: dict[ResourceId, tuple[NodeId, int]] = {}
-        """The owner and the epoch of the group that a resource was in before it was moved to another one."""
+        """For a resource that was moved to another group, the owner and epoch of its previous group."""
         self._committed: dict[RequestId, int] = {}
         self.acknowledged: dict[RequestId, int] = {}
         self._asked_us: dict[RequestId, int] = {}
         self._admission_us: dict[tuple[NodeId, int, int], int] = {}
-        """When somebody first proposed to admit a node, for each of its boots and attempts."""
+        """When the admission of a node was first proposed, for each boot and attempt."""
         self._ended_incarnations: set[tuple[NodeId, int]] = set()
-        """The incarnations that are over by their own will."""
+        """The incarnations that were announced as over, by a last will or a withdrawal."""
         self._admission_requests: dict[NodeId, tuple[int, int]] = {}
-        """The newest boot and attempt with which each node has asked to be admitted, while nothing ran there."""
+        """The newest boot and attempt with which each node requested admission while it ran nothing."""
         self._answered: set[RequestId] = set()
         self._applied: set[RequestId] = set()
-        """Changes in the log that were not refused there."""
+        """Requests that are in the log and were not refused."""
         self._denied: set[RequestId] = set()
-        """Changes of which somebody was told that they certainly were not made."""
+        """Requests that were reported to an administrator as certainly not applied."""
         self.witness: Mapping[int, WitnessDecision] = {}
-        """What truly stands on the share of the witness, by the version of the voters."""
+        """The true decisions on the witness share, by voters version."""
         self._newest_config: Config | None = None
         """The configuration before the newest entry."""
         self.newest = 0
         """The newest index that any machine has applied."""
         self.lenient_until_us = -1
-        """Until then clocks are, or were, beyond the drift that is allowed for."""
+        """Until this time, clock drift exceeds the allowed rate or did so recently."""
         self.counts: Counter[str] = Counter()
 
     @property
@@ -168,13 +168,13 @@ class InvariantChecker:
         """Whether the assumptions about clocks hold now."""
         return self._now_us() > self.lenient_until_us
 
-    # --- what happens -----------------------------------------------------------------------------------------------
+    # --- events -------------------------------------------------------------------------------------------------------
 
     def heartbeat_received(self, sender: NodeId, receiver: NodeId, boot: int, sent_us: int) -> None:
-        """A heartbeat reached the other node's service."""
+        """Record that a heartbeat reached another node's service."""
         facts = self._facts.setdefault(sender, _MachineFacts())
         if sent_us <= facts.received_by.get(receiver, -1):
-            # A double, or one that was overtaken, proves nothing that was not known.
+            # A duplicate or reordered heartbeat adds no information.
             return
         facts.received_by[receiver] = sent_us
         facts.received_boot[receiver] = boot
@@ -185,38 +185,38 @@ class InvariantChecker:
         facts.receptions_us.setdefault((receiver, boot), deque(maxlen=RECEPTIONS_KEPT)).append(self._now_us())
 
     def disk_lease_renewed(self, machine: ObservedMachine, until_us: int, generation: int = 0) -> None:
-        """The log of a machine says that it owns the quorum disk of that generation until then."""
+        """Record that a machine owns the quorum disk of this generation until this time."""
         now_us = self._now_us()
         for other in self._machines():
             facts = self._facts.get(other.id)
             if facts is None or other.id == machine.id or not self.strict:
                 continue
             if facts.disk_lease_us.get(generation, -1) > now_us and until_us > now_us:
-                raise Violation("one owner of the disk", f"n{machine.id} and n{other.id} own the quorum disk at once")
+                raise Violation("one disk owner", f"n{machine.id} and n{other.id} own the quorum disk at once")
         owner = self._facts.setdefault(machine.id, _MachineFacts())
         owner.disk_lease_us[generation] = until_us
         owner.monitor_lease_us[generation] = max(until_us, owner.monitor_lease_us.get(generation, -1))
         for facts in self._facts.values():
-            # What it had heard before it became owner it grants with its first word.
+            # The new owner's first heartbeat grants leases for the heartbeats that it received earlier.
             if machine.id in facts.received_by:
                 boot = facts.received_boot[machine.id]
                 facts.granted_us[boot] = max(facts.granted_us.get(boot, -1), facts.received_by[machine.id])
 
     def disk_lease_ended(self, machine: ObservedMachine, generation: int = 0, *, released: bool = False) -> None:
-        """It has given the disk back, or its process is gone."""
+        """Record that the machine has released the quorum disk, or that its process is gone."""
         facts = self._facts.get(machine.id)
         if facts is not None and generation in facts.disk_lease_us:
             facts.disk_lease_us[generation] = min(facts.disk_lease_us[generation], self._now_us())
             if released and not machine.all_running():
-                # Who gives the disk back holds nothing any more, and its monitors can begin nothing by themselves.
+                # A node that releases the disk runs nothing, and its monitors cannot start anything on their own.
                 facts.monitor_lease_us[generation] = min(facts.monitor_lease_us[generation], self._now_us())
 
     def starts(self, machine: ObservedMachine, resource: ResourceId, epoch: int) -> None:
-        """Something begins to run."""
+        """Check that a resource may start."""
         self.counts["starts"] += 1
         config = machine.config
         known = config.resources.get(resource) if config is not None else None
-        # A command may wait in a monitor that stands still, and the resource be deleted or moved meanwhile.
+        # A command may wait in a frozen monitor while the resource is deleted or moved.
         home = known.group if known is not None else self._groups.get(resource)
         group = config.groups.get(home) if config is not None and home is not None else None
         if (
@@ -225,17 +225,17 @@ class InvariantChecker:
             and group is None
             and self._owner_of.get((home, epoch)) == machine.id
         ):
-            # It waited while its group was deleted; nobody else had that epoch or will have it.
+            # The group was deleted while the command waited. No other node had or will have that epoch.
             self._check_exclusive(machine, resource, home)
             return
         if config is None or group is None:
-            raise Violation("R1", f"n{machine.id} starts {resource}, of which it has read nothing in the log")
-        # A command that waited in a monitor that stood still may be older than a move between groups of its node.
+            raise Violation("R1", f"n{machine.id} starts {resource}, which is not in the log that it has read")
+        # A command that waited in a frozen monitor may predate a move between two groups on the same node.
         moved = group.epoch != epoch and self._moved_from.get(resource) == (machine.id, epoch)
         if group.owner != machine.id or group.released or not (group.epoch == epoch or moved):
             raise Violation(
                 "R1",
-                f"n{machine.id} starts {resource} under epoch {epoch}; by the log as it has read it, group {group.id}"
+                f"n{machine.id} starts {resource} under epoch {epoch}; in the log that it has read, group {group.id}"
                 f" has epoch {group.epoch} and {'no owner' if group.released else f'the owner n{group.owner}'}",
             )
         if not moved and self._owner_of.get((group.id, epoch), machine.id) != machine.id:
@@ -248,7 +248,7 @@ class InvariantChecker:
         self._check_exclusive(machine, resource, group.id)
 
     def _check_exclusive(self, machine: ObservedMachine, resource: ResourceId, group: GroupId) -> None:
-        """Nothing of the group runs on another machine, and no other instance of its parallel group on this one."""
+        """Check that the group runs on no other machine, and that this one runs no other instance of its pattern."""
         for running in machine.all_running() if group in self._patterns and not self._excused(machine) else ():
             other_group = self._groups.get(running)
             if other_group == group or other_group is None:
@@ -267,37 +267,42 @@ class InvariantChecker:
                     )
 
     def _excused(self, machine: ObservedMachine) -> bool:
-        """Whether its resources may run beside those of a new owner, as far as the assumptions go; not if the others
-        have to switch it off before they take over."""
+        """Return whether the assumptions allow the machine's resources to overlap with those of a new owner.
+
+        They do not if the other nodes must fence the machine before they take over.
+        """
         config = self._newest_config
         fenced = config is not None and config.fencing_required and bool(config.fence_devices_of(machine.id))
         return machine.excused and not fenced
 
     def withdrawal_announced(self, machine: ObservedMachine, incarnation: int) -> None:
-        """A service that cannot act says in its heartbeats that the incarnation is over and nothing runs."""
+        """Check an unhealthy service's announcement that its incarnation is over and nothing runs."""
         if running := machine.all_running():
-            raise Violation("R1", f"n{machine.id} says that it let go, but {', '.join(sorted(running))} runs there")
+            raise Violation(
+                "R1",
+                f"n{machine.id} announces that it released everything, but {', '.join(sorted(running))} runs there",
+            )
         self._ended_incarnations.add((machine.id, incarnation))
 
     def admission_requested(self, machine: ObservedMachine, boot: int, attempt: int) -> None:
-        """A service asks in its heartbeats to be admitted."""
+        """Record that a service requests admission in its heartbeats."""
         if not machine.all_running():
             self._admission_requests[machine.id] = max(
                 (boot, attempt), self._admission_requests.get(machine.id, (0, 0))
             )
 
     def last_will_sent(self, machine: ObservedMachine, incarnation: int) -> None:
-        """The last monitor of a dead service says on its behalf that the incarnation is over and nothing runs."""
+        """Check the last will of a dead service, which states that its incarnation is over and nothing runs."""
         self.counts["wills"] += 1
         running = machine.all_running()
         if running:
             raise Violation(
-                "R1", f"the will of n{machine.id} says that nothing runs, but {', '.join(sorted(running))} does"
+                "R1", f"the last will of n{machine.id} states that nothing runs, but {', '.join(sorted(running))} does"
             )
         self._ended_incarnations.add((machine.id, incarnation))
 
     def proposes(self, machine: ObservedMachine, proposal: Proposal) -> None:
-        """A service hands something to the log."""
+        """Check a proposal that a service submits to the log."""
         for update in _updates(proposal):
             if isinstance(update, NodeUp):
                 self._admission_us.setdefault((update.node, update.boot, update.attempt), self._now_us())
@@ -305,11 +310,11 @@ class InvariantChecker:
                 self._check_silence(machine, update)
 
     def command_sent(self, request: RequestId) -> None:
-        """An administrator asks for a change; the node that is asked may stand still, and take it up much later."""
+        """Record an administrator's request. The node may be frozen and process it much later."""
         self._asked_us.setdefault(request, self._now_us())
 
     def replied(self, request: RequestId, refusal: Report | None) -> None:
-        """An administrator was answered."""
+        """Check the reply to an administrator's request."""
         first = request not in self._answered
         self._answered.add(request)
         if refusal is not None:
@@ -324,17 +329,20 @@ class InvariantChecker:
         self.acknowledged[request] = index
 
     def _deny(self, request: RequestId) -> None:
-        """Somebody was told that nothing was changed. Who asks a second time is told of that attempt only, and the
-        first one may have been made; nobody asks again as soon as this."""
+        """Check a reply that nothing was changed.
+
+        The reply to a retry covers only that attempt, and the first attempt may have been applied. The check is
+        therefore limited to replies that come too early to belong to a retry.
+        """
         asked_us = self._asked_us.get(request)
         if asked_us is None or self._now_us() - asked_us > FIRST_ATTEMPT_MS * 1000:
             return
         if request in self._applied:
-            raise Violation("acknowledged", f"change {request} was said not to be made, and is in the log")
+            raise Violation("acknowledged", f"change {request} was reported as not made, but is in the log")
         self._denied.add(request)
 
     def committed(self, index: int, proposal: Proposal, before: Config | None, after: Config) -> None:
-        """Somebody is the first to apply this entry."""
+        """Check an entry when the first node applies it."""
         self.newest = max(self.newest, index)
         self._newest_config = before
         self.counts["entries"] += 1
@@ -346,11 +354,13 @@ class InvariantChecker:
         if after.recent.get(proposal.request) is None:
             self._applied.add(proposal.request)
             if proposal.request in self._denied:
-                raise Violation("acknowledged", f"change {proposal.request} was made after the word that it was not")
+                raise Violation(
+                    "acknowledged", f"change {proposal.request} was applied after it was reported as not made"
+                )
         if before is None:
             return
         if after.resources is not before.resources:
-            # A resource that was moved to another group is that group's from now on, wherever it runs.
+            # A resource that was moved belongs to its new group from now on, wherever it runs.
             for resource in after.resources.values():
                 former = before.groups.get(self._groups.get(resource.id, resource.group))
                 if former is not None and former.id != resource.group and former.owner is not None:
@@ -363,8 +373,8 @@ class InvariantChecker:
             if earlier is group:
                 continue
             if earlier is None and group.instance_of is None:
-                # An administrator here may use the name of a deleted group again (the product's are random): it is
-                # another group, and its epochs begin anew, and so do those of its instances.
+                # Simulated administrators may reuse the id of a deleted group (the product's ids are random). The
+                # epochs of the new group and of its instances start again.
                 self._owner_of = {
                     key: owner
                     for key, owner in self._owner_of.items()
@@ -375,10 +385,10 @@ class InvariantChecker:
             later = after.nodes.get(node.id)
             ended = later is None or not later.up or later.incarnation != node.incarnation
             if node.up and ended and not _confirmed(proposal, node.id):
-                self._check_nothing_runs(node.id, f"the log says that the former incarnation of n{node.id} is over")
+                self._check_nothing_runs(node.id, f"the log ends the incarnation of n{node.id}")
 
     def _check_instances(self, before: Config, after: Config) -> None:
-        """Of a parallel group a node owns one instance at most; one that is gone had been let go."""
+        """Check that a node owns at most one instance of a parallel group, and that removed instances have stopped."""
         owned: set[tuple[GroupId, NodeId]] = set()
         for group in after.groups.values():
             if group.instance_of is None:
@@ -392,19 +402,19 @@ class InvariantChecker:
             if group.instance_of is not None and group.id not in after.groups and group.owner is not None:
                 self._check_nothing_runs(group.owner, f"the instance {group.id} is gone from the log", group.id)
 
-    # --- looking ----------------------------------------------------------------------------------------------------
+    # --- periodic checks ----------------------------------------------------------------------------------------------
 
     def check(self) -> None:
-        """Everything that time alone can break; asked for again and again."""
+        """Check the rules that the passing of time alone can violate. Called periodically."""
         for machine in self._machines():
-            # A lease counts though nothing ran when it was counted, or nothing was promised then.
+            # Track the timing even while nothing runs or the rules are suspended: its leases count later.
             self._timings_of(machine, self._facts.setdefault(machine.id, _MachineFacts()))
             running = machine.all_running()
             if running and self.strict and not machine.excused:
                 self._check_lease(machine, running)
 
     def config_applied(self, machine: ObservedMachine) -> None:
-        """A timing that holds between two looks only counts a lease as well."""
+        """Record the machine's timing now. A timing that lasts only between two checks also produces leases."""
         self._timings_of(machine, self._facts.setdefault(machine.id, _MachineFacts()))
 
     def _check_lease(self, machine: ObservedMachine, running: dict[ResourceId, int]) -> None:
@@ -423,7 +433,7 @@ class InvariantChecker:
             by_grants = self._lost_grants(machine, facts, config)
             me = config.nodes.get(machine.id)
             if config.quorum.on_disk and (me is None or not me.unsettled):
-                # A majority's leases let it go on only after the change from that majority.
+                # A majority's leases are valid only during the change from that majority to the disk.
                 by_majority = by_grants
         else:
             by_grants = by_majority
@@ -432,9 +442,9 @@ class InvariantChecker:
             raise Violation("R2", f"n{machine.id} still runs {', '.join(sorted(running))} {why}")
 
     def _lost_majority(self, machine: ObservedMachine, facts: _MachineFacts) -> str:
-        """Since when no majority lets it act, in words; empty if one does."""
+        """Return a description of how long the machine has had no lease from a majority; empty if it has one."""
         now_us = self._now_us()
-        # The most that this node can know: what the others have really received, as if every answer had arrived.
+        # Assume the best case for this node: every heartbeat that another node received was also acknowledged.
         last_us = facts.voters_since_us
         for electorate in facts.electorates:
             sent = [facts.received_by.get(voter, -1) if voter != machine.id else now_us for voter in electorate]
@@ -444,35 +454,35 @@ class InvariantChecker:
             for timing in self._timings_of(machine, facts)
         )
         if now_us - last_us > allowed_ms * 1000:
-            return f"{(now_us - last_us) // 1000} ms after a majority last heard it"
+            return f"{(now_us - last_us) // 1000} ms after a majority last received its heartbeat"
         return ""
 
     def _electorates(self, config: Config) -> tuple[frozenset[NodeId], ...]:
-        """Of which sets a majority may be counted by who has read this configuration."""
+        """Return the voter sets in which a node with this configuration may count a majority."""
         decision = self.witness.get(config.voters_version) if config.witness_open else None
         return (config.voters,) if decision is None else (config.voters, config.voters - {decision.dropped})
 
     def _lost_grants(self, machine: ObservedMachine, facts: _MachineFacts, config: Config) -> str:
-        """Since when no owner of a quorum disk lets it act, in words; empty if one does."""
+        """Return a description of how long the machine has had no lease from a disk owner; empty if it has one."""
         now_us, granted_us = self._now_us(), max(facts.granted_us.values(), default=-1)
         present = config.quorum.generation
         for timing in self._timings_of(machine, facts):
             budget_us = timing.release_budget_ms * 1000 * (1 + timing.drift_ppm / 1e6)
             lease_us = timing.lease_ms * 1000 * (1 + timing.drift_ppm / 1e6)
             over_us = max(granted_us + lease_us, facts.monitor_lease_us.get(present, -1))
-            # The last owner of a disk that was left goes on for a lease.
+            # The last owner of a former quorum disk may continue for one more lease.
             over_us = max(
                 [over_us, *(until + lease_us for each, until in facts.monitor_lease_us.items() if each < present)]
             )
             if now_us <= over_us + budget_us + SLACK_MS * 1000:
                 return ""
         return (
-            f"{(now_us - granted_us) // 1000} ms after an owner of the quorum disk last heard it, and"
-            f" {(now_us - facts.monitor_lease_until_us) // 1000} ms after its own hold"
+            f"{(now_us - granted_us) // 1000} ms after a disk owner last received its heartbeat, and"
+            f" {(now_us - facts.monitor_lease_until_us) // 1000} ms after its own disk lease"
         )
 
     def _timings_of(self, machine: ObservedMachine, facts: _MachineFacts) -> list[Timing]:
-        """By which the leases of a machine may have been counted that run now."""
+        """Return the timings under which the machine's current leases may have been computed."""
         now = machine.config.timing if machine.config is not None else self._timing()
         before = facts.timing or now
         if now.faster_than(before):
@@ -485,9 +495,12 @@ class InvariantChecker:
 
     def _check_silence(self, machine: ObservedMachine, update: NodeDown) -> None:
         if machine.id == update.node:
-            # Its own word needs no silence, but it has to be true.
+            # A node may declare itself down without a silence, but only if it runs nothing.
             if running := machine.all_running():
-                raise Violation("R1", f"n{machine.id} says that it let go, but {', '.join(sorted(running))} runs there")
+                raise Violation(
+                    "R1",
+                    f"n{machine.id} announces that it released everything, but {', '.join(sorted(running))} runs there",
+                )
             return
         config = machine.config
         victim = config.nodes.get(update.node) if config is not None else None
@@ -499,7 +512,7 @@ class InvariantChecker:
         ):
             return
         if self._admission_requests.get(victim.id, (0, 0)) > (victim.boot, victim.attempt):
-            # Its own word: it asks anew.
+            # The node itself has requested a new admission.
             return
         timing = config.timing
         least_us = int((timing.lease_ms + timing.release_budget_ms) * 1000 * (1 - timing.drift_ppm / 1e6)) - 2_000
@@ -510,8 +523,8 @@ class InvariantChecker:
             if receiver == machine.id and boot > victim.boot
         ]
         if later and self._now_us() - max(later) >= CLEANUP_MS * 1000 + least_us:
-            # A new life of its service proves that the one before is over. Of two voters there is no majority that
-            # could have heard nothing; and a quorum disk that the new life holds lets the old one do nothing.
+            # A new boot of the service proves that the previous one is over. With two voters, no majority can observe a
+            # silence. A quorum disk that the new boot owns gives the old one no lease.
             return
         if config.quorum.on_disk or config.quorum.former_hold_ms:
             self._check_leases_expired(machine, update.node, facts, victim.boot, timing, config.quorum.generation)
@@ -521,18 +534,18 @@ class InvariantChecker:
             return
         raise Violation(
             "R3",
-            f"n{machine.id} declares n{update.node} down, although no majority of {sorted(config.voters)} has heard"
-            f" nothing of it for {least_us // 1000} ms at the same time",
+            f"n{machine.id} declares n{update.node} down, although no majority of {sorted(config.voters)} has received"
+            f" nothing from it for {least_us // 1000} ms at the same time",
         )
 
     def _silent_for(self, voters: frozenset[NodeId], victim: Node, least_us: int) -> bool:
-        """Whether a majority of these voters has heard nothing of a node at the same time for so long."""
+        """Return whether a majority of these voters received nothing from the node during one common interval."""
         facts = self._facts.setdefault(victim.id, _MachineFacts())
         others = [voter for voter in voters if voter != victim.id]
         times = {voter: facts.receptions_us.get((voter, victim.boot), ()) for voter in others}
-        # A silence may have ended meanwhile, so every moment after which one can have begun is tried. One that was over
-        # when this incarnation asked to be admitted proves nothing of it. It asked when a majority had heard it, and
-        # shortly before somebody proposed to admit it.
+        # A silence may already have ended, so try every moment at which one could have begun. A silence that ended
+        # before this incarnation requested admission does not count. The request came after a majority had received its
+        # heartbeats, and shortly before its admission was proposed.
         firsts = sorted(
             facts.first_us[voter, victim.boot] for voter in others if (voter, victim.boot) in facts.first_us
         )
@@ -549,13 +562,13 @@ class InvariantChecker:
     def _check_leases_expired(
         self, machine: ObservedMachine, node: NodeId, facts: _MachineFacts, boot: int, timing: Timing, present: int
     ) -> None:
-        """Nobody declares a node down that may act by a grant, or by its own hold of a disk."""
+        """Check that a node that is declared down can no longer act on a grant or on its own disk lease."""
         factor = 1 - timing.drift_ppm / 1e6
         lease_us, budget_us = timing.lease_ms * factor * 1000, timing.release_budget_ms * factor * 1000
         granted_us = facts.granted_us.get(boot, -1)
         for other in self._machines():
             if other.id == node and other.config is not None and other.config.quorum.generation < present:
-                # It counts by the timing that it has read of.
+                # The node computes its lease with the timing that it has read.
                 lease_us = max(lease_us, other.config.timing.lease_ms * factor * 1000)
         over_us = max(granted_us + lease_us, facts.monitor_lease_us.get(present, -1))
         over_us = max(
@@ -580,9 +593,11 @@ class InvariantChecker:
             later = after.nodes.get(earlier.owner)
             over = owner is None or later is None or not later.up or later.incarnation != owner.incarnation
             if not over:
-                raise Violation("R1", f"group {group_id} was assigned anew before n{earlier.owner} had released it")
+                raise Violation("R1", f"group {group_id} was reassigned before n{earlier.owner} had released it")
         if group.released and not earlier.released and earlier.owner is not None:
-            self._check_nothing_runs(earlier.owner, f"the log says that n{earlier.owner} released {group_id}", group_id)
+            self._check_nothing_runs(
+                earlier.owner, f"the log records that n{earlier.owner} released {group_id}", group_id
+            )
 
     def _check_nothing_runs(self, node: NodeId, why: str, group: GroupId | None = None) -> None:
         if not self.strict:
@@ -596,7 +611,7 @@ class InvariantChecker:
 
 
 def _received_nothing(known: Sequence[int], start_us: int, end_us: int) -> bool:
-    """Whether none of these receptions lies in between; of what is too old to be remembered nothing is believed."""
+    """Return whether no reception falls in the interval. An interval older than the records never counts as silent."""
     if len(known) == RECEPTIONS_KEPT and start_us < known[0]:
         return False
     return not any(start_us < time_us <= end_us for time_us in known)
@@ -608,7 +623,7 @@ def _updates(proposal: Proposal) -> tuple[Update, ...]:
 
 
 def _confirmed(proposal: Proposal, node: NodeId) -> bool:
-    """Whether an administrator vouched for the death; nobody can check such a word."""
+    """Return whether an administrator confirmed that the node is down. That cannot be verified."""
     return any(
         getattr(update, "node", None) == node and type(update).__name__ == "ConfirmNodeDown"
         for update in _updates(proposal)

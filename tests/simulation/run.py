@@ -1,12 +1,12 @@
-"""One seed, one story: a cluster of some size, half a minute of trouble, and then it must come back by itself.
+"""Scenario generation and execution: a cluster forms, suffers half a minute of faults, and must recover by itself.
 
-The seed draws everything: the size, the log, the timings, the weather, the faults, the administrators. A story ends
-well when no rule was broken on the way, and after the faults
+The seed determines the size, the log, the timings, the network conditions, the faults and the administrators' commands.
+A run passes if no invariant is violated and, after the faults have ended:
 
-1. every node is a member again, and every group that is wanted online is, without anybody's help, also after something
-   was missing everywhere for a minute;
-2. after an administrator has asked for the others, they are online as well, and nothing is pending;
-3. then nothing happens any more: no new entry in the log, and the same leader.
+1. Every node is a member again and every group that should be online is, without intervention, even after a one-minute
+   outage of an external dependency.
+2. The remaining groups come online when an administrator requests it, and nothing is pending.
+3. The cluster then becomes idle: the log gets no new entries and the leader stays the same.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ from tests.simulation.faults.steps import (
 from tests.simulation.world import FenceAgent, World
 
 FAULT_PHASE_MS = 20_000
-"""How long faults begin for; with forming before and settling after, a story lasts for more than half a minute."""
+"""The period in which faults start. With formation and recovery, a run lasts for more than half a minute."""
 
 SCENARIO_MS_MIN = 30_000
 
@@ -47,45 +47,45 @@ FENCED_FROM = 1_000_000
 """From this seed on every node has fence devices."""
 
 CHANGES_FROM = 2_000_000
-"""From this seed on the quorum changes as well, between all kinds there are."""
+"""From this seed on, the quorum also changes between all its kinds."""
 
 SEPARATE_FROM = 100_000
-"""From this seed on some resources have monitors of their own, and the timing profile is changed meanwhile."""
+"""From this seed on, some resources have their own monitors, and the timing profile changes during the run."""
 
 PARALLEL_FROM = 10_000_000
-"""From this seed on there are parallel groups, which administrators change meanwhile."""
+"""From this seed on, there are parallel groups, which administrators change during the run."""
 
 DISK_LEASES_FROM = 20_000_000
-"""From this seed on the hold of a quorum disk is changed meanwhile."""
+"""From this seed on, the duration of the disk lease changes during the run."""
 
 RECOVERY_MS = 40_000
-"""After the end of the faults everything that can be online is online within this time (``wan``: times ten)."""
+"""After the faults end, everything that can be online must be online within this time (ten times for ``wan``)."""
 
 OUTAGES_FROM = 30_000_000
-"""From this seed on something that the resources need is away for a minute, on all nodes alike."""
+"""From this seed on, a dependency of the resources is unavailable on all nodes for a minute."""
 
 UNAIDED_RECOVERY_MS = 90_000
-"""After the end of all faults and outages every group is online by itself within this time (``wan``: times ten)."""
+"""After all faults and outages end, every group must recover unaided within this time (ten times for ``wan``)."""
 
 TIE_BREAKERS = {"witness": (True, False), "dynamic": (False, True), "witness-dynamic": (True, True)}
-"""Names that stand for the real log with a witness, with dynamic votes, or with both."""
+"""The ``--log`` values for the Raft log with a witness, with dynamic votes, or with both."""
 
 REVERTED = "put-back"
-"""Stands for the real log on machines that are put back to an earlier moment."""
+"""The ``--log`` value for the Raft log on machines that are reverted to snapshots."""
 
 LOCAL = "local"
-"""Stands for the real log of one node with a local quorum."""
+"""The ``--log`` value for the Raft log of a single node with a local quorum."""
 
 REPLICAS = "copies"
-"""Stands for any log, and a database with copies, which nobody deletes and whose machines nobody evicts."""
+"""The ``--log`` value that adds a replicated database to any log. Its group is not deleted and no node is evicted."""
 
 QUIET_MS = 2_000
-"""For so long nothing may happen at the end (``wan``: times ten)."""
+"""How long the cluster must be idle at the end (ten times for ``wan``)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scenario:
-    """What a seed has drawn."""
+    """The parameters of one run, generated from a seed."""
 
     seed: int
     nodes: int
@@ -94,13 +94,13 @@ class Scenario:
     compaction_entries: int
     steps: tuple[Step, ...]
     groups: tuple[int, ...]
-    """How many resources each group has at the beginning."""
+    """The initial number of resources in each group."""
     fence_devices: bool = False
     """Whether every node has fence devices, some of which are slow or do not work."""
     separate_monitors: bool = False
-    """Whether some resources have a monitor of their own."""
+    """Whether some resources have their own monitor."""
     parallel: tuple[tuple[int, int], ...] = ()
-    """The parallel groups: how many resources each has, and its MaxInstances at the beginning."""
+    """For each parallel group, its number of resources and its initial MaxInstances."""
     witness: bool = False
     dynamic_votes: bool = False
     copies: bool = False
@@ -112,7 +112,7 @@ class Scenario:
 
 @dataclass(kw_only=True)
 class RunResult:
-    """How a story ended. ``rule`` is empty when it ended well."""
+    """The result of a run. ``rule`` is the violated invariant, or empty if the run passed."""
 
     scenario: Scenario
     rule: str = ""
@@ -124,7 +124,7 @@ class RunResult:
 
 
 def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None) -> Scenario:
-    """What the seed says; a size or a log may be given instead."""
+    """Generate the scenario of a seed. ``nodes`` and ``log`` override the generated values."""
     if log == REPLICAS:
         scenario = draw_scenario(seed, nodes=nodes)
         kept = (step for step in scenario.steps if step.kind not in ("administration", "eviction"))
@@ -135,7 +135,7 @@ def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None
     drawn_log = rng.choices(["raft", "ordered"], [2, 3])[0]
     timing = rng.choices([LAN, LOOPBACK, FAST, WAN], [70, 12, 3, 15])[0]
     if rng.random() < 0.003:
-        # Every node talks to every other one, so large clusters are told of in slow time.
+        # Traffic grows with the square of the size, so large clusters use the slow profile.
         drawn_log, drawn_nodes, timing = "ordered", rng.choice([12, 16, 20]), WAN
     factor = timing.lease_ms / LAN.lease_ms
     steps = draw_steps(rng, until_ms=FAULT_PHASE_MS, rate_per_s=rng.choice([0.5, 1.0, 2.0, 4.0]))
@@ -153,7 +153,7 @@ def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None
         steps = sorted(
             [*steps, *draw_faults_of(WITNESS_KINDS, f"witness faults of {seed}", until_ms=until_ms)], key=_start_ms
         )
-    # Ties are broken in stories of their own.
+    # Tie-breakers have their own scenarios, without quorum changes.
     changes = CHANGES_FROM <= seed < PARALLEL_FROM and (log or "") != "ordered" and not (witness or dynamic_votes)
     if changes:
         nodes = nodes or min(drawn_nodes, 7)
@@ -174,7 +174,7 @@ def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None
         compaction_entries=rng.choice([20, 60, 200, 5_000]),
         steps=tuple(steps),
         groups=tuple(rng.randint(1, 4) for _ in range(rng.randint(1, 5))),
-        # With the fastest profile a node is fenced in every restart, and again by a slow device when it is back.
+        # With the fastest profile, a node is fenced at every restart, and again by a slow device when it is back.
         fence_devices=seed >= FENCED_FROM and not (changes and timing is FAST),
         separate_monitors=seed >= SEPARATE_FROM,
         parallel=draw_parallel_groups(seed) if seed >= PARALLEL_FROM else (),
@@ -184,7 +184,7 @@ def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None
 
 
 def draw_parallel_groups(seed: int) -> tuple[tuple[int, int], ...]:
-    """One or two; drawn apart, so that the rest of the story does not depend on them."""
+    """Generate one or two parallel groups. A separate random generator keeps the rest of the scenario unchanged."""
     rng = random.Random(f"parallel groups of {seed}")
     return tuple((rng.randint(1, 3), rng.randint(0, 3)) for _ in range(rng.randint(1, 2)))
 
@@ -194,7 +194,7 @@ def _start_ms(step: Step) -> int:
 
 
 def run_scenario(scenario: Scenario) -> RunResult:
-    """Let it happen."""
+    """Run a scenario and return its result."""
     with World(
         nodes=scenario.nodes,
         seed=scenario.seed,
@@ -212,7 +212,7 @@ def run_scenario(scenario: Scenario) -> RunResult:
             result.rule, result.what = violation.rule, violation.what
         except AssertionError as error:
             result.rule, result.what = "liveness", str(error)
-        except Exception as error:  # noqa: BLE001 (whatever a service raises ends it, which is a finding)
+        except Exception as error:  # noqa: BLE001 (any exception would crash the service)
             result.rule, result.what = "no exception", repr(error)
         if result.rule:
             result.trace = [*world.describe().splitlines(), "", *world.recent_trace(80)]
@@ -223,7 +223,7 @@ def run_scenario(scenario: Scenario) -> RunResult:
 
 
 class _ScenarioRunner:
-    """The acts of a story."""
+    """The phases of one run."""
 
     def __init__(self, world: World, scenario: Scenario) -> None:
         self._world = world
@@ -232,7 +232,7 @@ class _ScenarioRunner:
         self._factor = 10 if scenario.timing is WAN else 1
 
     def run(self) -> None:
-        """All acts."""
+        """Run all phases."""
         world = self._world
         world.form(limit_ms=60_000 * self._factor)
         database = self._make_database() if self._scenario.copies else None
@@ -278,18 +278,18 @@ class _ScenarioRunner:
         return SimDatabase(world, resource.id, self._scenario.seed)
 
     def _install_devices(self) -> None:
-        """One or two for each node, drawn apart, so that the rest of the story does not depend on them."""
+        """Add one or two fence devices to each node. A separate random generator keeps the scenario unchanged."""
         world, rng = self._world, random.Random(f"fence devices of {self._scenario.seed}")
         for node in list(world.config.nodes):
             for number in range(rng.choice([1, 1, 2])):
-                # On nodes with odd numbers two devices are redundant feeds; on the others the second is a fallback.
+                # On odd-numbered nodes, two devices are redundant power feeds. On the others, the second is a fallback.
                 name, order = f"pdu{node}-{number}", 100 if node % 2 else 100 + number
                 world.agents[name] = FenceAgent(works=rng.random() < 0.7, takes_ms=rng.choice([50.0, 300.0, 3_000.0]))
                 self._injector.administrator.run(admin.create_fence_device(name, node, order))
         self._injector.administrator.run(admin.require_fencing(rng.choice([0, 1])))
 
     def _change_profiles(self) -> None:
-        """Faster and slower, at any moment of the trouble; drawn apart, like the devices."""
+        """Schedule changes of the timing profile during the faults, from a separate random generator."""
         rng = random.Random(f"profiles of {self._scenario.seed}")
         names = ["lan", "loopback", self._scenario.timing.profile, *(["fast"] if self._factor == 1 else ["wan"])]
         for at_ms in sorted(rng.uniform(0, FAULT_PHASE_MS) for _ in range(rng.choice([0, 1, 3]))):
@@ -297,14 +297,14 @@ class _ScenarioRunner:
             self._world.scheduler.later(at_ms, partial(self._injector.administrator.run, script))
 
     def _change_disk_leases(self) -> None:
-        """Longer and shorter, at any moment of the trouble; drawn apart, like the devices."""
+        """Schedule changes of the disk lease duration during the faults, from a separate random generator."""
         rng = random.Random(f"holds of {self._scenario.seed}")
         for at_ms in sorted(rng.uniform(0, FAULT_PHASE_MS) for _ in range(rng.choice([1, 3, 6]))):
             script = admin.change_disk_lease(rng.choice([-1, 200, 700, 2_000, 4_000]))
             self._world.scheduler.later(at_ms, partial(self._injector.administrator.run, script))
 
     def _change_instances(self) -> None:
-        """At any moment of the trouble; drawn apart, like the devices."""
+        """Schedule changes of the parallel groups during the faults, from a separate random generator."""
         rng = random.Random(f"instances of {self._scenario.seed}")
 
         def change(number: int) -> None:
@@ -327,7 +327,7 @@ class _ScenarioRunner:
         world.run_until(lambda: not world.behaviour.starved, what="the end of the outages")
         self._until(
             lambda: not self._unsettled_groups(),
-            lambda: f"rest without help for {self._unsettled_groups()}",
+            lambda: f"unaided recovery of {self._unsettled_groups()}",
             limit_ms=UNAIDED_RECOVERY_MS,
         )
 
@@ -351,18 +351,18 @@ class _ScenarioRunner:
         return [group for group in self._world.config.groups if not self._is_settled(group)]
 
     def _is_settled(self, group_id: GroupId) -> bool:
-        """Whether the group is where it belongs, or has a resource that is to stay failed (RestartAction 0)."""
+        """Return whether the group is in its desired state, or has a resource that stays failed (RestartAction 0)."""
         config = self._world.config
         group = config.groups[group_id]
         resources = list(config.resources_of(group_id))
         if group.parallel:
-            # Its instances are looked at, each by itself.
+            # The instances of a parallel group are checked separately.
             return group.released
         states = {resource.state for resource in resources}
         if any(state.pending for state in states):
             return False
         if group.move is not None:
-            # Where a group without an owner is to go remains a wish until somebody can take it.
+            # The move of an unowned group stays pending until some node can take it.
             return group.released and not self._candidates(group)
         if any(each.state is ResourceState.FAILED and each.restart_action == 0 for each in resources):
             return True
@@ -372,7 +372,7 @@ class _ScenarioRunner:
         return self._world.online_on(group_id) is not None or not self._candidates(group)
 
     def _candidates(self, group: Group) -> list[NodeId]:
-        """The nodes that could be given the group."""
+        """Return the nodes that the group could be assigned to."""
         config = self._world.config
         resources = list(config.resources_of(group.id))
         taken = {other.owned for other in config.groups.values() if other.instance_of == group.instance_of is not None}
@@ -386,14 +386,14 @@ class _ScenarioRunner:
         world, administrator = self._world, self._injector.administrator
         administrator.attempts_max = admin.RECOVERY_ATTEMPTS_MAX
         administrator.run(admin.resume([node.id for node in world.config.nodes.values() if node.paused]))
-        # A node that is still paused would refuse.
+        # Wait for the resumes, because a paused node would refuse the next commands.
         self._until(lambda: not administrator.under_way, lambda: "an answer to every administrator")
         administrator.run(admin.online(list(world.config.groups)))
         self._until(lambda: not administrator.under_way, lambda: "an answer to every administrator")
         self._until(lambda: not self._offline(), lambda: f"Online for {self._offline()}")
 
     def _offline(self) -> list[GroupId]:
-        """The groups with resources that are not wholly online, and the parallel groups with too few instances."""
+        """Return the non-empty groups that are not fully online, and the parallel groups with too few instances."""
         groups = self._world.config.groups.values()
         return [
             each.id
@@ -402,13 +402,17 @@ class _ScenarioRunner:
         ]
 
     def _is_not_online(self, group: Group) -> bool:
-        """An instance may be left over for a node that was admitted, and never heard of that and never came."""
+        """Return whether a non-empty group is not online.
+
+        An unowned instance without candidates is ignored. It may be left over for a node that was admitted but never
+        learned of that and never joined.
+        """
         if group.instance_of is not None and group.released and not self._candidates(group):
             return False
         return any(True for _ in self._world.config.resources_of(group.id)) and self._world.online_on(group.id) is None
 
     def _instances_missing(self, group: Group) -> bool:
-        """Whether it runs on fewer nodes than it may and could."""
+        """Return whether the number of online instances differs from what the limit and the nodes allow."""
         config = self._world.config
         resources = list(config.resources_of(group.id))
         able = [
@@ -419,7 +423,7 @@ class _ScenarioRunner:
         return len(online) != min(group.max_instances or len(able), len(able))
 
     def _wait_until_idle(self) -> None:
-        """Failback and reports may follow; then nothing does."""
+        """Wait until the log is idle. Failbacks and reports may come first."""
         world = self._world
         quiet_ms = QUIET_MS * self._factor
         for _ in range(20):
@@ -427,9 +431,9 @@ class _ScenarioRunner:
             world.run_for(quiet_ms)
             if (len(world.entries), world.leader) == before and world.leader is not None:
                 return
-        raise AssertionError("the log does not come to rest, or its leader changes again and again")
+        raise AssertionError("the log does not become idle, or its leader keeps changing")
 
 
 def is_possible_owner(resources: Iterable[Resource], node: NodeId) -> bool:
-    """Whether the node is a possible owner of all of them."""
+    """Return whether the node is a possible owner of all these resources."""
     return all(resource.possible_owners is None or node in resource.possible_owners for resource in resources)

@@ -1,4 +1,4 @@
-"""Make a failing story short: leave out steps as long as the same rule is still broken."""
+"""Shrinking: remove steps from a failing scenario as long as it still violates the same rule."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ ATTEMPTS_MAX = 150
 
 
 def shrink(result: RunResult) -> RunResult:
-    """A story with fewer steps that breaks the same rule; the same story if none is found."""
+    """Return a result with fewer steps that violates the same rule, or the given result if none is found."""
     best = result
     attempts = 0
     size = max(1, len(best.scenario.steps) // 2)

@@ -1,4 +1,4 @@
-"""Quorum disks that are restored, copied or split, and what the cluster reports about a disk that is out of reach."""
+"""Restored, cloned and split quorum disks, and the reports about an unreachable disk."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def world() -> Iterator[World]:
 
 
 def roles(world: World) -> list[Machine]:
-    """The owner, then the standby."""
+    """Return the disk's owner, then the standby."""
     return sorted(world.nodes.values(), key=lambda machine: machine.id != world.leader)
 
 
@@ -91,7 +91,7 @@ def test_an_isolated_standby_does_not_take_over_a_copy(world: World) -> None:
 
 
 @pytest.mark.parametrize("streams_heal", [True, False], ids=["whole network", "heartbeats only"])
-def test_of_two_owners_that_meet_one_stops_its_resources(world: World, streams_heal: bool) -> None:
+def test_one_of_two_disk_owners_stops_its_resources_when_they_reconnect(world: World, streams_heal: bool) -> None:
     first, second = world.nodes.values()
     if world.leader == first.id:
         world.stop_service(first.name)

@@ -1,4 +1,4 @@
-"""A resource that has never run does not drive its group from node to node."""
+"""A resource that has never run does not cause its group to fail over."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.simulation.test_invariants import sql
 from tests.simulation.world import World, new_resource
 
 
-def test_a_mistyped_resource_fails_alone_on_every_owner_until_it_has_run() -> None:
+def test_unproven_resource_causes_no_failover_until_it_has_run() -> None:
     world = World(nodes=3, seed=1)
     world.start()
     world.settle()

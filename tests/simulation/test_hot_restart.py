@@ -1,4 +1,4 @@
-"""Services that restart in place, quickly and too slowly, before the referee. RESTART_SEEDS asks for more stories."""
+"""In-place restarts of the service, both fast and too slow. RESTART_SEEDS sets the number of random scenarios."""
 
 import os
 from dataclasses import replace
@@ -39,7 +39,7 @@ def restart(world, name, takes_ms, meanwhile=lambda: None, corrupt=lambda restar
 
 
 @pytest.mark.parametrize("nodes", [1, 2, 3])
-def test_nothing_is_stopped_or_started(nodes):
+def test_restart_in_place_stops_and_starts_nothing(nodes):
     with World(nodes=nodes, timing=WAN, log="raft") as world:
         world.form(limit_ms=200_000)
         group = online(world, "n1")
@@ -54,7 +54,7 @@ def test_nothing_is_stopped_or_started(nodes):
 
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("RESTART_SEEDS", "7"))))
-def test_whatever_happens_meanwhile(seed):
+def test_restart_in_place_is_safe_under_random_faults(seed):
     with World(nodes=3, seed=seed, timing=WAN, log="raft") as world:
         world.form(limit_ms=200_000)
         name, other, third = world.random.sample(["n1", "n2", "n3"], 3)
@@ -77,7 +77,7 @@ def test_whatever_happens_meanwhile(seed):
         world.settle()
 
 
-def test_the_referee_would_catch_a_lease_that_grows_on_the_way():
+def test_checker_detects_a_lease_extended_during_the_restart():
     def corrupt(restart_state):
         return replace(
             restart_state,
@@ -93,7 +93,7 @@ def test_the_referee_would_catch_a_lease_that_grows_on_the_way():
 
 
 @pytest.mark.parametrize(("log", "why"), [("ordered", "its lease is too short"), ("disk-leases", "quorum disk")])
-def test_where_it_is_refused(log, why):
+def test_restart_in_place_is_refused_with_a_short_lease_or_a_quorum_disk(log, why):
     with World(nodes=2, log=log) as world:
         world.form()
         world.run_for(3_000)
@@ -101,7 +101,7 @@ def test_where_it_is_refused(log, why):
 
 
 @pytest.mark.parametrize("late", ["n1", "n2", "n3"])
-def test_a_node_that_reads_late_of_a_slower_profile_keeps_its_lease(late):
+def test_node_that_reads_a_slower_profile_late_keeps_its_lease(late):
     with World(nodes=3, log="raft") as world:
         world.form()
         world.run_for(1_000)

@@ -1,7 +1,7 @@
-"""The promises as short stories, told with real NodeCores on a virtual clock.
+"""Short scripted scenarios for the cluster's guarantees, with real NodeCores on a virtual clock.
 
-The order of messages, the phase of every timer and the time that starting and stopping takes come from a seed. One is
-enough here: what a sweep finds with more seeds, it finds with other stories as well.
+The seed determines the order of messages, the phase of every timer, and how long starts and stops take. One seed is
+enough here, because the random scenarios cover what more seeds would find.
 """
 
 from __future__ import annotations
@@ -45,11 +45,11 @@ def world() -> World:
 
 
 def sql(world: World, *, on: str = "n1") -> GroupId:
-    """A group with a disk, an address, and an application that needs both; online on a node."""
+    """Create a group with a disk, an address and an application that depends on both, and bring it online on a node."""
     group = world.make_group("sql", {"disk": [], "ip": [], "app": ["disk", "ip"]}, on=on)
     world.run_until(lambda: world.online_on(group) is not None)
     if world.online_on(group) != on:
-        move = MoveGroup(group=group, to=world.node(on).id, cause=MoveCause.ADMIN, because="for the story")
+        move = MoveGroup(group=group, to=world.node(on).id, cause=MoveCause.ADMIN, because="test scenario")
         assert world.do(move) is None
         world.run_until(lambda: world.online_on(group) == on)
     return group
@@ -64,8 +64,8 @@ def test_a_cluster_forms_and_brings_a_group_online_in_order(world: World) -> Non
     assert world.running_on(group) == {"n1"}
 
 
-def test_the_group_of_a_dead_node_comes_back_elsewhere(world: World) -> None:
-    """A node loses power; a majority notices after lease and release budget, and another node takes its group."""
+def test_group_of_a_dead_node_fails_over(world: World) -> None:
+    """The majority declares the node down after the lease and the release budget, and another node takes the group."""
     group = sql(world)
     world.crash("n1")
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=5_000)
@@ -74,8 +74,8 @@ def test_the_group_of_a_dead_node_comes_back_elsewhere(world: World) -> None:
     assert "n1" in world.config.groups[group].placed_because
 
 
-def test_an_isolated_owner_yields_before_the_others_take_over(world: World) -> None:
-    """The checkers would see an overlap; the isolated node has released by the time the majority acts."""
+def test_isolated_owner_releases_before_the_others_take_over(world: World) -> None:
+    """The checker would detect an overlap between the isolated node and the new owner."""
     group = sql(world)
     world.partition({"n1"}, {"n2", "n3"})
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=5_000)
@@ -89,7 +89,7 @@ def test_an_isolated_owner_yields_before_the_others_take_over(world: World) -> N
 
 
 def test_nothing_runs_without_a_majority(world: World) -> None:
-    """Three nodes, each alone: all of them release, and nobody takes anything."""
+    """When all three nodes are isolated, each releases its groups and none takes any."""
     group = sql(world)
     world.partition({"n1"}, {"n2"}, {"n3"})
     world.run_for(5_000)
@@ -100,7 +100,7 @@ def test_nothing_runs_without_a_majority(world: World) -> None:
 
 
 def test_a_short_interruption_moves_nothing(world: World) -> None:
-    """Less than a lease: nobody notices."""
+    """The interruption is shorter than a lease."""
     group = sql(world)
     epoch = world.config.groups[group].epoch
     world.partition({"n1"}, {"n2", "n3"})
@@ -113,7 +113,7 @@ def test_a_short_interruption_moves_nothing(world: World) -> None:
 
 
 def test_an_interruption_longer_than_the_lease_ends_the_incarnation(world: World) -> None:
-    """The node released; it is admitted anew and its group comes back, here or elsewhere, under a higher epoch."""
+    """The node releases its group and is readmitted. The group comes online on some node with a higher epoch."""
     group = sql(world)
     before = world.config.groups[group].epoch
     world.partition({"n1"}, {"n2", "n3"})
@@ -125,7 +125,7 @@ def test_an_interruption_longer_than_the_lease_ends_the_incarnation(world: World
 
 
 def test_one_cut_link_of_three_moves_nothing(world: World) -> None:
-    """Both ends still hear the third node, so both keep their majority."""
+    """Both ends of the link still reach the third node, so both keep their majority."""
     group = sql(world)
     leader = f"n{world.leader}"
     others = [name for name in ("n1", "n2", "n3") if name != leader]
@@ -135,8 +135,8 @@ def test_one_cut_link_of_three_moves_nothing(world: World) -> None:
     assert world.online_on(group) == "n1"
 
 
-def test_a_frozen_service_is_ended_by_its_deadman(world: World) -> None:
-    """The service is stopped; its monitor terminates at the end of the lease, before the others take over."""
+def test_deadman_terminates_the_resources_of_a_frozen_service(world: World) -> None:
+    """The monitor terminates them when the lease expires, before the other nodes take over."""
     group = sql(world)
     world.freeze("n1")
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=5_000)
@@ -146,8 +146,8 @@ def test_a_frozen_service_is_ended_by_its_deadman(world: World) -> None:
     assert len(world.running_on(group)) == 1
 
 
-def test_a_crashed_service_leaves_its_monitor_to_the_deadman(world: World) -> None:
-    """Only the service process dies; nothing overlaps, and the service can come back."""
+def test_service_crash_fails_over_without_overlap(world: World) -> None:
+    """Only the service process dies, and it can rejoin afterwards."""
     group = sql(world)
     world.crash_service("n1")
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=5_000)
@@ -155,8 +155,8 @@ def test_a_crashed_service_leaves_its_monitor_to_the_deadman(world: World) -> No
     world.settle(limit_ms=10_000)
 
 
-def test_the_monitors_of_a_crashed_service_say_when_they_have_let_go(world: World) -> None:
-    """Then nobody waits for the silence of the node; and it can come back."""
+def test_last_will_of_a_crashed_service_speeds_up_failover(world: World) -> None:
+    """The other nodes do not wait for the silence timeout, and the node can rejoin."""
     name = next(machine.name for machine in world.nodes.values() if machine.id != world.leader)
     group = sql(world, on=name)
     begin_ms = world.now_ms
@@ -169,8 +169,8 @@ def test_the_monitors_of_a_crashed_service_say_when_they_have_let_go(world: Worl
     world.settle(limit_ms=10_000)
 
 
-def test_nobody_waits_for_a_leader_whose_monitors_have_let_go() -> None:
-    """The election begins at once, and not when the leader has been silent for long enough."""
+def test_last_will_of_the_leader_starts_an_election_at_once() -> None:
+    """The other nodes do not wait for the election timeout."""
     with World(nodes=3, seed=1, log="raft") as world:
         world.form()
         leader = f"n{world.leader}"
@@ -183,8 +183,8 @@ def test_nobody_waits_for_a_leader_whose_monitors_have_let_go() -> None:
         assert world.now_ms - begin_ms < world.timing.raft_election_ms
 
 
-def test_a_will_waits_for_the_last_monitor(world: World) -> None:
-    """One of two monitors is stopped by a signal: what runs in it is not released until it goes on."""
+def test_last_will_waits_for_the_last_monitor(world: World) -> None:
+    """One of two monitors is frozen. Its resource is not released until it is thawed."""
     group = sql(world)
     separate = new_resource("sql", "alone", group, separate=True)
     assert world.do(separate) is None
@@ -202,8 +202,8 @@ def test_a_will_waits_for_the_last_monitor(world: World) -> None:
     assert world.checker.counts["wills"] == 1
 
 
-def test_a_will_that_nobody_hears_costs_only_time(world: World) -> None:
-    """The node is cut off and its service dies: the others wait for its silence. The will is not repeated for ever."""
+def test_lost_last_will_only_delays_failover(world: World) -> None:
+    """The node is isolated when its service dies, so the others wait for the silence. Retransmission is bounded."""
     group = sql(world)
     world.partition({"n1"}, {"n2", "n3"})
     world.crash_service("n1", noticed=True)
@@ -214,8 +214,8 @@ def test_a_will_that_nobody_hears_costs_only_time(world: World) -> None:
     world.settle(limit_ms=10_000)
 
 
-def test_the_death_of_the_coordinator_is_like_any_other(world: World) -> None:
-    """A new leader knows the silences from the heartbeats themselves."""
+def test_group_of_a_dead_coordinator_fails_over(world: World) -> None:
+    """A new leader learns the silences directly from the heartbeats."""
     leader = f"n{world.leader}"
     group = sql(world, on=leader)
     world.crash(leader)
@@ -224,8 +224,8 @@ def test_the_death_of_the_coordinator_is_like_any_other(world: World) -> None:
     assert world.online_on(group) != leader
 
 
-def test_everything_comes_back_after_a_power_cut(world: World) -> None:
-    """All nodes die and start again; wanted groups come online, unwanted ones stay offline."""
+def test_cluster_recovers_after_a_power_failure_of_all_nodes(world: World) -> None:
+    """Groups that were online come online again, and groups that were taken offline stay offline."""
     group, idle = sql(world), world.make_group("idle", {"app": []})
     world.run_until(lambda: world.online_on(idle) is not None)
     assert world.do(OfflineGroup(group=idle)) is None
@@ -239,7 +239,7 @@ def test_everything_comes_back_after_a_power_cut(world: World) -> None:
 
 
 def test_a_failing_resource_is_restarted_three_times_then_the_group_fails_over(world: World) -> None:
-    """The restart policy of MSCS with its defaults, then the failover with its reason."""
+    """This is the default restart policy of MSCS. The failover records its reason."""
     group = sql(world)
     for _ in range(3):
         epoch = world.config.groups[group].epoch
@@ -254,8 +254,8 @@ def test_a_failing_resource_is_restarted_three_times_then_the_group_fails_over(w
     assert "sql app" in world.config.groups[group].placed_because
 
 
-def test_a_node_that_takes_groups_again_gets_what_failed_elsewhere(world: World) -> None:
-    """A group that failed for good where it is, and could go nowhere, does not wait for anybody to ask."""
+def test_resumed_node_takes_a_failed_group(world: World) -> None:
+    """A failed group that had no node to fail over to moves without a command as soon as there is one."""
     group = world.make_group("bad", {"app": []}, on="n1")
     world.run_until(lambda: world.online_on(group) == "n1")
     for node in (2, 3):
@@ -271,14 +271,14 @@ def test_a_node_that_takes_groups_again_gets_what_failed_elsewhere(world: World)
 
 
 @pytest.mark.parametrize("jump_ms", [-3_600_000, 3_600_000])
-def test_a_failover_that_waits_does_not_wait_for_the_time_of_day(world: World, jump_ms: int) -> None:
-    """All clocks are set while the second failover keeps its distance from the first."""
+def test_failover_backoff_ignores_wall_clock_jumps(world: World, jump_ms: int) -> None:
+    """All wall clocks are set while the second failover waits for its backoff."""
     group = world.make_group("bad", {"app": []}, on="n1")
     world.run_until(lambda: world.online_on(group) == "n1")
     world.behaviour.fails[ResourceId("bad-app")] = {NodeId(1), NodeId(2)}
     world.fail_resource("bad app")
     world.run_until(lambda: world.config.groups[group].failover is not None and world.config.groups[group].epoch == 2)
-    # Until nothing else makes the coordinator look again.
+    # Wait until no other event will wake the coordinator.
     world.run_for(200)
     for machine in world.nodes.values():
         machine.clock.wall_offset_ms += jump_ms
@@ -286,8 +286,8 @@ def test_a_failover_that_waits_does_not_wait_for_the_time_of_day(world: World, j
     world.run_until(lambda: world.online_on(group) == "n3", limit_ms=2_000)
 
 
-def test_a_resource_that_starts_nowhere_does_not_wander_for_ever(world: World) -> None:
-    """FailoverThreshold ends it: the group stays, is tried there now and then, and goes on after a long time only."""
+def test_failover_threshold_stops_a_group_that_starts_nowhere(world: World) -> None:
+    """The group stays on its node, is retried there occasionally, and moves again only after a long time."""
     group = world.make_group("bad", {"app": []})
     assert world.do(SetGroupProperties(group=group, common={"FailoverThreshold": 2})) is None
     world.behaviour.fails[ResourceId("bad-app")] = set(world.nodes)
@@ -304,7 +304,7 @@ def test_a_resource_that_starts_nowhere_does_not_wander_for_ever(world: World) -
 
 
 def test_a_planned_move_stops_before_it_starts(world: World) -> None:
-    """The checkers see that nothing overlaps; dependents stop first."""
+    """The checker verifies that the old and the new owner do not overlap."""
     group = sql(world)
     move = MoveGroup(group=group, to=NodeId(3), cause=MoveCause.ADMIN, because="maintenance")
     assert world.do(move) is None
@@ -314,7 +314,7 @@ def test_a_planned_move_stops_before_it_starts(world: World) -> None:
 
 
 def test_a_paused_node_keeps_its_groups_and_gets_none(world: World) -> None:
-    """Pause: no group may move there, by hand or by failover."""
+    """No group may move to a paused node, either manually or by failover."""
     mine, other = sql(world), world.make_group("web", {"app": []}, on="n2")
     world.run_until(lambda: world.online_on(other) is not None)
     assert world.do(PauseNode(node=NodeId(1))) is None
@@ -332,7 +332,7 @@ def test_a_paused_node_keeps_its_groups_and_gets_none(world: World) -> None:
 
 
 def test_a_group_fails_back_when_its_preferred_node_returns(world: World) -> None:
-    """AutoFailbackType with a preferred list; without a window it happens as soon as the node has proved well."""
+    """With AutoFailbackType and no time window, the group fails back as soon as the node has proved stable."""
     group = sql(world)
     assert world.do(SetPreferredOwners(group=group, nodes=(NodeId(1), NodeId(2)))) is None
     assert world.do(SetGroupProperties(group=group, common={"AutoFailbackType": 1})) is None
@@ -342,8 +342,8 @@ def test_a_group_fails_back_when_its_preferred_node_returns(world: World) -> Non
     world.run_until(lambda: world.online_on(group) == "n1", limit_ms=20_000)
 
 
-def test_a_node_that_is_lost_again_and_again_does_not_get_its_group_each_time() -> None:
-    """It is killed each time when the group would have been home after the first loss."""
+def test_flapping_node_does_not_get_a_failback_each_time() -> None:
+    """The node is killed each time after the delay that the first failback took."""
     failbacks = 0
     with World(nodes=3) as world:
         world.start()
@@ -362,8 +362,8 @@ def test_a_node_that_is_lost_again_and_again_does_not_get_its_group_each_time() 
     assert failbacks == 1
 
 
-def test_an_orderly_stop_hands_the_groups_over_at_once(world: World) -> None:
-    """Nobody waits for a silence when a node says that it stops."""
+def test_clean_stop_hands_over_groups_at_once(world: World) -> None:
+    """The other nodes do not wait for a silence when a node announces that it stops."""
     group = sql(world)
     assert world.do(StopNode(node=NodeId(1))) is None
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=2_000)
@@ -373,7 +373,7 @@ def test_an_orderly_stop_hands_the_groups_over_at_once(world: World) -> None:
 
 
 def test_an_evicted_node_loses_its_vote_and_disappears(world: World) -> None:
-    """The vote goes only when every node that is up agrees on the voters; then one more loss is survived no longer."""
+    """The vote is removed only when all up nodes agree on the voters. The cluster then tolerates no further loss."""
     world.crash("n3")
     world.run_until(lambda: world.config.nodes[NodeId(3)].state is NodeState.DOWN)
     assert world.do(EvictNode(node=NodeId(3))) is None
@@ -385,7 +385,7 @@ def test_an_evicted_node_loses_its_vote_and_disappears(world: World) -> None:
 
 
 def test_a_command_without_quorum_changes_nothing(world: World) -> None:
-    """The isolated node refuses and says why."""
+    """The isolated node refuses the command with the code ``no-quorum``."""
     group = sql(world)
     world.partition({"n1"}, {"n2", "n3"})
     world.run_for(2_000)
@@ -397,8 +397,8 @@ def test_a_command_without_quorum_changes_nothing(world: World) -> None:
     assert len([e for e in world.entries if isinstance(e[0].update, OfflineGroup)]) == entries
 
 
-def test_a_deleted_resource_ends_in_the_monitor_in_which_it_runs(world: World) -> None:
-    """Deleted while it runs in a monitor of its own; afterwards nothing is left and the group can still move."""
+def test_deleted_resource_is_stopped_in_its_separate_monitor(world: World) -> None:
+    """Nothing of the resource keeps running, and its group can still move."""
     group = sql(world)
     alone = ResourceId("alone")
     create = CreateResource(
@@ -414,13 +414,13 @@ def test_a_deleted_resource_ends_in_the_monitor_in_which_it_runs(world: World) -
     world.run_until(lambda: world.online_on(group) == "n1")
     assert world.do(DeleteResource(resource=alone)) is None
     world.run_until(lambda: alone not in world.node("n1").running, limit_ms=5_000)
-    move = MoveGroup(group=group, to=NodeId(2), cause=MoveCause.ADMIN, because="for the story")
+    move = MoveGroup(group=group, to=NodeId(2), cause=MoveCause.ADMIN, because="test scenario")
     assert world.do(move) is None
     world.run_until(lambda: world.online_on(group) == "n2", limit_ms=5_000)
 
 
-def test_a_resource_deleted_while_its_monitor_dies_holds_nobody_up(world: World) -> None:
-    """The monitor dies before it has answered for a resource that is in the configuration no more."""
+def test_resource_deleted_while_its_monitor_dies_does_not_block_its_group(world: World) -> None:
+    """The monitor dies before it has reported on a resource that is no longer in the configuration."""
     group = sql(world)
     world.behaviour.stop_ms = (400, 500)
     assert world.do(DeleteResource(resource=ResourceId("sql-app"))) is None
@@ -428,16 +428,16 @@ def test_a_resource_deleted_while_its_monitor_dies_holds_nobody_up(world: World)
     world.kill_monitor("n1")
     world.run_until(lambda: world.online_on(group) == "n1", limit_ms=5_000)
     world.run_for(1_000)
-    move = MoveGroup(group=group, to=NodeId(2), cause=MoveCause.ADMIN, because="for the story")
+    move = MoveGroup(group=group, to=NodeId(2), cause=MoveCause.ADMIN, because="test scenario")
     assert world.do(move) is None
     world.run_until(lambda: world.online_on(group) == "n2", limit_ms=5_000)
 
 
 def test_a_resource_moved_to_a_group_with_a_lower_epoch_can_be_stopped(world: World) -> None:
-    """Its monitor knows the higher epoch of the old group; it must not refuse the commands of the new one."""
+    """The monitor knows the old group's higher epoch, but must accept the commands of the new group."""
     group = sql(world)
     for to in (2, 1):
-        move = MoveGroup(group=group, to=NodeId(to), cause=MoveCause.ADMIN, because="for the story")
+        move = MoveGroup(group=group, to=NodeId(to), cause=MoveCause.ADMIN, because="test scenario")
         assert world.do(move) is None
         world.run_until(lambda to=to: world.online_on(group) == f"n{to}")  # type: ignore[misc]
     web = world.make_group("web", {"page": []}, on="n1")
@@ -449,8 +449,8 @@ def test_a_resource_moved_to_a_group_with_a_lower_epoch_can_be_stopped(world: Wo
 
 
 @pytest.mark.parametrize("after_ms", [1, 50, 200])
-def test_a_stop_while_the_monitors_start_ends_the_service_quietly(after_ms: int) -> None:
-    """Nothing was started yet, so there is no reason to stop the whole machine."""
+def test_stop_during_monitor_startup_does_not_self_fence(after_ms: int) -> None:
+    """No resource has started yet, so there is no reason to fence the machine."""
     world = World(nodes=3)
     world.monitor_start_ms = 900
     world.start()
@@ -461,8 +461,8 @@ def test_a_stop_while_the_monitors_start_ends_the_service_quietly(after_ms: int)
     assert world.fenced == []
 
 
-def test_a_stop_does_not_prolong_the_time_for_releasing(world: World) -> None:
-    """The monitor hangs when quorum is lost; asking the service to stop meanwhile must not put off the fence."""
+def test_stop_request_does_not_extend_the_release_budget(world: World) -> None:
+    """The monitor hangs when quorum is lost. A stop request in the meantime must not delay self-fencing."""
     sql(world)
     node = world.node("n1")
     node.monitors[""].hangs = True
@@ -480,7 +480,7 @@ def test_a_stop_does_not_prolong_the_time_for_releasing(world: World) -> None:
 
 
 def test_a_node_that_cannot_release_does_not_spin() -> None:
-    """Asked to stop, then quorum lost, then a monitor that never answers: ticks stay as rare as heartbeats."""
+    """After a stop request, a loss of quorum and a hung monitor, ticks are no more frequent than heartbeats."""
     world = World(nodes=3)
     world.start()
     world.settle()
@@ -498,8 +498,8 @@ def test_a_node_that_cannot_release_does_not_spin() -> None:
         assert core.deadline_ms + 1_000 > world.clock_of(node)
 
 
-def test_a_node_that_is_alone_starts_again_after_its_log_was_compacted() -> None:
-    """It leads, commits and applies what follows the snapshot in its first tick."""
+def test_single_node_restarts_after_log_compaction() -> None:
+    """In its first tick the node becomes leader, and commits and applies the entries after the snapshot."""
     with World(nodes=1, log="raft", compaction_entries=20) as world:
         world.form()
         group = sql(world)
@@ -514,11 +514,11 @@ def test_a_node_that_is_alone_starts_again_after_its_log_was_compacted() -> None
 
 
 def test_a_resource_that_survives_its_termination_is_terminated_again(world: World) -> None:
-    """The group is held until it is gone, and goes where it was to go afterwards."""
+    """The group stays on its node until the resource is gone, and then completes its move."""
     group = sql(world)
     app = ResourceId("sql-app")
     world.behaviour.unkillable.add(app)
-    move = MoveGroup(group=group, to=NodeId(2), cause=MoveCause.ADMIN, because="for the story")
+    move = MoveGroup(group=group, to=NodeId(2), cause=MoveCause.ADMIN, because="test scenario")
     assert world.do(move) is None
     world.run_for(3_000)
     assert world.running_on(group) == {"n1"}
@@ -528,7 +528,7 @@ def test_a_resource_that_survives_its_termination_is_terminated_again(world: Wor
 
 
 def test_nodes_that_joined_elect_a_leader_though_the_log_was_compacted() -> None:
-    """Their own admission is in the snapshot only, and the founder does not come back."""
+    """The nodes' own admissions are only in the snapshot, and the founding node stays down."""
     with World(nodes=3, seed=1, log="raft", compaction_entries=20) as world:
         world.form()
         group = next(iter(world.config.groups))
@@ -544,7 +544,7 @@ def test_nodes_that_joined_elect_a_leader_though_the_log_was_compacted() -> None
 
 
 def add_fence_devices(world: World, *agents: tuple[str, FenceAgent], required: bool = False) -> None:
-    """n1 can be switched off by these, which are tried in this order."""
+    """Add these fence devices for n1. They are tried in the given order."""
     for order, (name, agent) in enumerate(agents, 1):
         world.agents[name] = agent
         for update in create_fence_device(name, NodeId(1), order):
@@ -553,8 +553,8 @@ def add_fence_devices(world: World, *agents: tuple[str, FenceAgent], required: b
         assert world.do(update) is None
 
 
-def test_a_fenced_node_is_not_waited_for() -> None:
-    """Two sites: silence alone would take ten seconds, the device confirms the death after six and a bit."""
+def test_fencing_speeds_up_failover() -> None:
+    """With the ``wan`` profile, the silence takes ten seconds, and the device confirms after a little over six."""
     world = World(nodes=3, timing=WAN)
     world.start()
     world.settle(limit_ms=60_000)
@@ -569,8 +569,8 @@ def test_a_fenced_node_is_not_waited_for() -> None:
     assert "fence device pdu powered it off" in world.config.nodes[NodeId(1)].down_because
 
 
-def test_a_machine_that_stood_still_cannot_run_beside_the_new_owner(world: World) -> None:
-    """Its service and its monitors are stopped while the application goes on: only a device can end that."""
+def test_fencing_prevents_overlap_with_a_frozen_node(world: World) -> None:
+    """The service and its monitors are frozen while the application keeps running. Only a fence device stops it."""
     group = sql(world)
     add_fence_devices(world, ("broken", FenceAgent(works=False)), ("pdu", FenceAgent(takes_ms=2_000)), required=True)
     world.stop_processes("n1")
@@ -581,7 +581,7 @@ def test_a_machine_that_stood_still_cannot_run_beside_the_new_owner(world: World
 
 
 def test_one_power_feed_of_two_does_not_fence(world: World) -> None:
-    """The application runs on the second feed, whose device is broken, so the group must wait for it."""
+    """The application keeps running on the second feed, whose device is broken, so the group must wait for it."""
     group = sql(world)
     add_fence_devices(world, ("left", FenceAgent()), required=True)
     world.agents["right"] = FenceAgent(works=False)
@@ -595,8 +595,8 @@ def test_one_power_feed_of_two_does_not_fence(world: World) -> None:
     assert world.node("n1").power == 1
 
 
-def test_fencing_that_fails_waits_for_a_word_and_not_for_ever(world: World) -> None:
-    """Required, and no device works: the groups stay, it is said why, and an administrator ends the wait."""
+def test_failed_required_fencing_waits_for_an_administrator(world: World) -> None:
+    """No device works. The groups stay, the reason is reported, and an administrator confirms that the node is down."""
     group = sql(world)
     add_fence_devices(world, ("broken", FenceAgent(works=False)), required=True)
     world.crash("n1")
@@ -610,7 +610,7 @@ def test_fencing_that_fails_waits_for_a_word_and_not_for_ever(world: World) -> N
 
 
 def test_required_fencing_ends_when_the_node_comes_back(world: World) -> None:
-    """Its new service asks, which proves that the former one is over."""
+    """The admission request of the new service proves that the previous one has exited."""
     group = sql(world)
     add_fence_devices(world, ("broken", FenceAgent(works=False)), required=True)
     world.crash("n1")
@@ -619,8 +619,8 @@ def test_required_fencing_ends_when_the_node_comes_back(world: World) -> None:
     world.run_until(lambda: world.online_on(group) is not None, limit_ms=20_000)
 
 
-def test_a_machine_that_starts_quicker_than_its_device_switches_is_hit_once(world: World) -> None:
-    """Admitted at once it would be hit, be fenced for that silence, come back, be hit again, and so on for ever."""
+def test_node_that_reboots_faster_than_its_fence_device_is_fenced_once(world: World) -> None:
+    """If the node were admitted at once, the pending fence would power it off and start an endless fencing loop."""
     group = sql(world)
     add_fence_devices(world, ("slow", FenceAgent(takes_ms=3_000)), required=True)
     world.restarts = True
@@ -637,16 +637,16 @@ def test_a_machine_that_starts_quicker_than_its_device_switches_is_hit_once(worl
     assert "n1" in world.members()
 
 
-def test_fencing_that_fails_holds_nobody_up_unless_it_is_required(world: World) -> None:
-    """The silence goes on being judged beside it."""
+def test_failed_optional_fencing_does_not_delay_failover(world: World) -> None:
+    """The silence is evaluated while fencing is in progress."""
     group = sql(world)
     add_fence_devices(world, ("broken", FenceAgent(works=False, takes_ms=60_000)))
     world.crash("n1")
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=3_000)
 
 
-def test_a_device_that_lies_is_found_out(world: World) -> None:
-    """The node cannot let go; the first device says that it is off, but it is heard, so the second one has its turn."""
+def test_false_success_of_a_fence_device_is_detected(world: World) -> None:
+    """The node cannot release. The first device reports success, but heartbeats continue, so the second is used."""
     group = sql(world)
     add_fence_devices(world, ("liar", FenceAgent(false_success=True)), ("pdu", FenceAgent()))
     world.behaviour.stop_ms = (100_000, 100_001)
@@ -665,7 +665,7 @@ def test_a_device_that_lies_is_found_out(world: World) -> None:
 
 @pytest.fixture
 def two_networks() -> World:
-    """Three members on two networks that have told of their interfaces."""
+    """Three members on two networks, which have all reported their interfaces."""
     world = World(nodes=3, seed=1, networks=2)
     world.start()
     world.settle()
@@ -675,7 +675,7 @@ def two_networks() -> World:
 
 
 def web(world: World, *, on: str) -> GroupId:
-    """A group with an address on the first network, online on a node."""
+    """Create a group with an address on the first network, and bring it online on a node."""
     group = world.make_group("web", {}, on=on)
     address = CreateResource(
         resource=ResourceId("web-ip"),
@@ -688,7 +688,7 @@ def web(world: World, *, on: str) -> GroupId:
     assert world.do(OnlineResource(resource=ResourceId("web-ip"))) is None
     world.run_until(lambda: world.online_on(group) is not None)
     if world.online_on(group) != on:
-        move = MoveGroup(group=group, to=world.node(on).id, cause=MoveCause.ADMIN, because="for the story")
+        move = MoveGroup(group=group, to=world.node(on).id, cause=MoveCause.ADMIN, because="test scenario")
         assert world.do(move) is None
         world.run_until(lambda: world.online_on(group) == on)
     return group
@@ -699,8 +699,8 @@ def network_states(world: World, place: int) -> tuple[str, ...]:
     return tuple(state.value for state in interface_states(world.config, network).values())
 
 
-def test_the_loss_of_one_network_of_two_harms_nobody(two_networks: World) -> None:
-    """Neither of a node's link nor of the whole network; leases live on by the other one."""
+def test_losing_one_of_two_networks_moves_nothing(two_networks: World) -> None:
+    """Leases continue over the other network, whether one node's link or the whole network fails."""
     world = two_networks
     group = sql(world)
     epoch, incarnations = world.config.groups[group].epoch, [n.incarnation for n in world.config.nodes.values()]
@@ -721,8 +721,8 @@ def test_the_loss_of_one_network_of_two_harms_nobody(two_networks: World) -> Non
 
 
 @pytest.mark.parametrize("seen", [True, False], ids=["cable", "silence"])
-def test_a_group_leaves_a_node_that_has_lost_its_clients(two_networks: World, seen: bool) -> None:
-    """Whether the node sees its link go down, or only nobody hears it there any more; the others stay."""
+def test_group_leaves_a_node_that_lost_its_client_network(two_networks: World, seen: bool) -> None:
+    """The node either sees its link go down or only becomes unreachable there. Other groups stay on the node."""
     world = two_networks
     group, other = web(world, on="n1"), sql(world)
     if seen:
@@ -739,14 +739,14 @@ def test_a_group_leaves_a_node_that_has_lost_its_clients(two_networks: World, se
     world.run_until(lambda: set(network_states(world, 0)) == {"Up"}, limit_ms=10_000)
 
 
-def test_a_network_of_clients_carries_no_heartbeats(two_networks: World) -> None:
-    """Then the loss of the other one is the loss of everything, and the majority goes on."""
+def test_client_only_network_carries_no_heartbeats(two_networks: World) -> None:
+    """A node that loses the other network is then fully isolated, and the majority takes over."""
     world = two_networks
     group = sql(world)
     role = SetNetworkProperties(network=NetworkId("network-1"), common={"Role": 2})
     assert world.do(role) is None
     world.run_for(3_000)
-    assert network_states(world, 0) == ("Up", "Up", "Up"), "nobody is missed where nobody speaks"
+    assert network_states(world, 0) == ("Up", "Up", "Up"), "a network without heartbeats has no missed heartbeats"
     assert world.online_on(group) == "n1"
     world.cut_network(1, "n1")
     world.run_until(lambda: world.online_on(group) in {"n2", "n3"}, limit_ms=10_000)
@@ -756,7 +756,7 @@ def test_a_network_of_clients_carries_no_heartbeats(two_networks: World) -> None
 
 
 def parallel_group(world: World) -> GroupId:
-    """A parallel group on two of the three nodes, both instances online."""
+    """Create a parallel group with two online instances on the three nodes."""
     group = world.make_group("web", {"disk": [], "site": ["disk"]}, on="n1")
     world.run_until(lambda: world.online_on(group) is not None)
     for update in (
@@ -773,20 +773,20 @@ def parallel_group(world: World) -> GroupId:
 
 
 def is_offline(world: World, group: GroupId) -> bool:
-    """Whether nothing of a group and its instances runs or is thought to run, and none of them is moving."""
+    """Return whether all resources of a group and its instances are offline, and none of the groups is moving."""
     groups = [world.config.groups[group], *world.config.instances_of(group)]
     states = {resource.state for each in groups for resource in world.config.resources_of(each.id)}
     return states == {ResourceState.OFFLINE} and all(each.move is None for each in groups)
 
 
 def instance_nodes(world: World, group: GroupId) -> list[str]:
-    """Where the instances are online."""
+    """Return the nodes on which the instances are online."""
     found = [world.online_on(each.id) for each in world.config.instances_of(group)]
     return [place for place in found if place is not None]
 
 
 def test_the_spare_node_takes_the_instance_of_a_dead_node(world: World) -> None:
-    """The other instance is not disturbed, neither by the death nor by the return."""
+    """Neither the node's failure nor its return affects the other instance."""
     group = parallel_group(world)
     other = GroupId(f"{group}#2")
     epoch = world.config.groups[other].epoch
@@ -800,22 +800,22 @@ def test_the_spare_node_takes_the_instance_of_a_dead_node(world: World) -> None:
     assert world.config.groups[other].epoch == epoch
 
 
-def test_an_isolated_node_lets_its_instance_go(world: World) -> None:
-    """The majority runs both; nothing is left on the isolated node, and it is the spare afterwards."""
+def test_isolated_node_releases_its_instance(world: World) -> None:
+    """The majority runs both instances. The isolated node runs nothing, and becomes the spare."""
     group = parallel_group(world)
     world.partition({"n2"}, {"n1", "n3"})
     world.run_until(lambda: set(instance_nodes(world, group)) == {"n1", "n3"}, limit_ms=5_000)
     assert not world.node("n2").running
     world.heal()
     world.settle()
-    assert world.do(MoveGroup(group=group, to=None, cause=MoveCause.ADMIN, because="for the story")) is not None
-    move = MoveGroup(group=GroupId(f"{group}#1"), to=NodeId(2), cause=MoveCause.ADMIN, because="for the story")
+    assert world.do(MoveGroup(group=group, to=None, cause=MoveCause.ADMIN, because="test scenario")) is not None
+    move = MoveGroup(group=GroupId(f"{group}#1"), to=NodeId(2), cause=MoveCause.ADMIN, because="test scenario")
     assert world.do(move) is None
     world.run_until(lambda: instance_nodes(world, group) == ["n2", "n3"])
 
 
-def test_fewer_and_more_instances(world: World) -> None:
-    """One ends when one is wanted, each node has one when there is no limit; then it runs on one node again."""
+def test_instance_count_follows_max_instances_and_group_type(world: World) -> None:
+    """A limit of 1 stops one instance, no limit gives each node one, and a failover group runs on one node again."""
     group = parallel_group(world)
     assert world.do(SetGroupProperties(group=group, common={"MaxInstances": 1}, instances=True)) is None
     world.run_until(lambda: len(world.config.instances_of(group)) == 1)

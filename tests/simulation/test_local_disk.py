@@ -1,4 +1,4 @@
-"""The simulated disk itself: what a loss of power may take, and what it may not."""
+"""Simulated local disk: which data a power failure may lose, and which it must keep."""
 
 from __future__ import annotations
 
@@ -32,8 +32,8 @@ class _Case:
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_a_sync_that_one_stall_held_up_is_not_undone_by_the_next_stall(tmp_path: Path, seed: int) -> None:
-    """It was done between the two, and others were told so."""
+def test_sync_completed_between_two_stalls_is_durable(tmp_path: Path, seed: int) -> None:
+    """The sync completed before the second stall, and other nodes were notified of it."""
     case = _Case(tmp_path, seed)
     case.sync_in_a_stall(100)
     case.now_us = 150
@@ -42,8 +42,8 @@ def test_a_sync_that_one_stall_held_up_is_not_undone_by_the_next_stall(tmp_path:
     assert case.left() == b"0123456789abcdefghij"
 
 
-def test_a_sync_that_is_held_up_is_not_done(tmp_path: Path) -> None:
-    """Nobody was told that it is; some of it may be there, and all that was before is."""
+def test_stalled_sync_is_not_durable(tmp_path: Path) -> None:
+    """Part of the new data may survive a power failure. All earlier data does."""
     left = set()
     for seed in range(40):
         case = _Case(tmp_path / str(seed), seed)
@@ -55,8 +55,8 @@ def test_a_sync_that_is_held_up_is_not_done(tmp_path: Path) -> None:
     assert len(left) > 5
 
 
-def test_what_is_opened_is_durable(tmp_path: Path) -> None:
-    """As the port of the log says: whoever wrote it, it counts from then on."""
+def test_opening_a_file_makes_it_durable(tmp_path: Path) -> None:
+    """The Storage port requires this, regardless of which process wrote the data."""
     case = _Case(tmp_path)
     case.file.write(b"abcdefghij")
     case.disk.append_to(case.path, 20)

@@ -1,4 +1,4 @@
-"""Nodes that are heard and cannot act: they let go, healthy ones take over, and they come back when they can act."""
+"""Node health: a node that sends heartbeats but cannot act releases its groups, and rejoins when it is healthy."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ with_the_real_log = pytest.mark.parametrize("world", ["raft"], indirect=True)
 
 @pytest.fixture(params=LOGS)
 def world(request: pytest.FixtureRequest) -> Iterator[World]:
-    """Three nodes that are members, with the log of that kind."""
+    """Three member nodes, with each kind of log."""
     with World(nodes=3, seed=7, log=request.param, restarts=True) as made:
         made.form()
         yield made
@@ -34,11 +34,11 @@ def online(world: World, on: str) -> GroupId:
 
 
 def move(world: World, group: GroupId, to: str) -> MoveGroup:
-    return MoveGroup(group=group, to=world.node(to).id, cause=MoveCause.ADMIN, because="for the story")
+    return MoveGroup(group=group, to=world.node(to).id, cause=MoveCause.ADMIN, because="test scenario")
 
 
 def follower(world: World) -> str:
-    """A node that does not lead the log."""
+    """Return a node that is not the leader."""
     return next(machine.name for machine in world.nodes.values() if machine.id != world.leader)
 
 
@@ -61,13 +61,13 @@ def test_a_node_that_no_stream_reaches_loses_its_groups(world: World, ways: dict
     world.run_until(lambda: blocked in world.members(), limit_ms=20_000)
 
 
-def test_a_coordinator_that_no_stream_reaches_is_followed_by_another(world: World) -> None:
-    """Its groups go to the others; with a quorum disk it gives up nothing before somebody else can own the disk."""
+def test_coordinator_with_blocked_streams_is_replaced(world: World) -> None:
+    """The coordinator's groups fail over. With a quorum disk it keeps them, because no other node can own the disk."""
     leader = world.nodes[world.leader or 1].name
     group = online(world, leader)
     world.close_port(leader, to=True, by=True)
     if world.quorum.on_disk:
-        # It owns the disk, so it acts, and the others are the ones who cannot.
+        # The node owns the disk, so it can act and the others cannot.
         world.run_until(lambda: world.members() == {leader}, limit_ms=30_000)
         assert world.online_on(group) == leader
     else:
@@ -77,8 +77,8 @@ def test_a_coordinator_that_no_stream_reaches_is_followed_by_another(world: Worl
 
 
 @with_the_real_log
-def test_nobody_lets_go_where_streams_work_for_nobody(world: World) -> None:
-    """There is no cluster that could do better; what runs goes on, and so do its leases."""
+def test_no_node_withdraws_when_all_streams_are_blocked(world: World) -> None:
+    """No healthy cluster could take over, so resources keep running and their leases continue."""
     group = online(world, "n1")
     for name in ("n1", "n2", "n3"):
         world.close_port(name, to=True, by=True)
@@ -90,8 +90,8 @@ def test_nobody_lets_go_where_streams_work_for_nobody(world: World) -> None:
 
 
 @with_the_real_log
-def test_a_service_that_starts_behind_a_firewall_is_given_nothing(world: World) -> None:
-    """It is heard, and its group prefers it; it comes home when the node can act."""
+def test_service_started_behind_a_firewall_gets_no_groups(world: World) -> None:
+    """The node sends heartbeats and is the preferred owner. The group fails back only when the node is healthy."""
     name = follower(world)
     group = online(world, name)
     prefers = SetPreferredOwners(group=group, nodes=(world.node(name).id,))
@@ -112,7 +112,7 @@ def test_a_service_that_starts_behind_a_firewall_is_given_nothing(world: World) 
 
 @with_the_real_log
 def test_a_node_with_a_full_disk_is_not_admitted_again(world: World) -> None:
-    """However often its service is started."""
+    """The node stays out however often its service is restarted."""
     name = follower(world)
     group = online(world, name)
     world.node(name).disk.full = True
@@ -128,8 +128,8 @@ def test_a_node_with_a_full_disk_is_not_admitted_again(world: World) -> None:
 
 
 @with_the_real_log
-def test_a_group_that_its_owner_does_not_begin_is_taken_back(world: World) -> None:
-    """Its resource monitor has died, and no other one starts."""
+def test_group_is_reassigned_if_its_owner_does_not_start_it(world: World) -> None:
+    """The owner's resource monitor has died, and no replacement starts."""
     name, other = (each.name for each in list(world.nodes.values())[:2])
     group = online(world, other)
     world.monitor_start_ms = 10**9
@@ -142,8 +142,8 @@ def test_a_group_that_its_owner_does_not_begin_is_taken_back(world: World) -> No
 
 
 @with_the_real_log
-def test_a_node_that_lets_go_by_itself_is_not_switched_off(world: World) -> None:
-    """Also where nobody is declared down without that: it says itself that it holds nothing."""
+def test_node_that_withdraws_is_not_fenced(world: World) -> None:
+    """This holds even if fencing is required, because the node itself announces that it runs nothing."""
     blocked = follower(world)
     group = online(world, blocked)
     administrator = Administrator(world)
@@ -161,8 +161,8 @@ def test_a_node_that_lets_go_by_itself_is_not_switched_off(world: World) -> None
 
 
 @with_the_real_log
-def test_a_group_is_not_stopped_to_be_moved_to_a_node_that_cannot_act(world: World) -> None:
-    """Whoever asks is told why, before the node is declared down."""
+def test_move_to_an_unhealthy_node_is_refused(world: World) -> None:
+    """The move is refused with a reason before the node is declared down, and the group keeps running."""
     blocked, home = follower(world), world.nodes[world.leader or 1].name
     group = online(world, home)
     epoch = world.config.groups[group].epoch

@@ -1,4 +1,4 @@
-"""Stories of clusters that change their quorum while groups are online."""
+"""Quorum changes while groups are online."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def switching(world: World) -> SwitchingLog:
 
 
 def create(world: World, name: str, *, on: str) -> None:
-    """Something that is acknowledged."""
+    """Create a group, as a change that is acknowledged."""
     assert world.do(CreateGroup(group=GroupId(f"g-{name}"), name=name), on=on) is None
 
 
@@ -37,7 +37,7 @@ def incarnations(world: World) -> list[int]:
 
 
 def all_have_generation(world: World, generation: int) -> bool:
-    """Whether every service that runs has read of this quorum."""
+    """Return whether every running service has read the quorum of this generation."""
     read = [m.core.config for m in world.nodes.values() if m.core is not None]
     return all(config is not None and config.quorum.generation == generation for config in read)
 
@@ -47,8 +47,8 @@ def settled(world: World) -> bool:
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
-def test_a_log_that_begins_anew_changes_nothing_else(nodes: int) -> None:
-    """For a node that has lost its part of the log: the same voters begin another one, and everything stays online."""
+def test_restarting_the_log_keeps_everything_online(nodes: int) -> None:
+    """The same voters start a new log, which is the remedy for a node that has lost its part of the log."""
     with World(nodes=nodes, seed=nodes, log="raft") as world:
         world.form()
         group = world.make_group("web", {"a": [], "b": ["a"]}, on=f"n{nodes}")
@@ -66,8 +66,8 @@ def test_a_log_that_begins_anew_changes_nothing_else(nodes: int) -> None:
             assert world.online_on(group) is not None
 
 
-def test_a_node_alone_changes_between_its_own_log_and_disks() -> None:
-    """Local quorum, disk and back, and to a majority by a word; with two nodes a local quorum is refused."""
+def test_single_node_changes_between_local_and_disk_quorum() -> None:
+    """The change from local to majority needs no new log. A local quorum is refused with two nodes."""
     with World(nodes=1, seed=1, log="raft") as world:
         world.form()
         group = world.make_group("web", {"a": [], "b": ["a"]}, on="n1")
@@ -92,7 +92,7 @@ def test_a_node_alone_changes_between_its_own_log_and_disks() -> None:
 
 
 @pytest.mark.parametrize("nodes", [1, 2, 3])
-def test_there_and_back_and_on_with_everything_online(nodes: int) -> None:
+def test_repeated_quorum_changes_keep_everything_online(nodes: int) -> None:
     """No node loses its incarnation, no group moves, and all nodes agree after each change."""
     with World(nodes=nodes, seed=nodes, log="raft") as world:
         world.form()
@@ -124,7 +124,7 @@ TRANSITIONS = {
 
 
 def formed(seed: int, before: str, *, nodes: int = 3) -> World:
-    """A cluster with that quorum, and a group on the last node."""
+    """Return a cluster with this quorum and a group on the last node."""
     log = {MAJORITY: "raft", RESERVATIONS: "disk-reservations", LEASES: "disk-leases"}[before]
     world = World(nodes=nodes, seed=seed, log=log)
     world.form()
@@ -134,7 +134,7 @@ def formed(seed: int, before: str, *, nodes: int = 3) -> World:
 
 
 def recover(world: World) -> None:
-    """All machines run, and agree on one quorum and on everything else."""
+    """Start all machines and wait until they agree on the quorum and the configuration."""
     world.keep_running = True
     world.start()
     world.run_until(
@@ -152,12 +152,13 @@ def recover(world: World) -> None:
     [
         (transition, victim, (row + column) % 4)
         for row, transition in enumerate(TRANSITIONS)
-        for column, victim in enumerate(("who is asked", "who leads", "another one", "all"))
+        for column, victim in enumerate(("requested node", "leader", "other node", "all"))
     ],
 )
-def test_a_loss_of_power_at_any_moment_of_a_change_leaves_one_quorum(transition: str, victim: str, seed: int) -> None:
-    """Whoever it hits and whenever: those that are left go on, or wait for the others; together again all have the same
-    quorum, the one from before or the new one, and everything that was acknowledged."""
+def test_power_failure_during_a_change_leaves_one_quorum(transition: str, victim: str, seed: int) -> None:
+    """The surviving nodes continue or wait. After recovery, all nodes have the same quorum, old or new, and every
+    acknowledged change.
+    """
     before, after = TRANSITIONS[transition]
     with formed(seed, before) as world:
         create(world, "before", on="n2")
@@ -167,9 +168,9 @@ def test_a_loss_of_power_at_any_moment_of_a_change_leaves_one_quorum(transition:
         request = world.command(prepare_change(world, after, asked.id), on=asked.name)
         run_events(world, world.random.randrange(1, 60 if seed < 2 else 400))
         hit = {
-            "who is asked": [asked],
-            "who leads": [leader],
-            "another one": [others[1]],
+            "requested node": [asked],
+            "leader": [leader],
+            "other node": [others[1]],
             "all": list(world.nodes.values()),
         }
         for machine in hit[victim]:
@@ -182,7 +183,7 @@ def test_a_loss_of_power_at_any_moment_of_a_change_leaves_one_quorum(transition:
 
 
 @pytest.mark.parametrize("transition", TRANSITIONS)
-def test_who_was_down_meanwhile_finds_the_quorum_with_the_others(transition: str) -> None:
+def test_node_that_was_down_learns_the_new_quorum_from_its_peers(transition: str) -> None:
     before, after = TRANSITIONS[transition]
     with formed(20, before) as world:
         world.crash("n3")
@@ -196,8 +197,8 @@ def test_who_was_down_meanwhile_finds_the_quorum_with_the_others(transition: str
 
 
 @pytest.mark.parametrize("nodes", [2, 3])
-def test_who_was_down_meanwhile_finds_the_next_disk_alone(nodes: int) -> None:
-    """In the log on the disk that was left. The others are gone."""
+def test_node_that_was_down_finds_the_new_disk_without_peers(nodes: int) -> None:
+    """All other nodes are off, so the node reads the change from the log on the former disk."""
     with formed(21, LEASES, nodes=nodes) as world:
         last = f"n{nodes}"
         world.crash(last)
@@ -215,8 +216,8 @@ def test_who_was_down_meanwhile_finds_the_next_disk_alone(nodes: int) -> None:
         recover(world)
 
 
-def test_of_two_one_dies_when_their_majority_gives_way() -> None:
-    """Its majority needed the other one, so it is down by that one's word alone; nobody needs to confirm it."""
+def test_node_failure_during_a_two_node_change_to_a_disk_fails_over() -> None:
+    """The failed node's majority needed the survivor, so the survivor can declare it down without confirmation."""
     with formed(22, MAJORITY, nodes=2) as world:
         assert change(world, LEASES, on="n1") is None
         world.run_until(lambda: all_have_generation(world, 1))
@@ -227,9 +228,8 @@ def test_of_two_one_dies_when_their_majority_gives_way() -> None:
         recover(world)
 
 
-def test_a_node_that_the_others_hear_goes_on_by_their_majority() -> None:
-    """Cut off from the owner of the new disk before its first grant, it acts by the leases of the others; the owner
-    cannot declare it down."""
+def test_node_cut_off_from_the_new_disk_owner_continues_on_the_old_majority() -> None:
+    """The node is cut off before its first grant and uses the other nodes' leases. The owner cannot declare it down."""
     with formed(23, MAJORITY, nodes=5) as world:
         owner = world.nodes[world.leader or NodeId(1)]
         victim = next(f"n{n}" for n in (5, 4) if f"n{n}" != owner.name)
@@ -249,8 +249,8 @@ def test_a_node_that_the_others_hear_goes_on_by_their_majority() -> None:
         assert incarnations(world) == before
 
 
-def test_a_new_disk_that_nobody_reaches_stops_nothing() -> None:
-    """Groups run on by the majority, and nothing can be changed; when the disk is there again the cluster goes on."""
+def test_unreachable_new_disk_stops_nothing() -> None:
+    """Groups keep running on the majority's leases. No change is possible until the disk is reachable again."""
     with formed(24, MAJORITY) as world:
         before = incarnations(world)
         update = prepare_change(world, LEASES, NodeId(1))
@@ -266,8 +266,8 @@ def test_a_new_disk_that_nobody_reaches_stops_nothing() -> None:
 
 
 @pytest.mark.parametrize("transition", TRANSITIONS)
-def test_a_partition_in_the_middle_of_a_change(transition: str) -> None:
-    """Of three, the leader is cut off as soon as it has told the log; then all come together."""
+def test_cluster_recovers_from_a_partition_during_a_change(transition: str) -> None:
+    """The leader of three nodes is isolated right after it has proposed the change."""
     before, after = TRANSITIONS[transition]
     with formed(30, before) as world:
         leader = world.nodes[world.leader or NodeId(1)]
@@ -280,8 +280,8 @@ def test_a_partition_in_the_middle_of_a_change(transition: str) -> None:
         recover(world)
 
 
-def test_a_change_to_a_majority_is_refused_when_it_would_take_the_quorum() -> None:
-    """With the names of those that are missing."""
+def test_change_to_a_majority_is_refused_if_it_would_lose_quorum() -> None:
+    """The refusal names the missing nodes."""
     with formed(40, LEASES) as world:
         owner = world.nodes[world.leader or NodeId(1)]
         rest = [machine.name for machine in world.nodes.values() if machine is not owner]
@@ -305,11 +305,11 @@ SEEDS = range(CHANGES_FROM + 1, CHANGES_FROM + 4)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_random_story_with_changes_of_the_quorum_ends_well(seed: int) -> None:
+def test_random_scenario_with_quorum_changes_passes(seed: int) -> None:
     result = run_scenario(draw_scenario(seed))
     assert not result.rule, "\n".join([f"{result.rule}: {result.what}", *result.trace])
 
 
-def test_the_seeds_draw_changes_of_the_quorum() -> None:
+def test_seeds_include_quorum_changes() -> None:
     drawn = {step.kind for seed in SEEDS for step in draw_scenario(seed).steps}
     assert drawn >= set(QUORUM_KINDS)

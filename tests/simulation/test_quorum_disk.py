@@ -1,4 +1,4 @@
-"""Stories of clusters with a quorum disk, in both its kinds: who goes on, who lets go, and that nothing is lost."""
+"""Quorum disks, with and without reservations: which nodes continue, which release, and that no change is lost."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def disk_of(world: World) -> SharedDisk:
 
 
 def owner_and_other(world: World) -> tuple[str, str]:
-    """Who owns the disk, and one of the others."""
+    """Return the disk's owner and one other node."""
     leader = world.leader
     assert leader is not None
     other = next(machine for machine in world.nodes.values() if machine.id != leader)
@@ -42,12 +42,12 @@ def owner_and_other(world: World) -> tuple[str, str]:
 
 
 def create(world: World, name: str, *, on: str) -> None:
-    """Something that is acknowledged."""
+    """Create a group, as a change that is acknowledged."""
     assert world.do(CreateGroup(group=GroupId(f"g-{name}"), name=name), on=on) is None
 
 
-def test_one_of_two_goes_on_alone_within_two_seconds(two: World) -> None:
-    """Whoever dies, the owner of the disk or the other one; no rule is broken on the way, and nothing is lost."""
+def test_survivor_of_two_nodes_takes_over_within_two_seconds(two: World) -> None:
+    """Either the disk's owner or the other node fails. No invariant is violated and no change is lost."""
     for victim_owns in (True, False):
         two.settle()
         owner, other = owner_and_other(two)
@@ -63,7 +63,7 @@ def test_one_of_two_goes_on_alone_within_two_seconds(two: World) -> None:
         two.start(victim)
 
 
-def test_of_two_that_are_cut_apart_the_owner_of_the_disk_goes_on(two: World) -> None:
+def test_disk_owner_survives_a_partition_of_two_nodes(two: World) -> None:
     owner, other = owner_and_other(two)
     group = two.make_group("web", {"a": []}, on=other)
     two.run_until(lambda: two.online_on(group) == other)
@@ -76,8 +76,8 @@ def test_of_two_that_are_cut_apart_the_owner_of_the_disk_goes_on(two: World) -> 
     two.settle()
 
 
-def test_the_better_connected_of_two_goes_on(two: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    """MSCS 2003: an owner that reaches no clients gives way to a node that does; it has let go before."""
+def test_node_with_client_connectivity_wins_a_partition(two: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    """As in MSCS 2003, an owner that reaches no clients releases its groups and yields to a node that does."""
     owner, other = owner_and_other(two)
     group = two.make_group("web", {"a": []}, on=owner)
     two.run_until(lambda: two.online_on(group) == owner)
@@ -94,7 +94,7 @@ def test_the_better_connected_of_two_goes_on(two: World, monkeypatch: pytest.Mon
     two.settle()
 
 
-def test_two_against_two_leaves_the_side_with_the_disk(kind: str) -> None:
+def test_side_with_the_disk_survives_an_even_partition(kind: str) -> None:
     with World(nodes=4, seed=6, log=kind) as world:
         world.form()
         owner, _ = owner_and_other(world)
@@ -107,7 +107,7 @@ def test_two_against_two_leaves_the_side_with_the_disk(kind: str) -> None:
         world.run_until(lambda: all(machine.config == world.config for machine in world.nodes.values()))
 
 
-def test_an_owner_without_the_disk_is_followed_by_another(two: World) -> None:
+def test_owner_that_loses_the_disk_is_replaced(two: World) -> None:
     owner, other = owner_and_other(two)
     disk_of(two).cut_off.add(two.node(owner).id)
     two.run_until(lambda: two.leader == two.node(other).id)
@@ -115,8 +115,8 @@ def test_an_owner_without_the_disk_is_followed_by_another(two: World) -> None:
     create(two, "through the other one", on=owner)
 
 
-def test_a_disk_that_everybody_loses_stops_everybody(two: World) -> None:
-    """Nobody acts without it; when it is there again everybody comes back, and nothing is lost."""
+def test_all_nodes_stop_when_all_lose_the_disk(two: World) -> None:
+    """When the disk is back, all nodes recover and no change is lost."""
     _, other = owner_and_other(two)
     group = two.make_group("web", {"a": []}, on=other)
     two.run_until(lambda: two.online_on(group) == other)
@@ -132,8 +132,8 @@ def test_a_disk_that_everybody_loses_stops_everybody(two: World) -> None:
 
 
 @pytest.mark.parametrize("holds", [0.5, 3.0])
-def test_a_disk_that_stands_still(two: World, holds: float) -> None:
-    """For less than a hold nobody notices; for longer the owner lets go, and all come back."""
+def test_stalled_disk_is_tolerated_only_within_the_disk_lease(two: World, holds: float) -> None:
+    """A stall shorter than the disk lease has no effect. After a longer one the owner releases, and all recover."""
     owner, other = owner_and_other(two)
     until_us = two.scheduler.now_us + int(holds * 1.4 * LAN.lease_ms * 1000)
     disk_of(two).stalled_until_us = dict.fromkeys(two.nodes, until_us)
@@ -146,8 +146,8 @@ def test_a_disk_that_stands_still(two: World, holds: float) -> None:
     assert short is all(node.incarnation == 1 for node in two.config.nodes.values())
 
 
-def test_an_owner_that_stops_in_order_hands_the_disk_over(two: World) -> None:
-    """The other node is a member all the time."""
+def test_owner_that_stops_cleanly_hands_over_the_disk(two: World) -> None:
+    """The other node stays a member throughout."""
     owner, other = owner_and_other(two)
     group = two.make_group("web", {"a": []}, on=owner)
     two.run_until(lambda: two.online_on(group) == owner)
@@ -158,7 +158,7 @@ def test_an_owner_that_stops_in_order_hands_the_disk_over(two: World) -> None:
 
 
 def test_a_node_that_has_lost_its_database_reads_the_disk(two: World) -> None:
-    """It comes alone, with nothing of its own, and has everything."""
+    """The node starts alone with an empty database, and recovers the whole configuration."""
     owner, other = owner_and_other(two)
     create(two, "kept", on=other)
     two.crash(owner, other)
@@ -169,13 +169,13 @@ def test_a_node_that_has_lost_its_database_reads_the_disk(two: World) -> None:
     assert core is not None and core.config is not None and core.config.group_named("kept") is not None
 
 
-def test_a_third_node_joins_and_an_old_one_leaves(two: World) -> None:
+def test_third_node_joins(two: World) -> None:
     two.join_new_machine(lambda script, then: _run(two, script, then))
     two.run_until(lambda: len(two.members()) == 3)
 
 
 def _run(world: World, script: object, then: object) -> None:
-    """Give the commands of a script one after the other."""
+    """Send the commands of a script one after another."""
     assert hasattr(script, "send") and callable(then)
     answer = None
     try:
@@ -185,9 +185,12 @@ def _run(world: World, script: object, then: object) -> None:
         then()
 
 
-def test_an_evicted_node_gives_the_disk_back(kind: str) -> None:
-    """It was away when it was evicted, and is the first to come back: it owns the disk before it reads in the log that
-    it is no node any more. Nobody else could be admitted as long as it stayed the owner."""
+def test_evicted_node_releases_the_disk(kind: str) -> None:
+    """The node is evicted while it is down and is the first to start again.
+
+    It takes the disk before it reads of its eviction in the log. No other node could be admitted if it stayed the
+    owner.
+    """
     with World(nodes=3, seed=7, log=kind) as world:
         world.cleans_evicted = False
         world.form()
@@ -203,7 +206,7 @@ def test_an_evicted_node_gives_the_disk_back(kind: str) -> None:
         world.crash(*others)
         world.start(away)
         world.run_until(lambda: world.leader == number, what="the evicted node owns the disk")
-        world.run_until(lambda: world.leader is None, what="it gives the disk back")
+        world.run_until(lambda: world.leader is None, what="it releases the disk")
         world.start(*others)
         world.run_until(lambda: world.members() == set(others))
         assert world.leader != number

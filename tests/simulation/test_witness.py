@@ -1,4 +1,4 @@
-"""Stories of clusters with a file share witness, and with dynamic votes: who goes on, who stops, and when."""
+"""File share witness and dynamic votes: which nodes continue, which stop, and when."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def group_on(world: World, name: str, node: str) -> GroupId:
 
 
 def create(world: World, name: str, *, on: str) -> None:
-    """Something that is acknowledged."""
+    """Create a group, as a change that is acknowledged."""
     assert world.do(CreateGroup(group=GroupId(f"g-{name}"), name=name), on=on) is None
 
 
@@ -57,8 +57,8 @@ def recover(world: World) -> None:
 
 
 @pytest.mark.parametrize("victim_leads", [True, False])
-def test_of_two_either_may_die(two: World, victim_leads: bool) -> None:
-    """The other one never stops what it runs, takes over the rest, and everything is covered again afterwards."""
+def test_either_of_two_nodes_may_fail(two: World, victim_leads: bool) -> None:
+    """The survivor keeps its groups running and takes over the rest. Redundancy returns with the other node."""
     leader, others = leader_and_others(two)
     victim, left = (leader, others[0]) if victim_leads else (others[0], leader)
     lost, kept = group_on(two, "lost", victim), group_on(two, "kept", left)
@@ -73,8 +73,8 @@ def test_of_two_either_may_die(two: World, victim_leads: bool) -> None:
     create(two, "again", on=victim)
 
 
-def test_a_cut_between_two_is_decided_for_one_of_them(two: World) -> None:
-    """Both reach the share; exactly one goes on, and the other one has let go before (the referee sees to that)."""
+def test_witness_picks_one_side_of_a_two_node_partition(two: World) -> None:
+    """Both nodes reach the share. Exactly one continues, and the checker verifies that the other released first."""
     group = group_on(two, "sql", "n1")
     two.partition({"n1"}, {"n2"})
     two.run_until(lambda: len(two.members()) == 1 and len(two.config.voters) == 1, limit_ms=5_000)
@@ -86,8 +86,8 @@ def test_a_cut_between_two_is_decided_for_one_of_them(two: World) -> None:
     recover(two)
 
 
-def test_who_was_dropped_cannot_go_on_when_the_other_one_is_lost_as_well(two: World) -> None:
-    """It may lack what was acknowledged meanwhile; only the other one brings the cluster back."""
+def test_node_with_a_dropped_vote_cannot_continue_alone(two: World) -> None:
+    """The node may be missing acknowledged changes, so only the other node can restart the cluster."""
     leader, (other,) = leader_and_others(two)
     two.crash(other)
     two.run_until(lambda: len(two.config.voters) == 1)
@@ -102,8 +102,8 @@ def test_who_was_dropped_cannot_go_on_when_the_other_one_is_lost_as_well(two: Wo
     assert two.config.group_named("meanwhile") is not None
 
 
-def test_a_lost_witness_costs_nothing_as_long_as_both_are_there(two: World) -> None:
-    """Then a node is lost as well: nobody can decide, so nothing runs, until the share is back."""
+def test_witness_loss_is_harmless_while_both_nodes_are_up(two: World) -> None:
+    """If a node then fails too, no decision is possible and nothing runs until the share is back."""
     group = group_on(two, "sql", "n1")
     epoch = two.config.groups[group].epoch
     two.witness.cut_off |= set(two.nodes)
@@ -118,8 +118,8 @@ def test_a_lost_witness_costs_nothing_as_long_as_both_are_there(two: World) -> N
     two.run_until(lambda: two.online_on(group) == "n1", limit_ms=10_000)
 
 
-def test_the_share_is_reached_by_the_other_half_alone(two: World) -> None:
-    """The one with the leader cannot reach it, so the other one goes on."""
+def test_side_that_reaches_the_witness_wins(two: World) -> None:
+    """The leader cannot reach the share, so the other node continues."""
     leader, (other,) = leader_and_others(two)
     two.witness.cut_off.add(two.node(leader).id)
     two.partition({leader}, {other})
@@ -127,8 +127,8 @@ def test_the_share_is_reached_by_the_other_half_alone(two: World) -> None:
     recover(two)
 
 
-def test_an_answer_that_comes_late_is_no_wrong_one(two: World) -> None:
-    """The share stands still for longer than a lease: everything stops, and goes on when it answers."""
+def test_late_witness_answer_is_safe(two: World) -> None:
+    """The share stalls for longer than a lease. Everything stops, and resumes when it answers."""
     group = group_on(two, "sql", "n1")
     for node in two.nodes:
         two.witness.stalled_until_us[node] = two.scheduler.now_us + 4_000_000
@@ -139,10 +139,10 @@ def test_an_answer_that_comes_late_is_no_wrong_one(two: World) -> None:
     two.run_until(lambda: two.online_on(group) is not None)
 
 
-def test_a_node_that_starts_alone_waits_for_the_other_one_and_then_goes_on(two: World) -> None:
-    """Both were off; one comes back. It asks the witness when the others had the time to appear."""
+def test_node_that_starts_alone_waits_for_its_peer_before_using_the_witness(two: World) -> None:
+    """Both nodes were off. The one that starts queries the witness only after the other had time to appear."""
     for number in range(4):
-        # A machine that loses its power may forget the newest entries until it is led again.
+        # A machine that loses power may forget its newest entries until it has a leader again.
         create(two, f"before-{number}", on="n1")
     two.crash("n1", "n2")
     asked = two.witness.asked
@@ -154,7 +154,7 @@ def test_a_node_that_starts_alone_waits_for_the_other_one_and_then_goes_on(two: 
     recover(two)
 
 
-def test_the_witness_is_asked_only_when_half_is_lost(two: World) -> None:
+def test_witness_is_not_queried_while_all_nodes_are_up(two: World) -> None:
     asked = two.witness.asked
     for number in range(20):
         create(two, f"busy-{number}", on="n1")
@@ -163,8 +163,8 @@ def test_the_witness_is_asked_only_when_half_is_lost(two: World) -> None:
     assert two.witness.asked == asked
 
 
-def test_two_against_two(four: World) -> None:
-    """One half goes on with a majority of the three votes that are left; then a third node is lost, and it stops."""
+def test_witness_decides_an_even_partition_of_four_nodes(four: World) -> None:
+    """One half continues with two of the three remaining votes. It stops when a third node fails."""
     leader, others = leader_and_others(four)
     half = {leader, others[0]}
     group = group_on(four, "sql", others[1])
@@ -193,7 +193,7 @@ def test_a_witness_is_removed_and_another_one_chosen(four: World) -> None:
 
 @pytest.mark.parametrize("nodes", [1, 2, 4, 5])
 def test_a_majority_node_set_survives_the_loss_of_any_minority_and_no_more(nodes: int) -> None:
-    """Odd and even numbers: half is not enough without a tie-breaker."""
+    """Without a tie-breaker, half of the nodes is not enough."""
     with World(nodes=nodes, seed=nodes, log="raft") as world:
         world.form()
         assert world.config.quorum.kind is QuorumKind.MAJORITY
@@ -240,13 +240,13 @@ def voting(world: World) -> set[str]:
 
 
 @pytest.mark.parametrize("how", ["stop", "crash"])
-def test_five_shrink_to_the_last_one(five: World, how: str) -> None:
-    """One after the other leaves, in order or not, each when the votes have followed the one before it."""
+def test_dynamic_votes_let_five_nodes_shrink_to_one(five: World, how: str) -> None:
+    """The nodes stop or crash one at a time, each after the votes have been adjusted for the previous one."""
     group = five.make_group("sql", {"a": [], "b": ["a"]})
     create(five, "kept", on="n1")
     up = {machine.name for machine in five.nodes.values()}
     while len(up) > 1:
-        # Of the last two the one with the vote goes on if the other is lost; if it stops itself it hands the vote on.
+        # Of the last two nodes, the voter survives the other's failure. If it stops cleanly, it passes its vote on.
         leaves = min(up) if how == "stop" else max(up - voting(five) or up)
         if how == "stop":
             five.stop_service(leaves)
@@ -271,8 +271,8 @@ def test_five_shrink_to_the_last_one(five: World, how: str) -> None:
     assert {f"with-{count}" for count in range(1, 5)} <= {each.name for each in five.config.groups.values()}
 
 
-def test_of_the_last_two_the_one_without_a_vote_stops_with_the_other(five: World) -> None:
-    """This is what dynamic votes without a witness cannot spare."""
+def test_last_non_voter_stops_when_the_last_voter_fails(five: World) -> None:
+    """Dynamic votes cannot prevent this without a witness."""
     for leaves in ("n5", "n4", "n3"):
         five.crash(leaves)
         five.run_for(4_000)

@@ -1,4 +1,4 @@
-"""The trace of a story in words; the events that happen all the time are left out."""
+"""Trace formatting: the events of a run as readable lines. Frequent events are omitted."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ LINE_MAX = 400
 
 
 def format_event(what: object) -> str:
-    """One line; empty for what is not worth one."""
+    """Return one line for an event, or an empty string if it is not worth showing."""
     return _describe(what)[:LINE_MAX]
 
 
@@ -41,19 +41,19 @@ def _describe(what: object) -> str:
         case ConfigInstalled():
             return f"installs the configuration of index {what.index}"
         case LeadershipChanged():
-            return f"hears that {f'n{what.leader}' if what.leader else 'nobody'} leads{' (itself)' * what.leads}"
+            return f"sees the leader {f'n{what.leader}' if what.leader else '(none)'}{' (itself)' * what.leads}"
         case ProposalFailed():
             return f"its proposal {what.request} failed: {what.fate.value} ({what.detail})"
         case MonitorReported():
-            return f"monitor {what.monitor or '(default)'} says {what.report}"
+            return f"monitor {what.monitor or '(default)'} reports {what.report}"
         case CommandArrived():
-            return f"is asked by an administrator: {what.update}"
+            return f"receives a command: {what.update}"
         case Propose():
             return f"proposes {_proposal(what.proposal)}"
         case CommandMonitor(command=LeaseExtended() | OpenResource()):
             return ""
         case CommandMonitor():
-            return f"tells monitor {what.monitor or '(default)'}: {what.command}"
+            return f"commands monitor {what.monitor or '(default)'}: {what.command}"
         case Reply():
             return f"answers {what.request}: {what.refusal.message if what.refusal else 'done'}"
         case FenceSelf():

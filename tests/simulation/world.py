@@ -1,10 +1,9 @@
-"""A whole cluster in one thread: real NodeCores, a virtual clock, and simulated machines, network, disks and monitors.
+"""Simulated world: a whole cluster in one thread, with real NodeCores on a virtual clock.
 
-Everything random comes from one seed, and nothing else comes from outside, so a story can be told again exactly. The
-log is the real library behind our guard and journal (``log="raft"``), the ordered-log model (``log="ordered"``), or the
-log of a quorum disk, with persistent reservations (``log="disk-reservations"``) or without (``log="disk-leases"``).
-
-After every event the referee looks whether a promise was broken; see :mod:`tests.simulation.checker`.
+Machines, network, disks and monitors are simulated. All randomness comes from one seed and there is no other input, so
+every run is reproducible. The log is PySyncObj with our guard and journal (``log="raft"``), the ordered-log model
+(``log="ordered"``), or a quorum disk with persistent reservations (``log="disk-reservations"``) or without them
+(``log="disk-leases"``). The invariants are checked after every event; see :mod:`tests.simulation.checker`.
 """
 
 from __future__ import annotations
@@ -107,16 +106,16 @@ from tests.simulation.trace_format import format_event
 
 SECRET_SHA256 = "0" * 64
 CHECK_INTERVAL_MS = 50
-"""How often the referee looks for what time alone can break."""
+"""The interval of the checker's time-based checks."""
 INTERFACE_POLL_MS = 250
-"""How often interfaces are looked at, as in the service."""
+"""The polling interval for network interfaces, as in the service."""
 TRACE_EVENTS_KEPT = 400
 FREQUENT_EVENTS = (Tick, HeartbeatsReceived, SendHeartbeats)
-"""What happens all the time is part of the trace, but nobody wants to read it."""
+"""Events that are included in the trace hash but not in the readable trace."""
 
 
 def new_resource(group_name: str, name: str, group: GroupId, *, separate: bool = False) -> CreateResource:
-    """The update that makes a simulated resource, with a monitor of its own or without."""
+    """Return the update that creates a simulated resource, optionally with its own monitor."""
     return CreateResource(
         resource=ResourceId(f"{group_name}-{name}"),
         name=f"{group_name} {name}",
@@ -128,23 +127,23 @@ def new_resource(group_name: str, name: str, group: GroupId, *, separate: bool =
 
 
 def _memory_directory() -> str | None:
-    """Where files cost least; the default of the system if there is no such place."""
+    """Return a directory in memory for temporary files, or None for the system's default."""
     return "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FenceAgent:
-    """How a fence device behaves."""
+    """The behaviour of a fence device."""
 
     works: bool = True
-    """It says that it has switched the node off."""
+    """Whether the device reports that it has powered the node off."""
     false_success: bool = False
-    """It has not."""
+    """Whether that report is false."""
     takes_ms: float = 200.0
 
 
 class World:
-    """The simulated cluster. Everything random comes from ``seed``."""
+    """The simulated cluster. All randomness comes from ``seed``."""
 
     def __init__(
         self,
@@ -161,18 +160,18 @@ class World:
     ) -> None:
         self.random = random.Random(seed)
         self.level = LEVEL_MAX if newest or seed % 3 else 0
-        """Every third story is told in a cluster that an older release has founded."""
+        """The functional level. Every third seed uses level 0, as in a cluster created by an older release."""
         self.scheduler = Scheduler()
         self.quorum = simulated_quorum(log)
         self.timing = self.quorum.timing_of(timing.profile)
         self.fencing = fencing
-        """Whether a node that fences itself really goes off (and is switched on again)."""
+        """Whether a node that self-fences is really powered off (and on again)."""
         self.restarts = restarts
-        """Whether something starts a service anew that has ended by itself, as the system's service manager does."""
+        """Whether a service that exits on its own is restarted, as systemd does."""
         self.keep_running = False
-        """Whether somebody starts also those services again that were stopped in order."""
+        """Whether services that were stopped cleanly are restarted too."""
         self.cleans_evicted = True
-        """Whether somebody removes the data of a machine that was evicted."""
+        """Whether the data of an evicted machine are removed."""
         self.network = Network(
             self.scheduler,
             self.random,
@@ -187,7 +186,7 @@ class World:
         self.replies: dict[RequestId, Report | None] = {}
         self.fenced: list[tuple[NodeId, str]] = []
         self.agents: dict[str, FenceAgent] = {}
-        """How fence devices behave, by their names; the others work."""
+        """The behaviour of fence devices by name. Devices that are not listed work."""
         self._requests = itertools.count(1)
         self._on_reply: dict[RequestId, Callable[[Report | None], None]] = {}
         self._joiners = itertools.count(1)
@@ -230,13 +229,13 @@ class World:
         self.close()
 
     def close(self) -> None:
-        """Forget the files of the story."""
+        """Close the logs and remove the temporary files."""
         for machine in self.nodes.values():
             self.log.stop(machine)
         if self._directory is not None:
             self._directory.cleanup()
 
-    # --- building ---------------------------------------------------------------------------------------------------
+    # --- setup --------------------------------------------------------------------------------------------------------
 
     def _add_machine(self, node: NodeId) -> Machine:
         machine = self.nodes[node] = Machine(
@@ -282,14 +281,14 @@ class World:
 
     @staticmethod
     def token(token: str) -> AddJoinToken:
-        """The update that makes a token to join with."""
+        """Return the update that creates a join token."""
         return AddJoinToken(
             token=token, secret_sha256=SECRET_SHA256, expires_ms=WALL_START_MS + 10**10, at_ms=WALL_START_MS
         )
 
     @staticmethod
     def admission(token: str, name: str, addresses: tuple[str, ...]) -> AdmitNode:
-        """The update that admits a machine as a new node."""
+        """Return the update that admits a machine as a new node."""
         return AdmitNode(
             token=token,
             secret_sha256=SECRET_SHA256,
@@ -301,7 +300,7 @@ class World:
         )
 
     def form(self, *, limit_ms: int = 60_000) -> None:
-        """Start all machines and have all of them be members with a vote, by the commands an administrator gives."""
+        """Start all machines and make them voting members, with the commands that an administrator would use."""
         if not isinstance(self.log, OrderedLog):
             self._start(self.nodes[NodeId(1)])
             self.run_until(lambda: "n1" in self.members(), limit_ms=limit_ms)
@@ -312,14 +311,14 @@ class World:
         self.run_until(lambda: self.config.voters == frozenset(self.nodes), limit_ms=limit_ms)
 
     def choose_witness(self, *, limit_ms: int = 20_000) -> None:
-        """Give the cluster a witness, and wait until it may decide, if the votes are an even number."""
+        """Configure a witness. With an even number of voters, wait until it may decide."""
         assert self.do(SetWitness(path="/witness", token="0" * 16)) is None
         if len(self.config.voters) % 2 == 0:
             self.run_until(lambda: self.config.witness_open, limit_ms=limit_ms, what="an open witness")
 
     @property
     def entries(self) -> list[tuple[Proposal, Config | None, Report | None]]:
-        """Every entry that was committed, with the configuration after it."""
+        """Every committed entry, with the configuration after it."""
         return self.log.entries
 
     @property
@@ -331,29 +330,29 @@ class World:
 
     @property
     def leader(self) -> NodeId | None:
-        """Who leads the log."""
+        """The leader of the log, if there is one."""
         return self.log.leader()
 
     # --- time -------------------------------------------------------------------------------------------------------
 
     @property
     def now_ms(self) -> int:
-        """Milliseconds since the world began."""
+        """Milliseconds since the start of the simulation."""
         return self.scheduler.now_ms
 
     @staticmethod
     def clock_of(machine: Machine) -> int:
-        """What the machine's own clock shows."""
+        """Return the machine's own time in milliseconds."""
         return machine.clock.now_ms
 
     def run_for(self, ms: int) -> None:
-        """Let the world go on for a while."""
+        """Advance the simulation by this many milliseconds."""
         end_us = self.scheduler.now_us + ms * 1000
         while self.scheduler.step(until_us=end_us):
             self.events += 1
 
-    def run_until(self, condition: Callable[[], bool], *, limit_ms: int = 60_000, what: str = "it") -> None:
-        """Let the world go on until something holds; fails after ``limit_ms`` of cluster time."""
+    def run_until(self, condition: Callable[[], bool], *, limit_ms: int = 60_000, what: str = "the condition") -> None:
+        """Advance the simulation until the condition holds. Fail after ``limit_ms`` of simulated time."""
         end_us = self.scheduler.now_us + limit_ms * 1000
         while not condition():
             if not self.scheduler.step(until_us=end_us):
@@ -370,11 +369,11 @@ class World:
         self.scheduler.later(CHECK_INTERVAL_MS, self._check)
 
     def _resume_grace_us(self) -> int:
-        """How long monitors that stood still may take to notice and to terminate everything."""
+        """Return how long monitors may take to terminate everything after they were frozen."""
         return (self.timing.release_budget_ms + 50) * 1000
 
     def _wipe(self, machine: Machine) -> None:
-        """An evicted machine removes its data."""
+        """Remove the data of an evicted machine."""
         self.crash(machine.name)
         self.trace(machine.id, "it was evicted, and its data are removed")
         machine.wiped = True
@@ -382,7 +381,7 @@ class World:
         self.log.erase(machine)
 
     def join_new_machine(self, run: Callable[..., None]) -> None:
-        """A new machine asks to join; ``run`` is who gives the commands for it."""
+        """Join a new machine to the cluster. ``run`` executes the administrator script for that."""
         name = f"joiner-{next(self._joiners)}"
         addresses = tuple(f"10.{2 * net + 1}.0.{len(self.nodes)}" for net in range(self.network.networks))
 
@@ -402,18 +401,18 @@ class World:
     # --- the trace --------------------------------------------------------------------------------------------------
 
     def trace(self, node: NodeId | None, what: object) -> None:
-        """Add something to the trace; it is put into words only when somebody wants to read it."""
+        """Add an event to the trace. It is formatted only on demand."""
         if type(what) not in FREQUENT_EVENTS:
             self._trace.append((self.scheduler.now_us, node, what))
         self._hash.update(b"%d %d %s\n" % (self.scheduler.now_us, node or 0, type(what).__name__.encode()))
 
     @property
     def trace_hash(self) -> str:
-        """A fingerprint of everything that has happened; equal for equal seeds."""
+        """A hash of all events so far. Equal seeds give equal hashes."""
         return self._hash.hexdigest()
 
     def recent_trace(self, count: int = 60) -> list[str]:
-        """The newest events in words."""
+        """Return the newest events as readable lines."""
         lines = [
             f"{now_us / 1000:>12.3f} ms  {f'n{node}' if node else '':<4} {text}"
             for now_us, node, what in self._trace
@@ -424,7 +423,7 @@ class World:
     # --- services ---------------------------------------------------------------------------------------------------
 
     def start(self, *names: str) -> None:
-        """Start the service on these machines (on all that are not wiped if none is named)."""
+        """Start the service on these machines, or on all that are not wiped if none is named."""
         for machine in self._select(names):
             if not machine.alive and not machine.wiped and not machine.suspended:
                 self._start(machine)
@@ -471,7 +470,7 @@ class World:
         self._dispatch(machine, Tick())
 
     def _quorum_at_start(self, machine: Machine) -> Quorum:
-        """In whose log the machine takes part; what its database has of another generation does not count."""
+        """Return the quorum whose log the machine uses, and discard a database of another generation."""
         if not isinstance(self.log, SwitchingLog):
             return self.quorum
         quorum = self.log.quorum_of(machine)
@@ -489,9 +488,9 @@ class World:
         }
 
     def service_died(self, machine: Machine, generation: int, why: str) -> None:
-        """The service process has ended by itself."""
+        """Handle a service process that has exited on its own."""
         if machine.generation == generation and machine.alive:
-            self.trace(machine.id, f"the service ends: {why}")
+            self.trace(machine.id, f"the service exits: {why}")
             if machine.disk.writes_left is not None and machine.disk.writes_left < 0:
                 self.crash(machine.name)
             else:
@@ -499,7 +498,7 @@ class World:
             self.start_later(machine)
 
     def start_later(self, machine: Machine) -> None:
-        """Its service is started again after a while, if somebody does that here."""
+        """Restart the machine's service after a delay, if ``restarts`` is set."""
         generation = machine.generation
 
         def again() -> None:
@@ -529,11 +528,11 @@ class World:
                 if when < 0.5 if noticed is None else noticed:
                     monitor.end_with_service()
                 else:
-                    # It gets no time for a while; its deadman may come first.
+                    # The monitor is not scheduled for a while, so its deadman may fire first.
                     self.scheduler.later(2_000 * (when - 0.5), monitor.end_with_service)
 
     def crash(self, *names: str) -> None:
-        """Power off: everything on the machine ends at once, and what was not synced is lost."""
+        """Power off machines. Everything on them stops at once, and unsynced data may be lost."""
         for machine in self._select(names):
             self.trace(machine.id, "the power goes off")
             machine.suspended = False
@@ -546,31 +545,33 @@ class World:
             machine.disk.lose_power()
 
     def crash_service(self, name: str, *, noticed: bool | None = None) -> None:
-        """Only the service process dies; its monitors notice at once, or when they get time, as ``noticed`` says or
-        chance does."""
+        """Kill only the service process.
+
+        ``noticed`` says whether its monitors react at once or after a delay. None chooses at random.
+        """
         machine = self.node(name)
         if machine.alive and not machine.suspended:
             self.trace(machine.id, "the service is killed")
             self._end_service(machine, noticed=noticed)
 
     def freeze(self, name: str) -> None:
-        """Stop the service process; its monitors go on."""
+        """Freeze the service process. Its monitors keep running."""
         machine = self.node(name)
         if machine.awake:
-            self.trace(machine.id, "the service is stopped by a signal")
+            self.trace(machine.id, "the service is frozen")
             machine.frozen = True
             self.log.network_changed()
 
     def thaw(self, name: str) -> None:
-        """Let the service process go on; it finds a full inbox and a later time."""
+        """Thaw the service process, which then handles its queued events."""
         machine = self.node(name)
         if machine.frozen:
-            self.trace(machine.id, "the service goes on")
+            self.trace(machine.id, "the service is thawed")
             machine.frozen = False
             self._resume_service(machine)
 
     def stall(self, machine: Machine, for_ms: int) -> None:
-        """The core gets no time for so long from now on, also if that is sooner over than an earlier stall."""
+        """Stall the core for this long from now. This replaces an earlier stall, even a longer one."""
         before_us, machine.stalled_until_us = machine.stalled_until_us, self.scheduler.now_us + for_ms * 1000
         if machine.draining and machine.stalled_until_us < before_us:
             machine.draining = False
@@ -583,23 +584,23 @@ class World:
         self._drain_soon(machine)
 
     def suspend(self, name: str) -> None:
-        """The whole machine stands still; its clocks run on, as those of a virtual machine that is paused."""
+        """Suspend the whole machine. Its clocks keep running, like those of a paused virtual machine."""
         machine = self.node(name)
         if not machine.suspended:
-            self.trace(machine.id, "the machine stands still")
+            self.trace(machine.id, "the machine is suspended")
             machine.suspended = True
             for monitor in machine.monitors.values():
                 monitor.freeze()
             self.log.network_changed()
 
     def resume(self, name: str) -> None:
-        """The machine goes on."""
+        """Resume a suspended machine."""
         machine = self.node(name)
         if not machine.suspended:
             return
-        self.trace(machine.id, "the machine goes on")
+        self.trace(machine.id, "the machine resumes")
         machine.suspended = False
-        # What ran goes on running until the monitors' timers have fired and done their work; nobody can prevent that.
+        # Resources unavoidably keep running until the monitors' timers have fired and terminated them.
         machine.excused_until_us = self.scheduler.now_us + self._resume_grace_us()
         for monitor in machine.monitors.values():
             monitor.thaw()
@@ -607,21 +608,21 @@ class World:
             self._resume_service(machine)
 
     def stop_processes(self, name: str) -> None:
-        """Service and monitors are stopped by signals; what they started runs on."""
+        """Freeze the service and its monitors. Their resources keep running."""
         machine = self.node(name)
         self.freeze(name)
         for monitor in machine.monitors.values():
             monitor.freeze()
 
     def continue_processes(self, name: str) -> None:
-        """They go on."""
+        """Thaw the service and its monitors."""
         for monitor in self.node(name).monitors.values():
             if monitor.frozen:
                 monitor.thaw()
         self.thaw(name)
 
     def node(self, name: str) -> Machine:
-        """The machine of that name (n1, n2, ...)."""
+        """Return the machine with this name (n1, n2, ...)."""
         return self.nodes[NodeId(int(name.removeprefix("n")))]
 
     def _select(self, names: Iterable[str]) -> list[Machine]:
@@ -631,13 +632,13 @@ class World:
     # --- events -----------------------------------------------------------------------------------------------------
 
     def post(self, machine: Machine, event: Event) -> None:
-        """Put an event into the inbox of a service; its core takes it in a moment later."""
+        """Queue an event for a service. Its core handles the event a moment later."""
         if machine.alive:
             machine.inbox.append(event)
             self._drain_soon(machine)
 
     def post_later(self, machine: Machine, delay_ms: float, event: Event) -> None:
-        """The same after a delay, if the process then still is this one."""
+        """Queue an event after a delay, unless the service process has exited by then."""
         generation = machine.generation
 
         def arrive() -> None:
@@ -668,7 +669,7 @@ class World:
         self.scheduler.later(wait_ms + 0.02 + 0.2 * self.random.random(), drain)
 
     def _dispatch(self, machine: Machine, event: Event) -> None:
-        """Have the core handle this now, after what waits already."""
+        """Make the core handle an event now, or queue it if the core is busy or has earlier events."""
         if not machine.alive:
             return
         if not machine.awake or machine.inbox or machine.stalled_until_us > self.scheduler.now_us:
@@ -680,7 +681,7 @@ class World:
     def _handle(self, machine: Machine, event: Event) -> None:
         core = machine.core
         assert core is not None
-        # As in the service: what was heard meanwhile comes before everything.
+        # As in the service, received heartbeats are handled before any other event.
         heard = machine.heartbeats.take() if machine.heartbeats is not None else ()
         for each in heard:
             applied = machine.peer_progress.record(each.heartbeat, each.received_ms)
@@ -715,7 +716,7 @@ class World:
         wait_ms = machine.clock.until_ms(core.deadline_ms) + 0.001
         due_us = self.scheduler.now_us + int(wait_ms * 1000)
         if machine.tick_of == generation and machine.tick_us <= due_us:
-            # The one that comes earlier looks again.
+            # The earlier tick will schedule the next one.
             return
         machine.tick_us, machine.tick_of = due_us, generation
 
@@ -814,7 +815,7 @@ class World:
         try:
             self.log.change(machine, action)
         except (ClusterError, OSError) as error:
-            self.service_died(machine, machine.generation, f"the new log cannot be begun: {error}")
+            self.service_died(machine, machine.generation, f"the new log cannot be created: {error}")
 
     def _fence(self, machine: Machine, why: str) -> None:
         self.fenced.append((machine.id, why))
@@ -830,9 +831,9 @@ class World:
         self.scheduler.later(5, off)
 
     def _run_agent(self, machine: Machine, order: FenceOrder) -> None:
-        """The agents of one level, which run on this machine and reach their devices by a way of their own.
+        """Run the fence agents of one level on this machine. They reach their devices outside the simulated network.
 
-        Devices with the same Order are redundant power feeds: the victim runs on unless all of them are off.
+        Devices with the same Order are redundant power feeds: the target keeps running unless all of them are off.
         """
         generation, first = machine.generation, order.devices[0]
         kinds = {device.name: self.agents.get(device.name, FenceAgent()) for device in order.devices}
@@ -892,7 +893,7 @@ class World:
         self.log.link_changed(node, other, up)
 
     def partition(self, *sides: set[str]) -> None:
-        """Cut everything between these sides, and mend everything else."""
+        """Cut all links between these sides, and heal all other links."""
         groups = [{self.node(name).id for name in side} for side in sides]
         self.network.cut = {
             pair
@@ -904,13 +905,15 @@ class World:
         self.network_changed()
 
     def cut_one_way(self, sender: str, receiver: str) -> None:
-        """Nothing passes in this direction any more."""
+        """Cut one direction of a link."""
         self.network.cut.add((self.node(sender).id, self.node(receiver).id))
         self.network_changed()
 
     def close_port(self, name: str, *, to: bool = True, by: bool = False) -> None:
-        """A firewall drops streams between this machine and all others, in one direction or in both; heartbeats pass.
-        ``to``: the others cannot connect to it; ``by``: it cannot connect to them."""
+        """Block streams, but not heartbeats, between this machine and all others.
+
+        ``to`` blocks connections to the machine, and ``by`` blocks connections from it.
+        """
         machine = self.node(name)
         others = [other for other in self.nodes if other != machine.id]
         self.close_ports(
@@ -918,21 +921,21 @@ class World:
         )
 
     def close_ports(self, pairs: set[tuple[NodeId, NodeId]]) -> None:
-        """Streams pass no more from the first to the second of each pair."""
-        self.trace(None, f"closed for streams are {sorted(pairs)}")
+        """Block streams from the first to the second node of each pair."""
+        self.trace(None, f"streams are blocked: {sorted(pairs)}")
         self.network.close_ports(pairs)
         self.log.network_changed()
 
     def open_ports(self, pairs: set[tuple[NodeId, NodeId]] | None = None) -> None:
-        """These firewalls drop streams no more, or none does."""
+        """Unblock streams for these pairs, or for all."""
         pairs = set(self.network.closed) if pairs is None else pairs & self.network.closed
         if pairs:
-            self.trace(None, f"open for streams again are {sorted(pairs)}")
+            self.trace(None, f"streams are unblocked: {sorted(pairs)}")
             self.network.open_ports(pairs)
             self.log.network_changed()
 
     def cut_network(self, network: int, *names: str) -> None:
-        """On this network nothing passes from these machines or to them any more; they do not see it."""
+        """Cut these machines off on one network, without taking their links down."""
         for machine in self._select(names):
             for other in self.nodes:
                 if other != machine.id:
@@ -940,13 +943,13 @@ class World:
         self.network_changed()
 
     def pull_cable(self, network: int, name: str) -> None:
-        """The machine sees that its link to this network goes down."""
+        """Take the machine's link to this network down."""
         self.node(name).links_down.add(network)
         self.cut_network(network, name)
         self._watch_interfaces(self.node(name))
 
     def _watch_all_interfaces(self) -> None:
-        """The watchers of the services look a few times in a second, where there is more than one network."""
+        """Poll the interfaces of all machines a few times a second. Used only with more than one network."""
         for machine in self.nodes.values():
             self._watch_interfaces(machine)
         self.scheduler.later(INTERFACE_POLL_MS, self._watch_all_interfaces)
@@ -967,7 +970,7 @@ class World:
             self._dispatch(machine, seen)
 
     def heal(self) -> None:
-        """Mend every link."""
+        """Heal all links."""
         self.network.cut.clear()
         self.network.cut_on.clear()
         for machine in self.nodes.values():
@@ -975,9 +978,9 @@ class World:
         self.network_changed()
 
     def network_changed(self) -> None:
-        """Links were cut or mended."""
+        """React to links that were cut or healed."""
         cut = [*sorted(self.network.cut), *sorted(self.network.cut_on)]
-        self.trace(None, f"cut are {cut}" if cut else "all links work")
+        self.trace(None, f"cut links: {cut}" if cut else "all links work")
         self.network.links_changed()
         self.log.network_changed()
 
@@ -1011,17 +1014,17 @@ class World:
                 self.post(machine, MonitorReported(monitor=name, report=MonitorStarted(pid=1)))
                 fresh.begin()
             else:
-                fresh.end_with_service()  # The first thing that it finds is the closed connection.
+                fresh.end_with_service()  # The monitor starts and finds its connection already closed.
 
         self.scheduler.later(self.monitor_start_ms, ready)
 
     def _monitor_reported(self, machine: Machine, generation: int, name: str, report: MonitorReport) -> None:
-        """What it says to a service that is gone is lost."""
+        """Deliver a monitor's report. It is lost if the service has exited."""
         if machine.alive and machine.generation == generation:
             self.post(machine, MonitorReported(monitor=name, report=report))
 
     def _monitor_emptied(self, machine: Machine, power: int, name: str) -> None:
-        """A monitor whose service is gone holds nothing any more; the last one sends the will."""
+        """Handle a dead service's monitor that runs nothing any more. The last such monitor sends the last will."""
         if machine.power != power:
             return
         machine.occupied.discard(name)
@@ -1029,11 +1032,11 @@ class World:
             self.send_last_will(machine)
 
     def send_last_will(self, machine: Machine) -> None:
-        """On behalf of a service that is dead."""
+        """Send the last will of a dead service."""
         if machine.alive or machine.last_will is None:
             return
         (incarnation, data), boot, power = machine.last_will, machine.boots, machine.power
-        self.trace(machine.id, f"the last monitor sends the will of incarnation {incarnation}")
+        self.trace(machine.id, f"the last monitor sends the last will of incarnation {incarnation}")
         self.checker.last_will_sent(machine, incarnation)
 
         def send() -> None:
@@ -1051,7 +1054,7 @@ class World:
             other.heartbeats.arrive(data, sender, boot, None)
 
     def kill_monitor(self, node_name: str, monitor: str = "", *, leaving: bool = True) -> None:
-        """A monitor process dies; ``leaving``: what it started runs on until its successor has cleaned up."""
+        """Kill a monitor process. With ``leaving``, its resources run until its successor has cleaned up."""
         machine = self.node(node_name)
         old = machine.monitors.get(monitor)
         if old is None or old.dead or machine.suspended:
@@ -1061,7 +1064,7 @@ class World:
         self.post_later(machine, 0.5, MonitorReported(monitor=monitor, report=MonitorDied(why="it was killed")))
 
     def fail_resource(self, name: str) -> None:
-        """The running resource dies by itself."""
+        """Make a running resource fail."""
         resource = self.resource(name)
         for machine in self.nodes.values():
             for monitor in machine.monitors.values():
@@ -1070,7 +1073,7 @@ class World:
     # --- administrators ---------------------------------------------------------------------------------------------
 
     def new_request(self) -> RequestId:
-        """A name for a request that nobody has used."""
+        """Return a new request id."""
         return RequestId(f"admin-{next(self._requests)}")
 
     def command(
@@ -1081,7 +1084,7 @@ class World:
         request: RequestId | None = None,
         then: Callable[[Report | None], None] | None = None,
     ) -> RequestId:
-        """Give a command on a node (the leader if none is named); its outcome lands in ``replies``."""
+        """Send a command to a node (by default the leader). Its outcome is stored in ``replies``."""
         request = request or self.new_request()
         if then is not None:
             self._on_reply[request] = then
@@ -1091,17 +1094,17 @@ class World:
         return request
 
     def do(self, update: Update, *, on: str | None = None) -> Report | None:
-        """Give a command and wait for its outcome."""
+        """Send a command and wait for its outcome."""
         request = self.command(update, on=on)
         self.run_until(lambda: request in self.replies)
         return self.replies[request]
 
     def stop_service(self, name: str) -> None:
-        """Ask a node's service to stop in order."""
+        """Request a clean stop of a node's service."""
         self._dispatch(self.node(name), StopRequested())
 
     def make_group(self, name: str, resources: dict[str, list[str]], *, on: str | None = None) -> GroupId:
-        """A group of Generic Applications with these dependencies, online."""
+        """Create a group of Generic Applications with these dependencies, and request it online."""
         group = GroupId(f"g-{name}")
         where = self.node(on).id if on else None
         assert self.do(CreateGroup(group=group, name=name, on=where)) is None
@@ -1117,15 +1120,15 @@ class World:
         return group
 
     def resource(self, name: str) -> ResourceId:
-        """The identifier of a resource by its name."""
+        """Return the id of the resource with this name."""
         found = self.config.resource_named(name)
         assert found is not None, name
         return found.id
 
-    # --- looking ----------------------------------------------------------------------------------------------------
+    # --- queries ------------------------------------------------------------------------------------------------------
 
     def members(self) -> set[str]:
-        """The nodes that are members and alive."""
+        """Return the names of the nodes that are alive and members."""
         return {
             machine.name
             for machine in self.nodes.values()
@@ -1133,19 +1136,19 @@ class World:
         }
 
     def settle(self, *, limit_ms: int = 60_000) -> None:
-        """Wait until all living nodes are members."""
+        """Wait until all live nodes are members."""
         self.run_until(
             lambda: self.members() == {machine.name for machine in self.nodes.values() if machine.alive},
             limit_ms=limit_ms,
         )
 
     def running_on(self, group: GroupId) -> set[str]:
-        """The nodes on which anything of the group may run."""
+        """Return the nodes on which any resource of the group may be running."""
         resources = {r.id for r in self.config.resources_of(group)}
         return {machine.name for machine in self.nodes.values() if resources & machine.running.keys()}
 
     def online_on(self, group: GroupId) -> str | None:
-        """The node on which every wanted resource of the group runs and nothing is under way; None if there is none."""
+        """Return the node on which all wanted resources of the group are online with no transition pending, or None."""
         wanted = {r.id for r in self.config.resources_of(group) if r.persistent_state}
         for machine in self.nodes.values():
             settled = wanted <= machine.running.keys() and not wanted & machine.busy
@@ -1154,12 +1157,12 @@ class World:
         return None
 
     def describe(self) -> str:
-        """The world in words, for failures."""
+        """Return a description of the current state, for failure messages."""
         lines = [f"at {self.now_ms} ms, leader {self.leader}"]
         for machine in self.nodes.values():
             phase = machine.core.phase.value if machine.core else "off"
             index = machine.core.index if machine.core else 0
-            still = " (stands still)" if machine.frozen or machine.suspended else ""
+            still = " (frozen)" if machine.frozen or machine.suspended else ""
             gone = " (evicted)" if machine.wiped else ""
             lines.append(f"  {machine.name}: {phase}{still}{gone}, applied {index}, runs {sorted(machine.running)}")
         if self.log.entries:

@@ -1,10 +1,10 @@
-"""The clients: threads that read and change registers and lists through any node, and write down what they were told.
+"""Workload clients: threads that read and change registers and lists through any node, and record each outcome.
 
-The product has no registers of its own. The description of a group serves as one; a private property of a group holds
-a list of at most SEGMENT_ENTRIES entries, and the next property goes on where it is full. A client keeps to one node
-until that node fails it, or for some operations, then goes to another one. A change is sent again under the same
-request id, to whatever node, until its outcome is known or PATIENCE_S is over; so "applied once" is tried all the time.
-Nothing is ever sent again under a new id.
+The product has no registers, so the description of a group serves as one. A private property of a group holds a list of
+at most SEGMENT_ENTRIES entries, and a full list continues in the next property. A client uses one node until that node
+fails or for a number of operations, and then switches to another. A change is retried with the same request id, on any
+node, until its outcome is known or RETRY_TIMEOUT_S has passed. That constantly tests that a request is applied only
+once. A change is never retried with a new id.
 """
 
 from __future__ import annotations
@@ -25,22 +25,24 @@ from tests.torture.appends import entries_of
 from tests.torture.history import Kind, Operation, Outcome
 
 CALL_TIMEOUT_S: Final = 4.0
-"""A node that is silent for so long is left; longer than an election, shorter than most pauses of a service."""
+"""The time without an answer after which a client switches nodes. It is longer than an election and shorter than most
+freezes of a service.
+"""
 RETRY_TIMEOUT_S: Final = 10.0
-"""How long an operation is tried. The cluster remembers 2048 request ids: at 150 changes a second, for 14 s."""
+"""How long an operation is retried. The cluster remembers 2048 request ids, which is 14 s at 150 changes a second."""
 PAUSE_S: Final = 0.1
 OPERATIONS_PER_NODE: Final = 60
-"""Operations after which a client goes to another node, on average."""
+"""The average number of operations after which a client switches nodes."""
 AVOID_S: Final = 3.0
-"""How long a node that failed is not chosen."""
+"""How long a client avoids a node after a failure."""
 SEGMENT_ENTRIES: Final = 40
 READ_FIRST_SHARE: Final = 0.7
-"""Share of the compare-and-sets that read first; the others expect what they saw last, and are often refused."""
+"""The share of compare-and-sets that read first. The others expect the last value seen, and are often refused."""
 MOVE_PAUSE_S: Final = (1.0, 4.0)
-"""Between two moves of the administrator."""
+"""The range of pauses between the administrator's moves."""
 
 NO_EFFECT_CODES: Final = frozenset({*UNREACHABLE, "no-quorum", "limit-reached"})
-"""Codes after which this attempt certainly changed nothing."""
+"""The error codes that guarantee that this attempt changed nothing."""
 MOVE_REFUSALS: Final = frozenset(
     {
         "group-moving",
@@ -55,12 +57,12 @@ MOVE_REFUSALS: Final = frozenset(
 )
 
 Numbers = itertools.count
-"""``next`` on it is atomic."""
+"""The source of operation numbers. ``next`` on it is atomic."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CallResult:
-    """What became of one question, after all attempts."""
+    """The result of one call, after all attempts."""
 
     outcome: Outcome
     answer: Any = None
@@ -69,7 +71,7 @@ class CallResult:
 
 
 class ClientThread(threading.Thread):
-    """A thread that asks one node after another."""
+    """A thread that calls the cluster and switches between nodes."""
 
     def __init__(
         self,
@@ -85,9 +87,9 @@ class ClientThread(threading.Thread):
         self.number = number
         self.history: list[Operation] = []
         self.codes: Counter[str] = Counter()
-        """Refusals and errors by their codes."""
+        """The number of refusals and errors for each code."""
         self.unexpected: list[str] = []
-        """Answers that no fault explains."""
+        """Replies that no injected fault explains."""
         self._sockets = sockets
         self._rng = rng
         self._numbers = numbers
@@ -98,7 +100,7 @@ class ClientThread(threading.Thread):
         self._connections: dict[str, ClusterClient] = {}
 
     def run(self) -> None:
-        """Ask until asked to stop."""
+        """Perform operations until the stop event is set."""
         try:
             while not self._stop_asked.wait(self._think_s):
                 if self._rng.random() < 1 / OPERATIONS_PER_NODE:
@@ -110,19 +112,19 @@ class ClientThread(threading.Thread):
             self.close()
 
     def close(self) -> None:
-        """End all connections."""
+        """Close all connections."""
         for connection in self._connections.values():
             connection.close()
         self._connections.clear()
 
     def turn(self) -> None:
-        """One step."""
+        """Perform one step of the workload."""
         raise NotImplementedError
 
     def call(
         self, object_: str, method: str, *args: Any, changes: bool, allowed: frozenset[str], **more: Any
     ) -> CallResult:
-        """Ask until there is an answer, PATIENCE_S is over, or everything stops."""
+        """Retry a call until it is answered, RETRY_TIMEOUT_S has passed, or the stop event is set."""
         give_up_s = time.monotonic() + RETRY_TIMEOUT_S
         may_be_done = False
         code = ""
@@ -146,10 +148,10 @@ class ClientThread(threading.Thread):
             if time.monotonic() > give_up_s or self._stop_asked.wait(PAUSE_S):
                 outcome = Outcome.UNKNOWN if may_be_done else Outcome.FAILED
                 return CallResult(outcome=outcome, attempts=attempt, code=code)
-        raise AssertionError("the loop has no end")
+        raise AssertionError("unreachable")
 
     def record(self, kind: Kind, key: str, reply: CallResult, begun_ns: int, **more: Any) -> Operation:
-        """Write an operation down."""
+        """Add an operation to the history."""
         operation = Operation(
             number=next(self._numbers),
             client=self.number,
@@ -173,7 +175,7 @@ class ClientThread(threading.Thread):
         return known
 
     def _switch_node(self) -> None:
-        """Go to a node that has not failed lately, if there is one."""
+        """Switch to a node that has not failed recently, if there is one."""
         lost = self._connections.pop(self._node, None)
         if lost is not None:
             lost.close()
@@ -184,7 +186,7 @@ class ClientThread(threading.Thread):
 
 
 class Client(ClientThread):
-    """Works on registers and lists, each in one of the groups."""
+    """A client that works on the registers and lists of the given groups."""
 
     def __init__(self, number: int, *, groups: Sequence[str], run: str, **more: Any) -> None:
         super().__init__(number, **more)
@@ -192,10 +194,10 @@ class Client(ClientThread):
         self._run = run
         self._sent = 0
         self._seen: dict[str, str] = {}
-        """The value of each register when this client saw it last."""
+        """The last value that this client saw in each register."""
 
     def turn(self) -> None:
-        """One operation, or a read and a change that depends on it."""
+        """Perform one operation, or a read and a change that depends on it."""
         group = self._rng.choice(self._groups)
         choice = self._rng.random()
         if choice < 0.30:
@@ -208,7 +210,7 @@ class Client(ClientThread):
             self.append(group)
 
     def read_register(self, group: str) -> str | None:
-        """The value; None if no node could say."""
+        """Read a register. Return None if no node answered."""
         begun_ns = time.monotonic_ns()
         reply = self.call("Group", "properties", group, changes=False, allowed=frozenset(), fresh=True)
         value = None
@@ -219,7 +221,7 @@ class Client(ClientThread):
         return value
 
     def write(self, group: str) -> None:
-        """Whatever it holds."""
+        """Write a register unconditionally."""
         value = self._unique()
         begun_ns = time.monotonic_ns()
         reply = self._set("set_properties", group, "Description", value)
@@ -228,7 +230,7 @@ class Client(ClientThread):
             self._seen[group] = value
 
     def swap(self, group: str) -> None:
-        """If it holds what was seen."""
+        """Compare and set a register, expecting the value that was last seen."""
         fresh = group not in self._seen or self._rng.random() < READ_FIRST_SHARE
         expected = self.read_register(group) if fresh else self._seen[group]
         if expected is None:
@@ -241,7 +243,7 @@ class Client(ClientThread):
             self._seen[group] = value
 
     def append(self, group: str) -> None:
-        """One entry behind what a fresh read shows."""
+        """Append one entry to a list, based on a consistent read."""
         begun_ns = time.monotonic_ns()
         reply = self.call("Group", "private", group, changes=False, allowed=frozenset(), fresh=True)
         segments = {line["name"]: str(line["value"]) for line in reply.answer or ()}
@@ -274,7 +276,7 @@ class Client(ClientThread):
 
 
 class Administrator(ClientThread):
-    """Moves groups about while everything else happens."""
+    """A client that moves groups during the test."""
 
     def __init__(self, number: int, *, groups: Sequence[str], run: str, **more: Any) -> None:
         super().__init__(number, **more)
@@ -282,7 +284,7 @@ class Administrator(ClientThread):
         self._run = run
 
     def turn(self) -> None:
-        """One move, and a pause."""
+        """Move one group, then pause."""
         group, to = self._rng.choice(self._groups), self._rng.choice(sorted(self._sockets))
         begun_ns = time.monotonic_ns()
         request = f"{self._run}-move-{len(self.history)}"
@@ -292,17 +294,17 @@ class Administrator(ClientThread):
 
 
 def list_key(group: str, segment: str) -> str:
-    """The register that one property of a group is."""
+    """Return the register key for one list property of a group."""
     return f"{group}/{segment}"
 
 
 def segment_name(number: int) -> str:
-    """Names in the order of numbers."""
+    """Return the property name of a list segment. The names sort in numerical order."""
     return f"list-{number:05d}"
 
 
 def segment_number(name: str) -> int:
-    """The inverse of segment_name."""
+    """Return the number of a segment, the inverse of segment_name."""
     return int(name.removeprefix("list-"))
 
 

@@ -1,9 +1,10 @@
-"""The nemesis: what is done to the machines, when, and for how long; all of it drawn from the seed.
+"""Nemesis (fault injector): chooses from the seed which faults hit the machines, when, and for how long.
 
-Two lanes run at the same time: one for the network, one for everything else, so that a service may be killed while its
-machine is cut off. Within a lane one fault follows the other, with rests between. Kinds come from a shuffled deck: each
-occurs once before any occurs again. Now and then both lanes rest until the cluster has recovered, which it must do
-within a stated time. Every fault is undone; only the restart of services is left to the keeper, as to systemd.
+Two lanes run concurrently, one for network faults and one for all others, so a service may be killed while its machine
+is isolated. Within a lane, faults follow each other with pauses in between. Kinds are drawn from a shuffled deck, so
+each occurs once before any repeats. Periodically both lanes pause until the cluster has recovered, which it must do
+within a stated time. The nemesis undoes every fault, but leaves restarting services to the supervisor, which stands in
+for systemd.
 """
 
 from __future__ import annotations
@@ -23,29 +24,29 @@ from tests.torture.machines import Supervisor
 from tests.torture.overlaps import Pause
 
 LENGTH_S: Final = (1.0, 8.0)
-"""How long a fault lasts that has a length."""
+"""The range of durations of a lasting fault."""
 REST_S: Final = (2.0, 8.0)
-"""Between two faults of a lane."""
+"""The range of pauses between two faults of a lane."""
 RECOVERY_EVERY_S: Final = (20.0, 45.0)
-"""How often the cluster is left alone until it has recovered."""
+"""The range of intervals at which faults pause until the cluster has recovered."""
 RECOVERY_LIMIT_S: Final = 90.0
-"""How long that may take on a machine that is busy with other things; it takes a few seconds."""
+"""The timeout for recovery, sized for a busy machine. Recovery normally takes a few seconds."""
 
 Heal = Callable[[], None]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fault:
-    """Something that was done."""
+    """An injected fault."""
 
     kind: str
     what: str
     heal: Heal | None = None
-    """None: it is over already."""
+    """The function that ends the fault, or None if it is instantaneous."""
 
 
 class Nemesis:
-    """Begins and ends faults; to be asked often what is due."""
+    """The scheduler of faults. Call ``tick`` frequently."""
 
     def __init__(
         self,
@@ -56,7 +57,7 @@ class Nemesis:
         recovered: Callable[[], str],
         log: Callable[[str], None],
     ) -> None:
-        """``recovered`` says what is missing; empty when all is well."""
+        """``recovered`` returns what is still missing, or an empty string if the cluster has recovered."""
         assert set(kinds) <= set(KINDS), kinds
         self.counts: Counter[str] = Counter()
         self.pauses: list[Pause] = []
@@ -74,7 +75,7 @@ class Nemesis:
         self._recovering_since_s: float | None = None
 
     def tick(self) -> None:
-        """Do what is due at this moment."""
+        """Start or end the faults that are due."""
         now_s = time.monotonic()
         if now_s >= self._recover_at_s:
             self._wait_for_recovery(now_s)
@@ -83,7 +84,7 @@ class Nemesis:
             lane.tick(now_s)
 
     def _wait_for_recovery(self, now_s: float) -> None:
-        """Nothing new begins, what goes on ends in its time; then the clock runs."""
+        """Let active faults end without starting new ones, then time the recovery."""
         active = [lane for lane in self._lanes if lane.active]
         for lane in active:
             lane.tick(now_s)
@@ -104,14 +105,14 @@ class Nemesis:
         self._recover_at_s = now_s + self._rng.uniform(*RECOVERY_EVERY_S)
 
     def stop(self) -> None:
-        """End what goes on."""
+        """End all active faults."""
         for lane in self._lanes:
             lane.heal()
 
-    # --- what lanes ask for -----------------------------------------------------------------------------------------
+    # --- methods for the lanes ----------------------------------------------------------------------------------------
 
     def begin(self, kind: str) -> Fault | None:
-        """Do it now; None if there is nothing to do it to."""
+        """Inject a fault now. Return None if there is no target for it."""
         fault = KINDS[kind](self)
         if fault is not None:
             self.counts[kind] += 1
@@ -178,7 +179,7 @@ class Nemesis:
             to_ns = time.clock_gettime_ns(time.CLOCK_BOOTTIME)
             self.pauses.append(Pause(node=node.name, from_ns=from_ns, to_ns=to_ns))
 
-        return Fault(kind="pause", what=f"{node.name} stands still as a whole", heal=thaw)
+        return Fault(kind="pause", what=f"{node.name} is paused", heal=thaw)
 
     def monitor_kill(self) -> Fault | None:
         node = self._one()
@@ -196,7 +197,7 @@ class Nemesis:
         name = self._rng.choice(names)
         disk = self._supervisor.disks[name]
         disk.fill()
-        return Fault(kind="full-disk", what=f"no byte is free on {name}", heal=disk.free)
+        return Fault(kind="full-disk", what=f"the disk of {name} is full", heal=disk.free)
 
     # --- the network ------------------------------------------------------------------------------------------------
 
@@ -213,9 +214,9 @@ class Nemesis:
         others = [other for other in self._supervisor.lab.nodes if other is not node]
         some = self._rng.sample(others, self._rng.randint(1, len(others)))
         if self._rng.random() < 0.5:
-            pairs, what = [(node, other) for other in some], f"{node.name} is not heard by {_named(some)}"
+            pairs, what = [(node, other) for other in some], f"packets from {node.name} to {_named(some)} are lost"
         else:
-            pairs, what = [(other, node) for other in some], f"{node.name} does not hear {_named(some)}"
+            pairs, what = [(other, node) for other in some], f"packets from {_named(some)} to {node.name} are lost"
         return self._block("one-way", pairs, what)
 
     def _block(self, kind: str, pairs: Sequence[tuple[Node, Node]], what: str) -> Fault | None:
@@ -242,13 +243,13 @@ KINDS: Final[Mapping[str, Callable[[Nemesis], Fault | None]]] = {
     "full-disk": Nemesis.full_disk,
     "monitor-kill": Nemesis.monitor_kill,
 }
-"""All kinds of faults by their names."""
+"""All kinds of faults by name."""
 
 NETWORK: Final = frozenset({"partition", "one-way"})
 
 
 class _Lane:
-    """One fault after the other."""
+    """A sequence of faults that do not overlap."""
 
     def __init__(self, nemesis: Nemesis, kinds: Sequence[str]) -> None:
         self._nemesis = nemesis
@@ -259,11 +260,11 @@ class _Lane:
 
     @property
     def active(self) -> bool:
-        """Whether a fault goes on."""
+        """Whether a fault is active."""
         return self._fault is not None
 
     def tick(self, now_s: float) -> None:
-        """End or begin a fault, if it is time."""
+        """End or start a fault, if one is due."""
         if not self._kinds or now_s < self._next_s:
             return
         if self._fault is not None:
@@ -277,7 +278,7 @@ class _Lane:
         self._next_s = time.monotonic() + self._nemesis.length_s(REST_S)
 
     def heal(self) -> None:
-        """End the fault, if one goes on."""
+        """End the active fault, if there is one."""
         fault, self._fault = self._fault, None
         if fault is not None and fault.heal is not None:
             fault.heal()

@@ -1,4 +1,4 @@
-"""What the nodes say of themselves: whether the cluster has recovered, and whether all of them say the same."""
+"""Cluster observer: queries every node to check that the cluster has recovered and that all nodes agree."""
 
 from __future__ import annotations
 
@@ -14,14 +14,17 @@ QUERY_TIMEOUT_S: Final = 5.0
 
 
 class Observer:
-    """Asks every node, each over a connection of its own."""
+    """A client with one connection to each node."""
 
     def __init__(self, sockets: Mapping[str, str]) -> None:
         self._sockets = sockets
         self._connections: dict[str, ClusterClient] = {}
 
     def missing(self, recorders: Sequence[str]) -> str:
-        """What keeps the cluster from being whole: all nodes up and members, these groups online. Empty: nothing."""
+        """Return why the cluster has not recovered, or an empty string if it has.
+
+        It has recovered when all nodes are up and members, and these groups are online.
+        """
         for node in self._sockets:
             try:
                 why = self._missing_on(node, recorders)
@@ -46,7 +49,7 @@ class Observer:
         return ""
 
     def fingerprints(self) -> dict[str, str]:
-        """Index and hash of each node's configuration, or what it says instead."""
+        """Return the hash and index of each node's configuration, or the error that the node returned."""
         found = {}
         for node in self._sockets:
             try:
@@ -58,7 +61,7 @@ class Observer:
         return found
 
     def lists(self, node: str, groups: Sequence[str]) -> dict[str, str | None]:
-        """Every segment of every list, as that node shows it freshly."""
+        """Return every segment of every list, with consistent reads on this node."""
         found: dict[str, str | None] = {}
         for group in groups:
             for line in self._call(node, "Group", "private", group, fresh=True):
@@ -66,7 +69,7 @@ class Observer:
         return found
 
     def close(self) -> None:
-        """End all connections."""
+        """Close all connections."""
         for node in list(self._connections):
             self._drop(node)
 

@@ -1,16 +1,15 @@
-"""Was a resource ever online twice? Judged by the lines that its instances wrote into one file.
+"""Overlap checker: detects a resource that was online twice (split brain), from the lines that its instances wrote.
 
-A kill -9 leaves no last line, so an instance is known to have been online from its first line to its last one, and two
-instances of one resource overlap when a line of one stands between two lines of the other. The order of the file
-counts, not the times in it.
+All instances write to one file. SIGKILL leaves no final line, so an instance is known to have been online from its
+first line to its last. Two instances of a resource overlap if a line of one lies between two lines of the other. The
+order in the file counts, not the timestamps.
 
-**Machines that were stopped.** When a whole machine stands still (a virtual machine that is paused) its resources stand
-still with it. The others take over meanwhile, as they must. When the machine goes on, everything on it does at the same
-moment, and a resource may write a line before the deadman of its monitor has ended it: no cluster can prevent that
-without a fence that the paused machine cannot pass, and none is set up here. So lines that an instance writes within
-WAKING_NS after a pause of its machine that the harness made itself are counted apart and judged not to overlap. What an
-instance writes later than that is judged like any other line, and so is everything on machines that were not stopped,
-however slow they are. When the service alone was stopped, its monitors run, and there is no excuse at all.
+**Paused machines.** When a whole machine is paused, like a virtual machine, its resources are paused too, and the other
+nodes take over as they must. When the machine resumes, all its processes resume together, so a resource may write a
+line before its monitor's deadman has terminated it. No cluster can prevent that without fencing, and none is configured
+here. Lines that an instance writes within RESUME_GRACE_NS after a pause made by the harness are therefore counted
+separately and are not overlaps. Later lines are checked normally, as are all lines from machines that were not paused,
+however slow they are. If only the service was frozen, its monitors still run, and there is no grace period.
 """
 
 from __future__ import annotations
@@ -21,12 +20,12 @@ from pathlib import Path
 from typing import Final
 
 RESUME_GRACE_NS: Final = 2_000_000_000
-"""How long after its machine's pause an instance may still write; several times the release budget of ``lan``."""
+"""How long an instance may still write after its machine resumes. It is several release budgets of ``lan``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pause:
-    """A time in which a whole machine stood still, in CLOCK_BOOTTIME nanoseconds."""
+    """An interval in which a whole machine was paused, in CLOCK_BOOTTIME nanoseconds."""
 
     node: str
     from_ns: int
@@ -35,7 +34,7 @@ class Pause:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Line:
-    """One line of a witness."""
+    """One line that a recorder wrote."""
 
     name: str
     node: str
@@ -46,30 +45,30 @@ class Line:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Overlap:
-    """Two instances of one resource that were online at once; places are numbers of lines in the file."""
+    """Two instances of one resource that were online at the same time. ``at_line`` is a line number in the file."""
 
     name: str
     first: str
     second: str
     at_line: int
     for_ms: int
-    """Between the first line of the later one and the last line of the one that ended first."""
+    """The time from the first line of the later instance to the last line of the one that ended first."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OverlapVerdict:
-    """What the file says."""
+    """The result of the overlap check."""
 
     lines: int
     instances: int
     after_resume: int
-    """Lines that were written just after a pause of the machine and while another instance may have been online."""
+    """The number of lines written just after a machine resumed, while another instance may have been online."""
     overlaps: tuple[Overlap, ...]
 
 
 @dataclass(slots=True)
 class _Instance:
-    """What was seen of one instance so far."""
+    """The first and last lines seen so far of one instance."""
 
     instance: str
     first_line: int
@@ -79,7 +78,7 @@ class _Instance:
 
 
 def read_lines(path: Path) -> list[Line]:
-    """All lines of the file. Raises ValueError for a line that no witness writes."""
+    """Read all lines of the file. Raises ValueError for a malformed line."""
     lines = []
     for number, text in enumerate(path.read_text().splitlines(), 1) if path.exists() else ():
         fields = text.split()
@@ -91,7 +90,7 @@ def read_lines(path: Path) -> list[Line]:
 
 
 def check_overlaps(lines: Sequence[Line], pauses: Iterable[Pause] = ()) -> OverlapVerdict:
-    """The verdict on all resources of the file."""
+    """Check all resources in the file for overlaps."""
     by_node: dict[str, list[Pause]] = {}
     for pause in pauses:
         by_node.setdefault(pause.node, []).append(pause)
@@ -118,7 +117,7 @@ def _in_resume_grace(pause: Pause, line: Line) -> bool:
 
 
 def _overlaps_of(name: str, instances_seen: list[_Instance]) -> list[Overlap]:
-    """In order of their first lines, each against the longest one before it."""
+    """Compare each instance, in order of first line, with the earlier instance that ends last."""
     found = []
     longest: _Instance | None = None
     for seen in sorted(instances_seen, key=lambda each: each.first_line):

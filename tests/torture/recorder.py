@@ -1,9 +1,9 @@
-"""The resource whose online intervals are recorded: it writes that it lives, into one file for all nodes.
+"""Recorder: a resource that logs when it is online, to one file that all nodes share.
 
-``witness.py FILE NAME`` appends a line ``NAME NODE INSTANCE WORD TIME`` when it starts, every 25 ms while it runs, and
-when it is asked to end (SIGTERM). Each line is one write with O_APPEND, so lines are whole, and their order in the file
-is the order in which they were written, on whichever machine. INSTANCE tells two lives of it apart. TIME is
-CLOCK_BOOTTIME in nanoseconds, which is the same clock on all machines of the lab, since they share a kernel.
+``recorder.py FILE NAME`` appends a line ``NAME NODE INSTANCE WORD TIME`` when it starts, every 25 ms while it runs, and
+on SIGTERM. Each line is a single write with O_APPEND, so lines are complete and appear in the order in which they were
+written, on any machine. INSTANCE distinguishes two runs of the program. TIME is CLOCK_BOOTTIME in nanoseconds, which is
+the same clock on all lab machines because they share a kernel.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ INTERVAL_S = 0.025
 
 
 def main() -> None:
-    """Write until asked to end, or killed."""
+    """Write lines until the process is terminated."""
     path, name = sys.argv[1:3]
     node = socket.gethostname()
     output = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644)

@@ -1,4 +1,4 @@
-"""One run: form the cluster, let clients work and the nemesis rage, heal, wait, and judge."""
+"""One torture run: form the cluster, run clients under faults, heal, wait for recovery, and check the histories."""
 
 from __future__ import annotations
 
@@ -30,21 +30,21 @@ from tests.torture.registers import Verdict, check_register
 from tests.torture.result import Result
 
 GROUPS: Final = 12
-"""Groups of registers and lists: enough that few clients meet in one, so that its history can be checked."""
+"""The number of groups for registers and lists. Few clients then share a group, which keeps its history checkable."""
 RECORDERS_PER_NODE: Final = 1
 SMALL_DISKS: Final = 2
-"""Machines with a file system of their own in memory, which can be filled. The others keep a real disk's fsync."""
+"""The number of machines with a tmpfs that can be filled. The others keep the fsync of a real disk."""
 TICK_S: Final = 0.05
 PROGRESS_INTERVAL_S: Final = 15.0
 AGREEMENT_TIMEOUT_S: Final = 30.0
 DEFECT: Final = re.compile(r"admin\.(?:defect|connection-defect)|Traceback \(most recent call last\)")
-"""In the output of a service: a defect that somebody caught."""
+"""The pattern of a caught defect in a service's output."""
 SHOWN_MAX: Final = 5
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
-    """What was asked for."""
+    """The options of a run."""
 
     seconds: float
     nodes: int
@@ -56,7 +56,7 @@ class Plan:
 
 
 class Run:
-    """The parts of one run, in the thread that owns the lab."""
+    """The phases of one run. They execute in the thread that owns the lab."""
 
     def __init__(self, plan: Plan, lab: Lab, disks: dict[str, SmallDisk], log: Callable[[str], None]) -> None:
         self._plan = plan
@@ -67,15 +67,15 @@ class Run:
         self._observer = Observer(self._sockets)
         self._supervisor = Supervisor(lab, disks, random.Random(self._rng.random()))
         self._data = [f"DATA{number}" for number in range(1, GROUPS + 1)]
-        self._recorders = [f"WITNESS{number}" for number in range(1, RECORDERS_PER_NODE * plan.nodes + 1)]
-        self.recorder_file = lab.folder / "witness.txt"
+        self._recorders = [f"RECORDER{number}" for number in range(1, RECORDERS_PER_NODE * plan.nodes + 1)]
+        self.recorder_file = lab.folder / "recorder.txt"
         self.history_file = lab.folder / "history.jsonl"
         self._findings: list[str] = []
         self._stop = threading.Event()
         self._clients: list[ClientThread] = []
 
-    def whole(self) -> Result:
-        """Everything, in order."""
+    def execute(self) -> Result:
+        """Run all phases and return the result."""
         self._form()
         nemesis = Nemesis(
             self._supervisor,
@@ -109,15 +109,15 @@ class Run:
             self._make_recorder(cluster, group, self._lab.nodes[number % len(self._lab.nodes)])
         missing = ""
 
-        def whole() -> bool:
+        def recovered() -> bool:
             nonlocal missing
             missing = self._observer.missing(self._recorders)
             return not missing
 
-        eventually(whole, "the cluster is whole before the first fault", timeout_s=STEP_TIMEOUT_S)
+        eventually(recovered, "the cluster is healthy before the first fault", timeout_s=STEP_LIMIT_S)
 
     def _make_recorder(self, cluster: Cluster, group: str, home: Node) -> None:
-        """A group that may fail over as often as it must, with one resource that may be restarted as often."""
+        """Create a group with one recorder resource and practically unlimited failovers and restarts."""
         resource = f"{group} Program"
         program = f"{sys.executable} -I -S {recorder.__file__} {self.recorder_file} {group}"
         for args in (
@@ -164,25 +164,25 @@ class Run:
             time.sleep(TICK_S)
 
     def _recover(self, nemesis: Nemesis) -> None:
-        """Everything is healed, the clients end, and the cluster must become whole and of one mind."""
-        self._log("everything is healed; the cluster comes to rest")
+        """Heal all faults, stop the clients, and wait until the cluster has recovered and all nodes agree."""
+        self._log("all faults are healed; waiting for recovery")
         self._supervisor.heal_all()
         for client in self._clients:
             self._supervisor.wait(lambda client=client: not client.is_alive(), 60)  # type: ignore[misc]
             if client.is_alive():
-                self._findings.append(f"{client.name} did not end: it still waits for an answer")
+                self._findings.append(f"{client.name} did not stop: it still waits for an answer")
         missing = ""
 
-        def whole() -> bool:
+        def recovered() -> bool:
             nonlocal missing
             missing = self._observer.missing(self._recorders)
             return not missing
 
         begun_s = time.monotonic()
-        if self._supervisor.wait(whole, RECOVERY_LIMIT_S):
+        if self._supervisor.wait(recovered, RECOVERY_LIMIT_S):
             nemesis.recoveries_s.append(time.monotonic() - begun_s)
         else:
-            self._findings.append(f"not whole {RECOVERY_LIMIT_S:.0f} s after everything was healed: {missing}")
+            self._findings.append(f"not recovered {RECOVERY_LIMIT_S:.0f} s after everything was healed: {missing}")
         shown: dict[str, str] = {}
 
         def agree() -> bool:
@@ -193,9 +193,9 @@ class Run:
             self._findings.append(f"the nodes' configurations differ: {shown}")
 
     def _final_lists(self) -> dict[str, str | None]:
-        """The lists as all nodes show them; a node that differs is a finding, and so is one that never answers.
+        """Return the final lists. A node that shows different lists or never answers is a finding.
 
-        A busy machine may cost a node its quorum for a moment; such an answer is asked for again.
+        On a busy machine a node may briefly lose quorum, so failed reads are retried.
         """
         seen: dict[str, dict[str, str | None]] = {}
         why: dict[str, str] = {}
@@ -206,7 +206,7 @@ class Run:
                     continue
                 try:
                     seen[node] = self._observer.lists(node, self._data)
-                except Exception as problem:  # noqa: BLE001 (whatever keeps a node from answering is told)
+                except Exception as problem:  # noqa: BLE001 (any failure to answer is reported)
                     why[node] = str(problem)
             return len(seen) == len(self._sockets)
 
@@ -214,20 +214,22 @@ class Run:
             silent = [node for node in self._sockets if node not in seen]
             self._findings += [f"{node} does not show its lists: {why.get(node, 'no answer')}" for node in silent]
         first = next(iter(seen.values()), {})
-        self._findings += [f"{node} shows other lists than the first node" for node, it in seen.items() if it != first]
+        self._findings += [
+            f"{node} shows different lists from the first node" for node, it in seen.items() if it != first
+        ]
         return first
 
-    # --- judging ----------------------------------------------------------------------------------------------------
+    # --- checking -----------------------------------------------------------------------------------------------------
 
     def _check(self, nemesis: Nemesis, seconds: float, final: dict[str, str | None]) -> Result:
-        self._log("the histories are checked")
+        self._log("checking the histories")
         operations = sorted((one for client in self._clients for one in client.history), key=lambda one: one.number)
         write_history(self.history_file, operations)
         self._findings += nemesis.stuck
         self._findings += _first_few([line for client in self._clients for line in client.unexpected])
         for end in self._supervisor.exits:
             if not end.because:
-                self._findings.append(f"the service of {end.node} ended of itself with code {end.code}")
+                self._findings.append(f"the service of {end.node} exited unexpectedly with code {end.code}")
         for node in self._lab.nodes:
             self._findings += _defects(node)
         return Result(
@@ -244,7 +246,7 @@ class Run:
 
 
 def check_registers(operations: Iterable[Operation]) -> Iterator[Verdict]:
-    """Each register by itself: descriptions of groups begin empty, segments of lists do not exist."""
+    """Check each register separately. Group descriptions start empty, and list segments start absent."""
     by_key: defaultdict[str, list[Operation]] = defaultdict(list)
     for operation in operations:
         if operation.kind is not Kind.MOVE:
@@ -255,7 +257,7 @@ def check_registers(operations: Iterable[Operation]) -> Iterator[Verdict]:
 
 @contextmanager
 def small_disks(directory: Path, count_: int) -> Iterator[dict[str, SmallDisk]]:
-    """File systems for the data folders of the last machines; made before the machines, gone after them."""
+    """Mount file systems for the data directories of the first machines. They must outlive the machines."""
     disks: dict[str, SmallDisk] = {}
     try:
         for number in range(1, count_ + 1):
@@ -272,7 +274,7 @@ def _first_few(lines: list[str]) -> list[str]:
 
 
 def _defects(node: Node) -> list[str]:
-    """Defects that the service itself noted. (What ended it is told by its end; full disks are a fault.)"""
+    """Return the defects that the service logged, except for full disks. Its exits are checked separately."""
     lines = node.log.read_text(errors="replace").splitlines() if node.log.exists() else []
     found = [at for at, line in enumerate(lines) if DEFECT.search(line) and "No space left on device" not in line]
     return _first_few(

@@ -1,4 +1,4 @@
-"""``python -m tests.simulation.balancing``: tell one story, sweep over many, or try the mutations; see ``--help``."""
+"""Command line of the load-balancing simulator: run one seed, many seeds, or the mutations."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ from tests.simulation.balancing.scenario import RunResult, draw_scenario, run_sc
 
 
 def main() -> int:
-    """The command; 1 when a promise was broken."""
-    parser = argparse.ArgumentParser(prog="python -m tests.simulation.balancing", description="Segments from a seed.")
+    """Run the command. Return 1 if an invariant was violated."""
+    parser = argparse.ArgumentParser(prog="python -m tests.simulation.balancing", description="Simulate NLB hosts.")
     what = parser.add_mutually_exclusive_group(required=True)
-    what.add_argument("--seed", type=int, help="tell this story")
-    what.add_argument("--seeds", metavar="A..B", help="tell all these stories")
-    what.add_argument("--mutations", action="store_true", help="break the product on purpose, and see it caught")
-    parser.add_argument("--jobs", type=int, default=multiprocessing.cpu_count(), help="processes to use")
+    what.add_argument("--seed", type=int, help="run one scenario")
+    what.add_argument("--seeds", metavar="A..B", help="run the scenarios of this range of seeds")
+    what.add_argument("--mutations", action="store_true", help="inject known bugs and check that each is detected")
+    parser.add_argument("--jobs", type=int, default=multiprocessing.cpu_count(), help="number of processes")
     arguments = parser.parse_args()
     if arguments.mutations:
         return _mutations(arguments.jobs)
     if arguments.seed is not None:
         result = run_scenario(draw_scenario(arguments.seed))
-        print(f"seed {arguments.seed}: {result.scenario}", *result.trace, result.what or "It ended well.", sep="\n")
+        print(f"seed {arguments.seed}: {result.scenario}", *result.trace, result.what or "Passed.", sep="\n")
         return bool(result.rule)
     first, _, last = arguments.seeds.partition("..")
     return _sweep(range(int(first), int(last or first) + 1), arguments.jobs)
@@ -47,10 +47,10 @@ def _sweep(seeds: range, jobs: int) -> int:
             settled[result.scenario.period_ms] = max(settled.get(result.scenario.period_ms, 0), result.settled_ms)
     took_s = time.monotonic() - began_s
     print(
-        f"{len(seeds)} stories in {took_s:.0f} s ({len(seeds) / took_s:.0f} a second); broken promises: {dict(violations)}"
+        f"{len(seeds)} scenarios in {took_s:.0f} s ({len(seeds) / took_s:.0f} a second); violations: {dict(violations)}"
     )
     for period_ms, slowest_ms in sorted(settled.items()):
-        print(f"period {period_ms} ms: settled after at most {slowest_ms} ms")
+        print(f"period {period_ms} ms: converged after at most {slowest_ms} ms")
     return bool(violations)
 
 

@@ -1,12 +1,13 @@
-"""What is promised of load balancing, checked after everything that may have changed what a filter accepts.
+"""Invariant checker for load balancing. It runs after every event that may change what a packet filter accepts.
 
-* **one taker**: no two hosts accept new connections of one bucket, unless they cannot send each other claims and
-  the segment was cut between them, or has not been whole again for long enough that each has heard the other;
-* **no quorum, no traffic**: a host whose node has no quorum accepts nothing;
-* **connections stay**: the host of a connection accepts its packets, and whoever owns the bucket by now is silent;
-* **service goes on**: without a new map, a host takes no less than before;
-* **one map**: some time after all faults have ended, all hosts have converged on one map, and every bucket of
-  every rule is taken by exactly one of them.
+* **one host per client**: no two hosts accept new connections of one bucket. The exception is two hosts that cannot
+  send each other claims, while the segment is cut between them or was healed too recently for their heartbeats to have
+  arrived.
+* **no quorum, no traffic**: a host whose node has no quorum accepts nothing.
+* **connections stay**: the host of a connection accepts its packets, and the bucket's new owner does not respond.
+* **service continues**: until it adopts a new map, a host accepts no less than before.
+* **one map**: some time after all faults have ended, all hosts have converged on one map, and exactly one host accepts
+  each bucket of each rule.
 """
 
 from __future__ import annotations
@@ -17,12 +18,13 @@ from clussvc.nlb.protocol.messages import OwnershipTable, RuleState
 from tests.simulation.balancing.segment import MS, Segment, SimHost
 
 PAUSED_GRACE_US = 320_000
-"""An agent that stands still does not hear that its node has lost its quorum; then its monitor ends it, within the
-release budget, and before that its filter stops by its deadman."""
+"""Extra time for a paused host process, which is not notified when its node loses quorum. Its monitor terminates it
+within the release budget, and the deadman stops its filter before that.
+"""
 
 
 class Violation(Exception):
-    """``rule`` is the promise in a few words."""
+    """A violated invariant. ``rule`` is its name."""
 
     def __init__(self, rule: str, what: str) -> None:
         super().__init__(f"{rule}: {what}")
@@ -30,27 +32,28 @@ class Violation(Exception):
 
 
 class InvariantChecker:
-    """Watches one segment. ``probes`` are the ports that clients use."""
+    """The invariant checker of one segment. ``probes`` are the ports that clients use."""
 
     def __init__(self, segment: Segment, *, probes: tuple[int, ...], buckets: int, settle_us: int) -> None:
         self._segment = segment
         self._probes = probes
         self._buckets = buckets
         self._settle_us = settle_us
-        """How long after a cut was mended two hosts may still not have heard each other."""
+        """How long after a cut is healed two hosts may still lack each other's heartbeats."""
         self.lease_until_us: dict[frozenset[HostId], int] = {}
-        """For pairs that the cluster has separated: until when one of them may still have had quorum. Later the cut of
-        the segment between them is no excuse."""
+        """For pairs on different sides of a cluster partition: the time until which the minority host may have quorum.
+        After that, the cut in the segment no longer excuses an overlap.
+        """
         self._before: dict[HostId, tuple[OwnershipTable | None, dict[int, int]]] = {}
         self.cuts_excuse = True
-        """False where the cluster network carries claims: lost heartbeats never excuse two takers then."""
+        """False if the cluster network carries claims. Lost heartbeats then never excuse an overlap."""
         self.checks = 0
         self.overlaps_excused = 0
 
-    # --- what is taken ----------------------------------------------------------------------------------------------
+    # --- accepted buckets ---------------------------------------------------------------------------------------------
 
     def taken(self, sim_host: SimHost) -> dict[int, int]:
-        """For each port, the bitmap of buckets of which new connections are accepted."""
+        """Return, for each port, the bitmap of buckets in which the host accepts new connections."""
         table = sim_host.filtering(self._segment.now_us)
         if table is None:
             return {}
@@ -62,7 +65,7 @@ class InvariantChecker:
         return result
 
     def check(self) -> None:
-        """Checks all that must hold at every moment."""
+        """Check the invariants that must hold at all times."""
         self.checks += 1
         segment = self._segment
         taken = {}
@@ -98,8 +101,8 @@ class InvariantChecker:
                 continue
             bucket = (both & -both).bit_length() - 1
             raise Violation(
-                "one taker",
-                f"hosts {other} and {host} both take bucket {bucket} of port {port} ({both.bit_count()} in all)",
+                "one host per client",
+                f"hosts {other} and {host} both accept bucket {bucket} of port {port} ({both.bit_count()} in all)",
             )
 
     def _excused(self, one: HostId, other: HostId) -> bool:
@@ -123,19 +126,19 @@ class InvariantChecker:
         table: OwnershipTable | None,
         bits: dict[int, int],
     ) -> None:
-        """Nobody gives up a bucket without a reason."""
+        """Check that a host does not give up a bucket without a reason."""
         if former is None or former[0] is None or table is None or self._segment.healed_at_us:
             return
         if former[0].generation != table.generation or any(link.cut for link in self._segment.links.values()):
             return
         others = [each.table.generation for each in self._segment.sim_hosts.values() if each.table is not None]
         if table.generation < max(others):
-            # Others live by a newer map already; what they claim is theirs.
+            # Other hosts already use a newer map, and own the buckets that they claim.
             return
         for port, had in former[1].items():
             slot = table.slots[sim_host.slot(table, port)]
             if had & ~bits.get(port, 0) and slot.passing is RuleState.ENABLED:
-                raise Violation("service goes on", f"host {sim_host.host.host} gave up buckets of port {port}")
+                raise Violation("service continues", f"host {sim_host.host.host} gave up buckets of port {port}")
 
     # --- connections ------------------------------------------------------------------------------------------------
 
@@ -146,7 +149,7 @@ class InvariantChecker:
             holder = segment.sim_hosts[connection.host]
             table = holder.filtering(segment.now_us)
             if table is None or connection.incarnation != holder.incarnation:
-                # Its host stopped, or was silent for too long: then connections are lost, as in the original.
+                # The host stopped or sent no heartbeats for too long. Its connections are lost, as in Windows NLB.
                 lost.append(connection)
                 continue
             slot = table.slots[holder.slot(table, connection.port)]
@@ -157,7 +160,7 @@ class InvariantChecker:
             if slot.owners[connection.bucket] != connection.host and not slot.kept & bit:
                 raise Violation(
                     "connections stay",
-                    f"host {connection.host} forgot one of port {connection.port}, bucket {connection.bucket}",
+                    f"host {connection.host} lost a connection of port {connection.port}, bucket {connection.bucket}",
                 )
             for other in segment.sim_hosts.values():
                 if other is holder or self._excused(holder.host.host, other.host.host):
@@ -176,10 +179,10 @@ class InvariantChecker:
         for connection in lost:
             segment.connections.remove(connection)
 
-    # --- the end ----------------------------------------------------------------------------------------------------
+    # --- convergence --------------------------------------------------------------------------------------------------
 
     def unsettled(self) -> str:
-        """Why the hosts have not settled yet, or nothing."""
+        """Return the reason why the hosts have not converged yet, or an empty string."""
         segment = self._segment
         views = {}
         for host, sim_host in segment.sim_hosts.items():
@@ -193,7 +196,7 @@ class InvariantChecker:
                 return f"host {host} has converged with {view.members} only"
             table = segment.sim_hosts[host].table
             if table is None or table.rules != view.rules:
-                return f"host {host} decides by former rules"
+                return f"host {host} uses outdated rules"
         maps = {(view.generation, view.maps) for view in views.values()}
         if len(maps) != 1:
             return f"{len(maps)} maps"
@@ -204,14 +207,14 @@ class InvariantChecker:
             for sim_host in segment.sim_hosts.values():
                 table = sim_host.filtering(segment.now_us)
                 if table is None:
-                    return f"the filter of host {sim_host.host.host} takes nothing"
+                    return f"the filter of host {sim_host.host.host} accepts nothing"
                 slot = sim_host.slot(table, port)
                 if slot < len(table.rules) and table.rules[slot].mode is FilteringMode.DISABLED:
                     wanted = 0
                 union |= self.taken(sim_host).get(port, 0)
             weighted = any(view.weights[self._slot_of(port)] for view in views.values())
             if union != (wanted if weighted else 0):
-                return f"port {port}: {wanted.bit_count() - union.bit_count()} buckets are taken by nobody"
+                return f"port {port}: {wanted.bit_count() - union.bit_count()} buckets are accepted by no host"
         return ""
 
     def _slot_of(self, port: int) -> int:
@@ -230,6 +233,8 @@ def _bits(owners: tuple[int, ...], host: HostId) -> int:
 
 
 def settle_us(segment: Segment, period_ms: int) -> int:
-    """How long after a cut was mended two hosts may not have heard each other: a frame is sent in every period,
-    and at most so many in a row are lost."""
+    """Return how long after a cut is healed two hosts may still lack each other's heartbeats.
+
+    A host sends a frame in every period, and only a limited number of consecutive frames are lost.
+    """
     return (4 + 1) * period_ms * MS + 2 * segment.delay_us_max + 2 * MS

@@ -1,6 +1,6 @@
-"""Ways to break load balancing on purpose; each must be noticed, or the stories prove nothing.
+"""Mutations (deliberate bugs) of load balancing. The invariant checker must detect each one.
 
-Run ``python -m tests.simulation.balancing --mutations`` for the table of how soon each one is.
+``python -m tests.simulation.balancing --mutations`` prints the seed that detects each.
 """
 
 from __future__ import annotations
@@ -24,16 +24,16 @@ from tests.simulation.mutations.base import broken_by
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mutation:
-    """One way to break the product."""
+    """A deliberate bug in the product."""
 
     name: str
     description: str
-    """What the broken product does, in a sentence."""
+    """One sentence that describes the bug."""
     caught_as: frozenset[str]
-    """The promises of the referee that count as noticed."""
+    """The invariants whose violation counts as detection."""
     broken: Callable[[], AbstractContextManager[None]]
     seeds_max: int
-    """Within how many seeds it must be noticed."""
+    """The number of seeds within which the bug must be detected."""
     first_seed: int = 1
 
 
@@ -58,108 +58,108 @@ def _only_ends_standby(self: Arbiter, host: HostId) -> None:
 
 MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
-        name="takes at once",
-        description="A host takes what it gains without waiting for the former owner's word.",
-        caught_as=frozenset({"one taker"}),
+        name="takes buckets at once",
+        description="A host takes its new buckets before the former owner has announced their release.",
+        caught_as=frozenset({"one host per client"}),
         broken=broken_by((Handover, "taking", _takes_at_once)),
         seeds_max=20,
     ),
     Mutation(
-        name="founds at once",
-        description="A host that starts does not listen for others before it shares out.",
-        caught_as=frozenset({"one taker"}),
+        name="no listening at startup",
+        description="A starting host assigns buckets without listening for other hosts first.",
+        caught_as=frozenset({"one host per client"}),
         broken=broken_by((Negotiation, "_has_listened", lambda *_: True)),
         seeds_max=40,
     ),
     Mutation(
         name="no deadman",
-        description="A host whose agent stands still goes on to take clients.",
-        caught_as=frozenset({"one taker"}),
+        description="A host whose process is frozen keeps accepting clients.",
+        caught_as=frozenset({"one host per client"}),
         broken=broken_by((LocalHost, "deadman_ms", 1_000_000)),
         seeds_max=200,
     ),
     Mutation(
         name="deadman as long as detection",
-        description="The filter stops only when others count the host as dead, whatever was lost before.",
-        caught_as=frozenset({"one taker"}),
+        description="The deadman fires only after the full detection time, with no margin for lost heartbeats.",
+        caught_as=frozenset({"one host per client"}),
         broken=broken_by((LocalHost, "deadman_ms", LocalHost.detection_ms)),
         seeds_max=1_500,
     ),
     Mutation(
-        name="nobody is asked",
-        description="The lowest host adopts a map without hearing that the others see what it sees.",
-        caught_as=frozenset({"one taker", "one map", "connections stay"}),
+        name="map without agreement",
+        description="The lowest host adopts a map without checking that the others have the same view.",
+        caught_as=frozenset({"one host per client", "one map", "connections stay"}),
         broken=broken_by((Negotiation, "_disagreeing", lambda *_: []), (Negotiation, "_not_stable", lambda *_: [])),
         seeds_max=100,
     ),
     Mutation(
-        name="yields nothing",
-        description="After a cut, hosts of both sides keep what both have.",
-        caught_as=frozenset({"one taker", "connections stay"}),
+        name="no yielding after a cut",
+        description="After a partition heals, hosts of both sides keep the buckets that both own.",
+        caught_as=frozenset({"one host per client", "connections stay"}),
         broken=broken_by((Handover, "yield_to", lambda *_: None)),
         seeds_max=1_500,
     ),
     Mutation(
-        name="nothing is dirty",
-        description="The new owner of a bucket answers packets of connections that are not its own.",
+        name="no dirty buckets",
+        description="The new owner of a bucket responds to packets of another host's connections.",
         caught_as=frozenset({"connections stay"}),
         broken=broken_by((Handover, "dirty", _nothing_dirty)),
         seeds_max=100,
     ),
     Mutation(
-        name="keeps nothing",
-        description="The former owner of a bucket forgets that it has connections there.",
+        name="connections not tracked",
+        description="The former owner of a bucket forgets its connections in it.",
         caught_as=frozenset({"connections stay"}),
         broken=broken_by((Handover, "track_connections", lambda *_: None)),
         seeds_max=60,
     ),
     Mutation(
-        name="believes old frames",
-        description="A heartbeat that somebody recorded counts again.",
-        caught_as=frozenset({"one taker", "one map", "connections stay", "service goes on"}),
+        name="replays accepted",
+        description="A replayed heartbeat is accepted.",
+        caught_as=frozenset({"one host per client", "one map", "connections stay", "service continues"}),
         broken=broken_by((PeerTable, "is_replay", lambda *_: False)),
         seeds_max=1_500,
     ),
     Mutation(
-        name="believes anybody",
+        name="no authentication",
         description="Heartbeats are not authenticated.",
-        caught_as=frozenset({"one taker", "one map", "connections stay", "service goes on"}),
+        caught_as=frozenset({"one host per client", "one map", "connections stay", "service continues"}),
         broken=broken_by((heartbeat, "_is_signed", lambda *_: True)),
         seeds_max=1_500,
     ),
     Mutation(
-        name="quorum does not matter",
-        description="A host whose node has no quorum goes on.",
+        name="quorum ignored",
+        description="A host keeps serving when its node has no quorum.",
         caught_as=frozenset({"no quorum, no traffic"}),
         broken=broken_by((Convergence, "_why_excluded", _ignore_quorum)),
         seeds_max=60,
     ),
     Mutation(
         name="new rules at once",
-        description="A host takes buckets of new rules while another one decides by the old rules.",
-        caught_as=frozenset({"one taker", "connections stay"}),
+        description="A host takes buckets under new rules while another host still uses the old rules.",
+        caught_as=frozenset({"one host per client", "connections stay"}),
         broken=broken_by((Handover, "_uses_same_rules", lambda *_: True)),
         seeds_max=60,
     ),
     Mutation(
-        name="a member is a stranger",
-        description="A member that has promised to adopt the map, and has not been heard since, counts as one without a map.",
-        caught_as=frozenset({"one taker"}),
+        name="silent member has no map",
+        description="A member that agreed to adopt the map and then became unreachable counts as having no map.",
+        caught_as=frozenset({"one host per client"}),
         broken=broken_by((Handover, "may_take", lambda self, peer: peer.heartbeat.generation > 0)),
         seeds_max=4_000,
     ),
     Mutation(
-        name="silence means death",
-        description="A host takes the clients of a silent host without asking it over the cluster network.",
-        caught_as=frozenset({"one taker"}),
+        name="takeover without a claim",
+        description="A host takes an unreachable host's clients without sending a claim over the cluster network.",
+        caught_as=frozenset({"one host per client"}),
         broken=broken_by((Arbiter, "undecided", lambda *_: [])),
         seeds_max=20,
         first_seed=FIRST_ARBITRATION_SEED,
     ),
     Mutation(
-        name="a grant lasts for ever",
-        description="A host relies on a grant although it has heard the granting host again since.",
-        caught_as=frozenset({"one taker"}),
+        name="grant never expires",
+        description="A host relies on a grant although it has received a heartbeat from the granting host since.",
+        caught_as=frozenset({"one host per client"}),
         broken=broken_by((Arbiter, "record_heartbeat", _only_ends_standby)),
         seeds_max=200,
         first_seed=FIRST_ARBITRATION_SEED,
@@ -167,7 +167,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="grants and keeps serving",
         description="A host grants every claim and keeps its map.",
-        caught_as=frozenset({"one taker"}),
+        caught_as=frozenset({"one host per client"}),
         broken=broken_by((Convergence, "_judge", lambda *_: ClaimVerdict.GRANTED)),
         seeds_max=20,
         first_seed=FIRST_ARBITRATION_SEED,
@@ -176,12 +176,12 @@ MUTATIONS: tuple[Mutation, ...] = (
 
 
 def mutation_named(name: str) -> Mutation:
-    """The mutation of that name."""
+    """Return the mutation with this name."""
     return next(mutation for mutation in MUTATIONS if mutation.name == name)
 
 
 def detect(mutation: Mutation) -> RunResult | None:
-    """The first story that notices; None if none does."""
+    """Return the result of the first run that detects the mutation, or None."""
     for seed in range(mutation.first_seed, mutation.first_seed + mutation.seeds_max):
         with mutation.broken():
             result = run_scenario(draw_scenario(seed))

@@ -1,5 +1,4 @@
-"""One story: hosts come up, have trouble that the seed draws, and must come back. The same seed tells the same
-story."""
+"""Load-balancing scenarios: hosts start, suffer random faults, and must converge. The seed determines the run."""
 
 from __future__ import annotations
 
@@ -26,7 +25,7 @@ from tests.simulation.balancing.checker import InvariantChecker, Violation, sett
 from tests.simulation.balancing.segment import MS, Segment, SimHost, parameters
 
 PROBES = (80, 443, 25, 9)
-"""Ports of two shared rules, one for a single host, and one that only the default rule covers."""
+"""The ports of two multiple-host rules, of a single-host rule, and one that only the default rule covers."""
 RULES = ("All 80 TCP Multiple Single Equal", "All 443 TCP Multiple None 30", "All 25 TCP Single")
 OTHER_RULES = (
     "All 80-90 TCP Multiple Single Equal",
@@ -36,16 +35,16 @@ OTHER_RULES = (
 )
 SAME_COUNT_RULES = ("All 80-90 TCP Multiple Single Equal", "192.0.2.10 443 TCP Multiple None 30", "All 25 TCP Multiple")
 LEASE_MS = 480
-"""After so long, at the latest, a node that was cut off knows that it has no quorum."""
+"""The longest time that an isolated node takes to detect that it has lost quorum."""
 DECLARED_MS = 800
-"""After so long the others read in the log that it is down."""
+"""The time after which the other nodes read in the replicated log that the isolated node is down."""
 FIRST_ARBITRATION_SEED = 1_000_001
 """From this seed on, the cluster network always works and carries claims, while heartbeats are lost."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scenario:
-    """What the seed has drawn for the whole story."""
+    """The parameters of one run, generated from a seed."""
 
     seed: int
     hosts: int
@@ -55,7 +54,7 @@ class Scenario:
     loss: float
     duplicates: float
     cluster: bool
-    """The hosts are nodes of a failover cluster, which tells them of quorum and of deaths."""
+    """Whether the hosts are nodes of a failover cluster, which notifies them of quorum changes and node failures."""
     steps: int
 
     @property
@@ -65,13 +64,16 @@ class Scenario:
 
     @property
     def settle_ms(self) -> int:
-        """The stated limit: after all faults have ended, the silence after which the dead are given up, as long again
-        for listening, and fifteen periods for what is said meanwhile and may be lost."""
+        """The documented convergence time after all faults have ended.
+
+        It is one detection time for dead hosts, another for listening, and fifteen periods for messages that may be
+        lost.
+        """
         return 2 * 5 * self.period_ms + 15 * self.period_ms + 20 * self.delay_us_max // MS + 700
 
 
 def draw_scenario(seed: int) -> Scenario:
-    """The plot of a seed."""
+    """Generate the scenario of a seed."""
     random = Random(seed)
     period_ms = random.choice((100, 100, 25, 200))
     return Scenario(
@@ -89,13 +91,13 @@ def draw_scenario(seed: int) -> Scenario:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunResult:
-    """How a story ended. ``rule`` is empty if it ended well."""
+    """The result of a run. ``rule`` is the violated invariant, or empty if the run passed."""
 
     scenario: Scenario
     rule: str
     what: str
     trace: tuple[str, ...]
-    """What happened, with times."""
+    """The trace of the run, with timestamps."""
     settled_ms: int
     """How long after the end of all faults the hosts had converged."""
     checks: int
@@ -103,7 +105,7 @@ class RunResult:
 
 
 class ScenarioRunner:
-    """Tells one plot."""
+    """The runner of one scenario."""
 
     def __init__(self, scenario: Scenario) -> None:
         self.scenario = scenario
@@ -130,29 +132,29 @@ class ScenarioRunner:
         self._entry = 0
         self._read: dict[HostId, int] = {}
         self._admitted: set[HostId] = set()
-        """Nodes that are up again by the log and have not read it yet."""
+        """Nodes that are up again in the log but have not read that entry yet."""
 
-    # --- what happens -----------------------------------------------------------------------------------------------
+    # --- faults and changes -------------------------------------------------------------------------------------------
 
     def log(self, trace: str) -> None:
-        """A line for people."""
+        """Add a line to the trace."""
         self.trace.append(f"{self.segment.now_us / 1_000_000:8.4f} {trace}")
 
     def cluster_parameters(self) -> ClusterParameters:
-        """As the log has them now."""
+        """Return the current cluster parameters."""
         return parameters(self.rules, buckets=self.scenario.buckets, period_ms=self.scenario.period_ms)
 
     def later(self, low_ms: int, high_ms: int, what: Callable[[], None]) -> None:
-        """Do this within that time."""
+        """Schedule a callback after a random delay in this range."""
         self.segment.at(self.segment.now_us + self.random.randint(low_ms * MS, high_ms * MS), what)
 
     def pick_host(self, *, alive: bool = True) -> SimHost | None:
-        """Any host that lives, or that does not."""
+        """Return a random live (or dead) host, or None if there is none."""
         found = [sim_host for sim_host in self.segment.sim_hosts.values() if sim_host.alive == alive]
         return self.random.choice(found) if found else None
 
     def spread_parameters(self) -> None:
-        """A change reaches every host at its own moment, as the log does."""
+        """Deliver the parameters to each host after a random delay, as the replicated log does."""
         for host, sim_host in self.segment.sim_hosts.items():
 
             def change(sim_host: SimHost = sim_host, host: HostId = host) -> None:
@@ -161,7 +163,7 @@ class ScenarioRunner:
             self.later(0, 60, change)
 
     def spread_membership(self) -> None:
-        """The log says who is up; each host reads it a little later, and never an older entry after a newer one."""
+        """Deliver the set of up nodes to each host after a short delay. A host never reads entries out of order."""
         if not self.scenario.cluster:
             return
         self._entry += 1
@@ -183,7 +185,7 @@ class ScenarioRunner:
         self.later(0, 30, read_it)
 
     def admit(self, sim_host: SimHost) -> None:
-        """The node becomes a member again, some time from now."""
+        """Readmit the node to the cluster after a random delay."""
         host, incarnation = sim_host.host.host, sim_host.incarnation
 
         def admit() -> None:
@@ -199,7 +201,7 @@ class ScenarioRunner:
         if sim_host is None or sum(each.alive for each in self.segment.sim_hosts.values()) < 2:
             return
         host = sim_host.host.host
-        self.log(f"host {host} dies")
+        self.log(f"host {host} crashes")
         self.segment.crash(sim_host)
         if self.scenario.cluster:
             incarnation = sim_host.incarnation
@@ -218,7 +220,7 @@ class ScenarioRunner:
 
     def start_again(self, sim_host: SimHost) -> None:
         host = sim_host.host.host
-        self.log(f"host {host} starts again")
+        self.log(f"host {host} restarts")
         self.segment.restart(sim_host, self.cluster_parameters(), self.hosts[host], quorum=not self.scenario.cluster)
         if self.scenario.cluster:
             # A node that returns before it was declared down is declared down first.
@@ -231,23 +233,23 @@ class ScenarioRunner:
         sim_host = self.pick_host()
         if sim_host is None or sim_host.paused:
             return
-        self.log(f"the agent of host {sim_host.host.host} stands still")
+        self.log(f"the process of host {sim_host.host.host} is paused")
         self.segment.pause(sim_host)
         incarnation = sim_host.incarnation
 
         def resume() -> None:
             if sim_host.alive and sim_host.incarnation == incarnation and sim_host.paused:
-                self.log(f"the agent of host {sim_host.host.host} goes on")
+                self.log(f"the process of host {sim_host.host.host} resumes")
                 self.segment.resume(sim_host)
 
         self.later(20, 12 * self.scenario.period_ms, resume)
 
     def cut(self) -> None:
-        """The segment alone is cut in two; the cluster notices nothing."""
+        """Partition the segment without affecting the cluster network."""
         if self.scenario.cluster or len(self.segment.sim_hosts) < 2:
             return
         left = self._side()
-        self.log(f"the segment is cut: {sorted(left)} and the others")
+        self.log(f"the segment is cut around {sorted(left)}")
         for one in left:
             for other in set(self.segment.sim_hosts) - left:
                 self.segment.cut(one, other)
@@ -257,21 +259,21 @@ class ScenarioRunner:
         return set(self.random.sample(hosts, self.random.randint(1, len(hosts) - 1)))
 
     def cut_one_way(self) -> None:
-        """One host does not hear another one."""
+        """Drop all frames from one host to another."""
         hosts = sorted(self.segment.sim_hosts)
         if len(hosts) < 2 or self.scenario.cluster:
             return
         one, other = self.random.sample(hosts, 2)
-        self.log(f"host {other} does not hear host {one}")
+        self.log(f"frames from host {one} to host {other} are lost")
         self.segment.cut(one, other, both_ways=False)
 
     def separate(self) -> None:
-        """The cluster is cut in two with the segment: the smaller side loses its quorum."""
+        """Partition both the cluster and the segment. The minority loses quorum."""
         hosts = sorted(self.segment.sim_hosts)
         if not self.scenario.cluster or len(hosts) < 3 or self.without_quorum:
             return
         small = set(self.random.sample(hosts, self.random.randint(1, (len(hosts) - 1) // 2)))
-        self.log(f"the cluster is cut: {sorted(small)} have no majority")
+        self.log(f"the cluster is partitioned: {sorted(small)} have no majority")
         self.without_quorum = set(small)
         end_us = self.segment.now_us + LEASE_MS * MS
         for one in small:
@@ -296,10 +298,10 @@ class ScenarioRunner:
         self.segment.at(self.segment.now_us + DECLARED_MS * MS, declare)
 
     def heal(self) -> None:
-        """Everything is whole again; who had no quorum is admitted anew."""
+        """Heal all cuts and readmit the nodes that lost quorum."""
         if not any(link.cut for link in self.segment.links.values()):
             return
-        self.log("the segment is whole again")
+        self.log("the segment is healed")
         self.segment.heal()
         back, self.without_quorum = self.without_quorum, set()
         for host in back:
@@ -313,7 +315,7 @@ class ScenarioRunner:
             self.spread_membership()
 
     def change_weight(self) -> None:
-        """A host gets another weight, everywhere known."""
+        """Change a host's weight and notify all hosts."""
         host = self.random.choice(sorted(self.hosts))
         weight = self.random.choice((0, 10, 50, 100))
         self.log(f"host {host} gets the weight {weight}")
@@ -322,14 +324,14 @@ class ScenarioRunner:
         self.spread_parameters()
 
     def change_rules(self) -> None:
-        """The rules are changed."""
+        """Replace the port rules."""
         texts = self.random.choice((RULES, OTHER_RULES, SAME_COUNT_RULES))
-        self.log(f"other rules: {texts}")
+        self.log(f"new rules: {texts}")
         self.rules = parse_rules(texts)[0]
         self.spread_parameters()
 
     def control(self) -> None:
-        """A command for a host."""
+        """Send a random control command to a host."""
         sim_host = self.pick_host()
         if sim_host is None or sim_host.paused:
             return
@@ -339,7 +341,7 @@ class ScenarioRunner:
         self.segment.perform(sim_host, actions)
 
     def control_rule(self) -> None:
-        """A command for a rule on a host."""
+        """Set a random state for one rule on a host."""
         sim_host = self.pick_host()
         if sim_host is None or sim_host.paused:
             return
@@ -356,7 +358,7 @@ class ScenarioRunner:
         self.segment.perform(sim_host, machine.set_rule_states(states, now_ms))
 
     def unplug(self) -> None:
-        """The adapter of a host loses its carrier for a while."""
+        """Take a host's network interface down for a while."""
         sim_host = self.pick_host()
         if sim_host is None:
             return
@@ -366,7 +368,7 @@ class ScenarioRunner:
         self.later(50, 800, lambda: self.segment.post(sim_host, LinkChanged(up=True)))
 
     def forge(self) -> None:
-        """Somebody on the segment sends what hosts must not believe."""
+        """Inject corrupted, truncated and replayed frames, which hosts must reject."""
         target = self.random.choice(sorted(self.segment.sim_hosts))
         for _ in range(20):
             if not self.segment.sent:
@@ -378,11 +380,11 @@ class ScenarioRunner:
                 case 1:
                     payload = payload[: self.random.randrange(len(payload))]
                 case _:
-                    pass  # An old frame, as it was.
+                    pass  # Replay the frame unchanged.
             self.later(0, 100, lambda data=bytes(payload): self.segment.arrive(target, data, "forger"))  # type: ignore[misc]
 
     def connect(self) -> None:
-        """A few clients come."""
+        """Open a few client connections."""
         for _ in range(6):
             port = self.random.choice(PROBES)
             self.segment.connect(
@@ -390,10 +392,10 @@ class ScenarioRunner:
             )
         self.segment.check()
 
-    # --- telling ----------------------------------------------------------------------------------------------------
+    # --- running ------------------------------------------------------------------------------------------------------
 
     def run(self) -> RunResult:
-        """The whole story."""
+        """Run the scenario and return its result."""
         rule = what = ""
         settled_ms = -1
         try:
@@ -434,7 +436,7 @@ class ScenarioRunner:
             self.segment.post(sim_host, NodesUp(hosts=frozenset(self.up)))
 
     def _recover(self) -> int:
-        """All faults end. Returns after how many milliseconds the hosts had settled."""
+        """End all faults. Return the number of milliseconds that the hosts took to converge."""
         segment = self.segment
         self.log("all faults end")
         self.heal()
@@ -462,12 +464,12 @@ class ScenarioRunner:
         self.checker.check()
         why = self.checker.unsettled()
         if why:
-            raise Violation("one map", f"the peace did not last: {why}")
+            raise Violation("one map", f"convergence did not last: {why}")
         return settled_ms
 
 
 class ArbitrationRunner(ScenarioRunner):
-    """A story in which heartbeats are lost in any pattern while claims pass. No overlap is excused."""
+    """The runner for scenarios that lose heartbeats in any pattern while claims arrive. No overlap is excused."""
 
     def __init__(self, scenario: Scenario) -> None:
         super().__init__(scenario)
@@ -489,17 +491,17 @@ class ArbitrationRunner(ScenarioRunner):
         self.segment.post(sim_host, HostsOnline(hosts=frozenset(self.hosts)))
 
     def cut(self) -> None:
-        """The segment is cut in two, and clients may be on one side only."""
+        """Partition the segment. Clients may be on one side only."""
         left = self._side()
         self.segment.without_clients = left if self.random.random() < 0.5 else set()
-        self.log(f"the segment is cut: {sorted(left)} and the others; no clients: {self.segment.without_clients}")
+        self.log(f"the segment is cut around {sorted(left)}; no clients: {self.segment.without_clients}")
         for one in left:
             for other in set(self.hosts) - left:
                 self.segment.cut(one, other)
         self._let_fault_last()
 
     def cut_one_way(self) -> None:
-        """The heartbeats from one host, or those to it, are lost."""
+        """Drop the heartbeats from one host, or those to it."""
         host, outgoing = self.random.choice(sorted(self.hosts)), self.random.random() < 0.5
         self.log(f"heartbeats {'from' if outgoing else 'to'} host {host} are lost")
         for other in set(self.hosts) - {host}:
@@ -507,7 +509,7 @@ class ArbitrationRunner(ScenarioRunner):
         self._let_fault_last()
 
     def separate(self) -> None:
-        """The switch drops all heartbeats."""
+        """Drop all heartbeats, as a faulty switch does."""
         self.log("all heartbeats are lost")
         for one, other in self.segment.links:
             self.segment.cut(one, other)
@@ -522,5 +524,5 @@ class ArbitrationRunner(ScenarioRunner):
 
 
 def run_scenario(scenario: Scenario) -> RunResult:
-    """Tells a story from its plot."""
+    """Run a scenario and return its result."""
     return (ArbitrationRunner if scenario.arbitration else ScenarioRunner)(scenario).run()

@@ -1,9 +1,8 @@
-"""The world: hosts with clocks of their own, a segment that loses and delays frames, and the cluster that some of
-them have.
+"""Simulated network segment: load-balancing hosts, frame loss and delay, and an optional cluster network.
 
-Time is in whole microseconds of a true clock; each host sees milliseconds of its own, which runs a little fast or slow
-and begins somewhere. A host is a real :class:`~clussvc.nlb.protocol.convergence.Convergence` with a model of its
-filter: the table that it was told last, a deadman, and connections that go on where they were accepted.
+Simulated time is in whole microseconds. Each host has its own millisecond clock, with a random offset and a small
+drift. A host is a real :class:`~clussvc.nlb.protocol.convergence.Convergence` with a model of its packet filter: the
+last table that it received, a deadman, and the connections that it has accepted.
 """
 
 from __future__ import annotations
@@ -51,20 +50,19 @@ from clussvc.nlb.protocol.messages import (
 )
 
 MS = 1_000
-"""Microseconds."""
+"""Microseconds per millisecond."""
 ADDRESS = IPv4Address("192.0.2.10")
-KEY = b"the key of the cluster in stories"
-OTHER_KEY = b"somebody else's key, not this one"
+KEY = b"the key of the simulated cluster."
 LOST_IN_A_ROW_MAX = 2
-"""A link that loses more frames in a row than a host tolerates is cut, and stories cut links by name."""
+"""Limit on consecutive lost frames. Losing more than a host tolerates is a cut, which scenarios inject explicitly."""
 INBOX_MAX = 256
-"""Frames that wait for a paused host; a socket holds no more."""
+"""The number of frames that the socket of a paused host buffers."""
 REPORT_MS = 150
-"""How often the filter's connections are looked at."""
+"""The interval at which the filter's connections are polled."""
 
 
 def parameters(rules: tuple[PortRule, ...], *, buckets: int = 60, period_ms: int = 100) -> ClusterParameters:
-    """The cluster of all stories, with these rules."""
+    """Return the cluster parameters that all scenarios use, with these rules."""
     return ClusterParameters(
         address=InterfaceAddress(address=ADDRESS, prefix=24), rules=rules, bucket_count=buckets, period_ms=period_ms
     )
@@ -72,13 +70,13 @@ def parameters(rules: tuple[PortRule, ...], *, buckets: int = 60, period_ms: int
 
 @dataclass(slots=True)
 class Connection:
-    """One TCP connection: to which port, in which bucket, and on which host it was accepted."""
+    """A TCP connection: its port, its bucket, and the host that accepted it."""
 
     port: int
     bucket: int
     host: HostId
     incarnation: int
-    """Which life of the host; its later ones know nothing of it."""
+    """The incarnation of the host. Later incarnations do not have the connection."""
 
 
 @dataclass(slots=True)
@@ -91,7 +89,7 @@ class Link:
 
 @dataclass(slots=True)
 class SimHost:
-    """A host, its filter, and its clock."""
+    """A simulated host with its packet filter and its clock."""
 
     host: HostParameters
     rate_ppm: int
@@ -110,18 +108,18 @@ class SimHost:
     slots: dict[int, int] = field(default_factory=dict)
 
     def clock(self, now_us: int) -> int:
-        """Milliseconds of this host."""
+        """Return the host's own time in milliseconds."""
         return self.offset_ms + (now_us + now_us * self.rate_ppm // 1_000_000) // MS
 
     def filtering(self, now_us: int) -> OwnershipTable | None:
-        """The table by which the filter decides now; None: it takes nothing."""
+        """Return the table that the filter uses now, or None if it accepts nothing."""
         table = self.table
         if not self.alive or table is None or not table.active or self.clock(now_us) >= self.valid_until_ms:
             return None
         return table
 
     def slot(self, table: OwnershipTable, port: int) -> int:
-        """The slot of a port's rule."""
+        """Return the slot of the rule that covers a port."""
         if self.slots_of is not table.rules:
             self.slots_of, self.slots = table.rules, {}
         if port not in self.slots:
@@ -131,8 +129,7 @@ class SimHost:
 
 
 class Segment:
-    """All hosts, and everything that is under way. ``watch`` is called after whatever may have changed what is
-    taken."""
+    """All hosts and their pending events. ``check`` is called whenever the accepted buckets may have changed."""
 
     def __init__(self, *, random: Random, delay_us_max: int, loss: float, duplicates: float) -> None:
         self.random = random
@@ -144,11 +141,11 @@ class Segment:
         self.links: dict[tuple[HostId, HostId], Link] = {}
         self.connections: list[Connection] = []
         self.healed_at_us: dict[frozenset[HostId], int] = {}
-        """For two hosts, when the last cut between them was mended; absent: never cut."""
+        """For each pair of hosts, when the last cut between them was healed. Pairs that were never cut are absent."""
         self.sent: list[bytes] = []
-        """The last frames, for those who replay them."""
+        """The most recent frames, kept for replay attacks."""
         self.compact = False
-        """Whether heartbeats travel in the compact form, as on a segment with a small MTU."""
+        """Whether heartbeats use the compact encoding, as on a segment with a small MTU."""
         self.without_clients: set[HostId] = set()
         """The hosts that client traffic does not reach."""
         self.claim_delay_us_max = 20 * MS
@@ -162,12 +159,12 @@ class Segment:
     # --- time -------------------------------------------------------------------------------------------------------
 
     def at(self, when_us: int, callback: Callable[[], None]) -> None:
-        """Do this at that time."""
+        """Schedule a callback at an absolute time."""
         self._count += 1
         heapq.heappush(self._queue, (when_us, self._count, callback))
 
     def run(self, until_us: int) -> None:
-        """Let everything happen up to that time."""
+        """Process all events up to this time."""
         queue = self._queue
         while queue and queue[0][0] <= until_us:
             self.now_us, _, callback = heapq.heappop(queue)
@@ -177,7 +174,7 @@ class Segment:
     # --- hosts ------------------------------------------------------------------------------------------------------
 
     def add(self, host: HostParameters, cluster: ClusterParameters, *, quorum: bool = True) -> SimHost:
-        """A host that starts now."""
+        """Add a host and start it now."""
         random = self.random
         sim_host = SimHost(
             host=host,
@@ -195,12 +192,12 @@ class Segment:
         return sim_host
 
     def _machine(self, host: HostParameters, cluster: ClusterParameters, quorum: bool) -> Convergence:
-        # A host counts on by itself whenever it loses its map, so lives are a good deal apart, as clocks are.
+        # A host increments its boot number whenever it loses its map. Space incarnations far apart, as clocks do.
         self._boots += 1_000
         return Convergence(cluster=cluster, host=host, host_code=0xC0DE00 + host.host, boot=self._boots, quorum=quorum)
 
     def restart(self, sim_host: SimHost, cluster: ClusterParameters, host: HostParameters, *, quorum: bool) -> None:
-        """A host that had crashed starts again."""
+        """Restart a crashed host."""
         sim_host.host = host
         sim_host.machine = self._machine(host, cluster, quorum)
         sim_host.alive, sim_host.paused = True, False
@@ -211,25 +208,25 @@ class Segment:
         self.post(sim_host, NlbTick())
 
     def crash(self, sim_host: SimHost) -> None:
-        """The machine is gone at once, with all connections."""
+        """Power off a host, dropping all its connections."""
         sim_host.alive = False
         sim_host.table = None
         self.connections = [each for each in self.connections if each.host != sim_host.host.host]
         self.check()
 
     def pause(self, sim_host: SimHost) -> None:
-        """The agent is not run any more; the filter goes on."""
+        """Pause the host process. The filter keeps running."""
         sim_host.paused = True
 
     def resume(self, sim_host: SimHost) -> None:
-        """The agent finds what has come in the meantime."""
+        """Resume the host process and deliver the buffered events."""
         sim_host.paused = False
         waiting, sim_host.inbox = sim_host.inbox, []
         for event in waiting or [NlbTick()]:
             self.post(sim_host, event)
 
     def post(self, sim_host: SimHost, event: NlbEvent) -> None:
-        """An event for a host's machine."""
+        """Deliver an event to a host's state machine."""
         if not sim_host.alive:
             return
         if sim_host.paused:
@@ -241,7 +238,7 @@ class Segment:
         self.perform(sim_host, sim_host.machine.handle(event, sim_host.clock(self.now_us)))
 
     def perform(self, sim_host: SimHost, actions: tuple[NlbAction, ...]) -> None:
-        """Do what a machine wants."""
+        """Perform the actions that a state machine returned."""
         changed = False
         for action in actions:
             match action:
@@ -264,7 +261,7 @@ class Segment:
         self._wake(sim_host)
 
     def _wake(self, sim_host: SimHost) -> None:
-        """At the deadline of the machine, and not again for a deadline that is later than one that is set already."""
+        """Schedule a tick at the state machine's deadline, unless an earlier one is already scheduled."""
         deadline_ms = sim_host.machine.deadline_ms
         if deadline_ms is None:
             return
@@ -290,13 +287,13 @@ class Segment:
         self.at(when_us, wake)
 
     def _poll_connections(self, sim_host: SimHost) -> None:
-        """Reports the connections of the filter from time to time."""
+        """Report the filter's connections periodically."""
         if sim_host.alive and not sim_host.paused and sim_host.table is not None:
             self.post(sim_host, self.report(sim_host))
         self.at(self.now_us + REPORT_MS * MS, lambda: self._poll_connections(sim_host))
 
     def report(self, sim_host: SimHost) -> ConnectionsReported:
-        """What the filter of a host says of its connections."""
+        """Return the connection report of a host's filter."""
         table = sim_host.table
         assert table is not None
         mine = [each for each in self.connections if each.host == sim_host.host.host]
@@ -318,7 +315,7 @@ class Segment:
         def arrive() -> None:
             target = self.sim_hosts.get(sent.to)
             if target is None or not target.alive:
-                # Nothing runs there. Whatever starts later has to send claims itself.
+                # Nothing runs on the target. A process that starts there later must send its own claims.
                 verdict = ClaimVerdict.UNREACHABLE
             elif target.paused:
                 verdict = ClaimVerdict.UNREACHABLE if target.filtering(self.now_us) is None else ClaimVerdict.RETRY
@@ -330,7 +327,7 @@ class Segment:
         self.at(self.now_us + self.random.randint(100, self.claim_delay_us_max), arrive)
 
     def send_client_traffic(self, every_us: int) -> None:
-        """From now on, tell the hosts that listen for clients that they have received some."""
+        """Report client traffic periodically to the hosts that poll for it."""
         for host, sim_host in self.sim_hosts.items():
             if host not in self.without_clients and not sim_host.paused and sim_host.machine.needs_client_polling:
                 self.post(sim_host, ClientTrafficSeen())
@@ -339,7 +336,7 @@ class Segment:
     # --- frames -----------------------------------------------------------------------------------------------------
 
     def broadcast(self, sim_host: SimHost, payload: bytes) -> None:
-        """A frame for all others."""
+        """Send a frame to all other hosts."""
         self.frames += 1
         self.sent.append(payload)
         del self.sent[:-400]
@@ -362,7 +359,7 @@ class Segment:
             self.at(self.now_us + delay_us, lambda: self.arrive(target, payload, f"h{source}"))
 
     def arrive(self, target: HostId, payload: bytes, source: str) -> None:
-        """A frame reaches a host, wherever it comes from."""
+        """Deliver a frame from any source to a host."""
         sim_host = self.sim_hosts[target]
         if not sim_host.alive:
             return
@@ -379,27 +376,27 @@ class Segment:
                 pass
 
     def cut(self, one: HostId, other: HostId, *, both_ways: bool = True) -> None:
-        """Nothing comes through from one host to another."""
+        """Cut the link from one host to another, by default in both directions."""
         self.links[one, other].cut = True
         if both_ways:
             self.links[other, one].cut = True
         self.healed_at_us.pop(frozenset({one, other}), None)
 
     def heal(self) -> None:
-        """Every link carries again."""
+        """Heal all links."""
         for (one, other), link in self.links.items():
             if link.cut:
                 link.cut = False
                 self.healed_at_us[frozenset({one, other})] = self.now_us
 
     def is_cut(self, one: HostId, other: HostId) -> bool:
-        """Whether some direction between two hosts is cut."""
+        """Return whether the link between two hosts is cut in either direction."""
         return self.links[one, other].cut or self.links[other, one].cut
 
     # --- clients ----------------------------------------------------------------------------------------------------
 
     def accepting_hosts(self, port: int, bucket: int) -> list[SimHost]:
-        """The hosts whose filters accept a new connection."""
+        """Return the hosts whose filters would accept a new connection."""
         found = []
         for sim_host in self.sim_hosts.values():
             table = sim_host.filtering(self.now_us)
@@ -411,7 +408,7 @@ class Segment:
         return found
 
     def connect(self, port: int, bucket: int, lasts_us: int) -> SimHost | None:
-        """A client opens a connection; the host that accepted it."""
+        """Open a client connection. Return the host that accepted it, or None."""
         accepting_hosts = self.accepting_hosts(port, bucket)
         if not accepting_hosts:
             return None
@@ -429,5 +426,5 @@ class Segment:
 
 @lru_cache(maxsize=512)
 def decode_frame(payload: bytes) -> MembershipHeartbeat | MapPart | HostName | FrameRefusal:
-    """What a payload means to every host of the cluster."""
+    """Decode a payload. The result is the same on every host, so it is cached."""
     return decode_any(payload, KEY, ADDRESS.packed)

@@ -1,4 +1,4 @@
-"""Random stories of load-balancing hosts: no promise is broken, and all of them end well."""
+"""Random load-balancing scenarios: no invariant is violated, and the hosts converge."""
 
 from __future__ import annotations
 
@@ -19,28 +19,26 @@ from tests.simulation.balancing.scenario import (
 SEEDS = range(20)
 RECEIVE_FAULT_SEEDS = range(3)
 QUICK_MUTATIONS = tuple(mutation.name for mutation in MUTATIONS if mutation.seeds_max <= 60)
-"""Those that are caught at once; ``python -m tests.simulation.balancing --mutations`` tries all."""
+"""The mutations that are detected within a few seeds. The option ``--mutations`` runs all of them."""
 
 
 def assert_passed(result: RunResult) -> None:
-    """Fail with the story in words unless it ended well."""
+    """Fail with the trace if the run violated an invariant."""
     assert not result.rule, "\n".join([f"seed {result.scenario.seed}: {result.scenario}", *result.trace])
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_random_story_breaks_no_promise_and_ends_well(seed: int) -> None:
-    """One taker, connections stay, service goes on, no traffic without quorum, and one map in the end."""
+def test_random_scenario_passes(seed: int) -> None:
     assert_passed(run_scenario(draw_scenario(seed)))
 
 
 @pytest.mark.parametrize("seed", range(FIRST_ARBITRATION_SEED, FIRST_ARBITRATION_SEED + 15))
-def test_lost_heartbeats_never_give_a_client_two_takers(seed: int) -> None:
+def test_lost_heartbeats_never_let_two_hosts_accept_a_client(seed: int) -> None:
     """The cluster network works throughout, so no cut of the segment excuses an overlap."""
     assert_passed(run_scenario(draw_scenario(seed)))
 
 
-def test_a_seed_tells_the_same_story() -> None:
-    """Nothing but the seed decides."""
+def test_seed_determines_the_run() -> None:
     one, two = run_scenario(draw_scenario(7)), run_scenario(draw_scenario(7))
 
     assert one == two
@@ -48,8 +46,8 @@ def test_a_seed_tells_the_same_story() -> None:
 
 
 @pytest.mark.parametrize("seed", RECEIVE_FAULT_SEEDS)
-def test_a_deaf_host_lets_the_others_serve_all(seed: int) -> None:
-    """On any segment: while one host hears nobody, the others have all buckets; when it hears, one map follows."""
+def test_other_hosts_serve_all_buckets_while_one_receives_nothing(seed: int) -> None:
+    """When the host receives frames again, all hosts converge on one map."""
     runner = ScenarioRunner(replace(draw_scenario(seed), cluster=True))
     segment, period_us = runner.segment, runner.scenario.period_ms * 1_000
     all_hosts = frozenset(runner.hosts)
@@ -73,19 +71,18 @@ def test_a_deaf_host_lets_the_others_serve_all(seed: int) -> None:
 
 
 @pytest.mark.parametrize("name", QUICK_MUTATIONS)
-def test_a_mutation_is_caught_and_its_story_ends_well_without_it(name: str) -> None:
-    """Whatever is taken away, the referee notices; the same story of the whole product ends well."""
+def test_mutation_is_detected_and_its_scenario_passes_without_it(name: str) -> None:
     caught = detect(mutation_named(name))
 
-    assert caught is not None, "the referee saw nothing"
+    assert caught is not None, "the mutation was not detected"
     assert_passed(run_scenario(caught.scenario))
 
 
-def test_the_seeds_draw_every_sort_of_segment() -> None:
-    """Small and large maps, with a cluster and without, on good networks and on bad ones."""
-    plots = [draw_scenario(seed) for seed in SEEDS]
+def test_seeds_cover_all_segment_configurations() -> None:
+    """The seeds include small and large maps, hosts with and without a cluster, and every loss rate."""
+    scenarios = [draw_scenario(seed) for seed in SEEDS]
 
-    assert {scenario.hosts for scenario in plots} == {2, 3, 4, 5}
-    assert {scenario.buckets for scenario in plots} == {60, 960}
-    assert {scenario.cluster for scenario in plots} == {False, True}
-    assert {scenario.loss for scenario in plots} == {0.0, 0.02, 0.1, 0.3}
+    assert {scenario.hosts for scenario in scenarios} == {2, 3, 4, 5}
+    assert {scenario.buckets for scenario in scenarios} == {60, 960}
+    assert {scenario.cluster for scenario in scenarios} == {False, True}
+    assert {scenario.loss for scenario in scenarios} == {0.0, 0.02, 0.1, 0.3}

@@ -1,8 +1,8 @@
-"""Administrators: they give one command after another, on whatever node answers, and never wait for fair weather.
+"""Simulated administrators, who send commands one after another to any running node, even during faults.
 
-A *script* is a generator of updates; what it gets back is the refusal of each (None: done). An answer that does not
-come, or comes as "unknown", is asked for again with the same request, perhaps on another node; so every script also
-tries the rule that a request takes effect once.
+A *script* is a generator that yields updates and receives the refusal of each (None on success). If the reply is
+missing or the outcome is unknown, the same request is sent again, possibly to another node. Every script therefore also
+tests that a request is applied only once.
 """
 
 from __future__ import annotations
@@ -42,17 +42,17 @@ from clussvc.model.states import MoveCause
 from tests.simulation.world import World, new_resource
 
 REPLY_TIMEOUT_MS = 11_000
-"""How long somebody waits for an answer; the service itself gives up earlier."""
+"""How long an administrator waits for a reply. The service's own timeout is shorter."""
 
 ATTEMPTS_MAX = 4
 RECOVERY_ATTEMPTS_MAX = 60
-"""Of one who wants everything to run in the end: a quorum disk may be away for longer than a few attempts take."""
+"""The limit during final recovery, when a quorum disk may be unavailable for longer than a few attempts take."""
 
 Script = Generator[Update, Report | None, None]
 
 
 class Administrator:
-    """Runs scripts in a world."""
+    """A runner of administrator scripts."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -60,7 +60,7 @@ class Administrator:
         self.attempts_max = ATTEMPTS_MAX
 
     def run(self, script: Script, *, then: Callable[[], None] = lambda: None) -> None:
-        """Begin a script; its commands follow as the answers come."""
+        """Start a script. Each command is sent when the previous one has been answered."""
         self.under_way += 1
         self._next(script, None, then)
 
@@ -90,12 +90,14 @@ class Administrator:
         awake = [machine.name for machine in world.nodes.values() if machine.awake]
         if awake:
             world.command(update, on=world.random.choice(awake), request=request, then=on_reply)
-        world.scheduler.later(REPLY_TIMEOUT_MS, lambda: on_reply(outcome_unknown("nobody answered")))
+        world.scheduler.later(REPLY_TIMEOUT_MS, lambda: on_reply(outcome_unknown("no node answered")))
 
 
 def create_group(world: World, name: str, size: int, *, separate_monitors: bool = False) -> Script:
-    """A group whose resources form a chain with a branch, brought online; every other one in a monitor of its own if
-    that is wanted."""
+    """Create a group with a random dependency tree and bring it online.
+
+    With ``separate_monitors``, every second resource has its own monitor.
+    """
     group = GroupId(f"g-{name}")
     if (yield CreateGroup(group=group, name=name)) is not None:
         return
@@ -111,7 +113,9 @@ def create_group(world: World, name: str, size: int, *, separate_monitors: bool 
 
 
 def create_parallel_group(world: World, name: str, size: int, max_instances: int) -> Script:
-    """A group that is parallel from its first resource on; its first owner has to let it go before."""
+    """Create a parallel group and bring it online. It becomes parallel before it gets its first resource, which
+    requires its first owner to release it.
+    """
     group = GroupId(f"g-{name}")
     if (yield CreateGroup(group=group, name=name)) is not None:
         return
@@ -130,7 +134,9 @@ def create_parallel_group(world: World, name: str, size: int, max_instances: int
 
 
 def change_instances(rng: Random, world: World, group: GroupId) -> Script:
-    """Something that people do with a parallel group: more or fewer instances, other nodes, one node, and back."""
+    """Make a random change to a parallel group: its limit, its type, its owners, or the node or state of an
+    instance.
+    """
     instances = [each.id for each in world.config.instances_of(group)]
     resources = list(world.config.resources_of(group))
     what = rng.choice(["limit", "limit", "move", "move", "type", "owners", "one"])
@@ -155,29 +161,29 @@ def change_instances(rng: Random, world: World, group: GroupId) -> Script:
 
 
 def create_fence_device(name: str, node: NodeId, order: int = 100) -> Script:
-    """One more device that switches a node off."""
+    """Add a fence device for a node."""
     yield CreateFenceDevice(
         device=FenceDeviceId(name), name=name, node=node, agent="fence_sim", common={"Order": order}
     )
 
 
 def require_fencing(required: int) -> Script:
-    """Whether a silent node counts as down before it was fenced."""
+    """Set whether an unreachable node must be fenced before it counts as down."""
     yield SetClusterProperties(common={"FencingRequired": required})
 
 
 def change_profile(name: str) -> Script:
-    """Another timing profile for the running cluster."""
+    """Change the timing profile of the running cluster."""
     yield SetClusterProperties(common={"TimingProfile": name}, quicker=True)
 
 
 def change_disk_lease(hold_ms: int) -> Script:
-    """For how long at a time the owner holds the quorum disk; -1: as the timing profile says."""
+    """Set the duration of the disk lease. -1 selects the timing profile's default."""
     yield SetQuorum(hold_ms=hold_ms)
 
 
 def delete_group(world: World, group: GroupId) -> Script:
-    """Offline first, as it must be; refused while it is not."""
+    """Take a group offline and delete it. The deletion is refused while the group is not yet offline."""
     yield OfflineGroup(group=group)
     for resource in list(world.config.resources_of(group)):
         yield DeleteResource(resource=resource.id)
@@ -185,7 +191,9 @@ def delete_group(world: World, group: GroupId) -> Script:
 
 
 def change_group(world: World, group: GroupId, nodes: list[NodeId]) -> Script:
-    """Properties, preferred owners, another resource, one less, a move of a resource."""
+    """Change a group's properties, preferred owners and name, and add a resource that is then moved, failed
+    or deleted.
+    """
     rng = world.random
     yield SetPreferredOwners(group=group, nodes=tuple(rng.sample(nodes, rng.randint(0, len(nodes)))))
     yield SetGroupProperties(group=group, common={"AutoFailbackType": rng.randrange(2), "Description": "changed"})
@@ -206,38 +214,38 @@ def change_group(world: World, group: GroupId, nodes: list[NodeId]) -> Script:
 
 
 def move_group(group: GroupId, to: NodeId | None) -> Script:
-    """To a node, or to wherever the cluster likes."""
+    """Move a group to a node, or let the cluster choose one."""
     yield MoveGroup(group=group, to=to, cause=MoveCause.ADMIN, because="an administrator asked for it")
 
 
 def offline_and_online(group: GroupId) -> Script:
-    """Both at once, so that the one catches up with the other."""
+    """Take a group offline and immediately online again, so that the two operations overlap."""
     yield OfflineGroup(group=group)
     yield OnlineGroup(group=group)
 
 
 def online(groups: list[GroupId]) -> Script:
-    """Bring everything online."""
+    """Bring the groups online."""
     for group in groups:
         yield OnlineGroup(group=group)
 
 
 def pause(node: NodeId) -> Script:
-    """No more groups for this node."""
+    """Pause a node, so that it gets no more groups."""
     yield PauseNode(node=node)
 
 
 def resume(nodes: list[NodeId]) -> Script:
-    """End of all pauses."""
+    """Resume the nodes."""
     for node in nodes:
         yield ResumeNode(node=node)
 
 
 def stop_node(node: NodeId) -> Script:
-    """Ask a node to hand over and end."""
+    """Request that a node hand over its groups and stop."""
     yield StopNode(node=node)
 
 
 def evict_node(node: NodeId) -> Script:
-    """Refused while it is up."""
+    """Evict a node. This is refused while the node is up."""
     yield EvictNode(node=node)

@@ -1,9 +1,9 @@
-"""What a machine can do in truth: which streams lead from it, and whether its disk takes writes.
+"""Node health in the simulator: the true reachability of each machine, and whether its disk accepts writes.
 
-The services are told of it as their watchers see it (AbilitiesSeen), a while later. The referee asks as well, for the
-rule *fitness*: a node that is heard, but that no stream reaches, or that cannot write, while others are a healthy
-cluster without it, soon runs nothing, and soon is not up by the log either, so that its groups can go elsewhere; nor is
-it admitted.
+The services receive this as HealthProbed events, with the delay of a real watcher. This module also checks the
+invariant *node health*. It applies to a node whose heartbeats arrive but that no stream reaches or that cannot write,
+while the other nodes form a healthy cluster. Such a node must soon run nothing, must soon be down in the log so that
+its groups can move, and must not be admitted.
 """
 
 from __future__ import annotations
@@ -22,20 +22,20 @@ if TYPE_CHECKING:
     from tests.simulation.world import World
 
 PROBE_INTERVAL_MS = 250
-"""How often the watcher of the service looks."""
+"""The polling interval of the service's health watcher."""
 UNREACHABLE_MS = 1_000
-"""A connection that is made anew within this time is no news."""
+"""A connection that is re-established within this time is not reported."""
 STUCK_MS = 5_000
-"""The same for a write that does not end."""
+"""A write that completes within this time is not reported as stuck."""
 DETECTION_SLACK_MS = 3_500
-"""How much later than necessary a node may let go: its watcher looks, TCP gives a connection up, messages are late."""
+"""Tolerance for a node to release its groups. It covers polling, the TCP timeout and delayed messages."""
 
 ADMISSION_SLACK_MS = 2_000
-"""Who asked while it could act may be admitted so much later."""
+"""A node that requested admission while it was healthy may still be admitted this much later."""
 
 
 class HealthWatchers:
-    """Of all machines of a world."""
+    """The health watchers of all machines in a world."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -43,20 +43,20 @@ class HealthWatchers:
         self._stalled_us: dict[NodeId, int] = {}
         self._reported: dict[NodeId, tuple[int, HealthProbe]] = {}
         self._unhealthy_us: dict[NodeId, int] = {}
-        """Since when a machine can do nothing for the cluster, which does without it."""
+        """Since when each machine has been unhealthy while the others form a cluster without it."""
         self._running_unhealthy_us: dict[NodeId, int] = {}
-        """The same while its service runs."""
+        """Since when each such machine has also had a running service."""
         self._stalled_last_us: dict[NodeId, int] = {}
-        """When a machine stood still last."""
+        """When each machine was last stalled."""
         self._incarnations: dict[NodeId, int] = {}
-        """What the log said of it a moment later."""
+        """The incarnation that the log showed for each machine shortly after it became unhealthy."""
 
     def start(self) -> None:
-        """Look from now on."""
+        """Start polling."""
         self._world.scheduler.later(PROBE_INTERVAL_MS, self._poll)
 
     def at_start(self, machine: Machine) -> HealthProbe:
-        """What a service finds out before its core begins."""
+        """Return the probe result that a service obtains before its core starts."""
         probe = HealthProbe(unwritable=self._unwritable(machine))
         self._reported[machine.id] = machine.boots, probe
         return probe
@@ -90,7 +90,7 @@ class HealthWatchers:
     def _unwritable(machine: Machine) -> str:
         return "no space left on device" if machine.disk.full else ""
 
-    # --- the rule ---------------------------------------------------------------------------------------------------
+    # --- the invariant ------------------------------------------------------------------------------------------------
 
     def _check(self, machine: Machine) -> None:
         if not self._should_withdraw(machine):
@@ -104,25 +104,27 @@ class HealthWatchers:
         if stalled:
             self._stalled_last_us[machine.id] = now_us
             self._incarnations.pop(machine.id, None)
-        # Who stood still cannot know yet what has become of its connections.
+        # A node that was stalled cannot know the state of its connections yet.
         running_ms = min(passed_ms, (now_us - self._stalled_last_us.get(machine.id, 0)) // 1000)
         if member is None or running_ms < ADMISSION_SLACK_MS:
             self._running_unhealthy_us.pop(machine.id, None)
             return
         if member.incarnation != self._incarnations.setdefault(machine.id, member.incarnation):
-            raise Violation("fitness", f"n{machine.id} was admitted {passed_ms} ms after it could act last")
+            raise Violation("node health", f"n{machine.id} was admitted {passed_ms} ms after it became unhealthy")
         passed_ms = ADMISSION_SLACK_MS + (now_us - self._running_unhealthy_us.setdefault(machine.id, now_us)) // 1000
         limit_ms = (
             withdraw_after_ms(timing) + timing.release_budget_ms + DETECTION_SLACK_MS + 3 * timing.heartbeat_interval_ms
         )
         if passed_ms > limit_ms and machine.running:
             running = ", ".join(sorted(machine.running))
-            raise Violation("fitness", f"n{machine.id} still runs {running} {passed_ms} ms after it could act last")
+            raise Violation(
+                "node health", f"n{machine.id} still runs {running} {passed_ms} ms after it became unhealthy"
+            )
         if passed_ms > limit_ms + timing.silence_ms() + DETECTION_SLACK_MS and member.up:
-            raise Violation("fitness", f"n{machine.id} is up by the log {passed_ms} ms after it could act last")
+            raise Violation("node health", f"n{machine.id} is up in the log {passed_ms} ms after it became unhealthy")
 
     def _should_withdraw(self, machine: Machine) -> bool:
-        """Whether others are a cluster without the machine, which can do nothing for them, but may be heard."""
+        """Return whether the machine is unhealthy but may still send heartbeats, while the others form a cluster."""
         world, network = self._world, self._world.network
         leader = world.leader
         if not (network.closed or machine.disk.full) or leader is None or leader == machine.id:
@@ -131,7 +133,7 @@ class HealthWatchers:
             return False
         config, known = world.config, machine.config
         if known is None or (known.voters, known.timing, known.quorum) != (config.voters, config.timing, config.quorum):
-            # It judges by what it has read last.
+            # The machine decides by the configuration that it read last.
             return False
         healthy = {
             other.id
@@ -143,7 +145,7 @@ class HealthWatchers:
         return machine.disk.full or not any(network.connected(machine.id, other) for other in healthy)
 
     def _is_healthy(self, other: Machine, machine: Machine, leader: NodeId) -> bool:
-        """Whether it follows the log of that leader, can write, and hears the machine and is heard by it."""
+        """Return whether ``other`` is connected to the leader, can write, and exchanges heartbeats with the machine."""
         network, now_us = self._world.network, self._world.scheduler.now_us
         return (
             other.awake

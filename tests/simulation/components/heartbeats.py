@@ -1,7 +1,7 @@
-"""The heartbeats of one simulated service: the compiled core of the product, driven by the virtual clock.
+"""Heartbeats of a simulated service: the product's native heartbeat code, driven by the virtual clock.
 
-In the service a native thread drives it. It goes on while the core's thread is stalled, and stands still with the
-process; so does this.
+Like the service's native heartbeat thread, it keeps running while the core's thread is stalled, and stops when the
+whole process is frozen.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ from clussvc.native import Heartbeats
 from tests.simulation.components.scheduler import MachineClock, Scheduler
 
 DATAGRAMS_WAITING_MAX = 200
-"""What a socket keeps for a process that does not read."""
+"""The number of datagrams that a socket buffers for a process that does not read."""
 
 KEY = b"one for everyone"
 
 
 class SimHeartbeats:
-    """Of one boot of a service."""
+    """The heartbeat sender and receiver of one boot of a service."""
 
     def __init__(
         self,
@@ -39,8 +39,9 @@ class SimHeartbeats:
         heard: Callable[[NodeId, int, int], None],
         sent: int = 0,
     ) -> None:
-        """``awake``: whether the process runs; ``send`` to everybody; ``news`` wakes the core; ``heard`` tells the
-        referee of a heartbeat that was accepted: sender, boot, and when it was sent."""
+        """``awake`` returns whether the process runs, and ``send`` sends to all peers. ``heard`` reports an accepted
+        heartbeat to the checker, with its sender, boot and send time.
+        """
         self._native = Heartbeats(node, boot, KEY, level=LEVEL_MAX, sent=sent)
         self._clock = clock
         self._scheduler = scheduler
@@ -56,16 +57,15 @@ class SimHeartbeats:
         self._waiting: deque[tuple[bytes, NodeId, int, int | None, int]] = deque()
 
     def end(self) -> None:
-        """The process is gone."""
+        """Stop, because the process has exited."""
         self._ended = True
         self._waiting.clear()
 
     def set_peers(self, peers: tuple[NodeId, ...]) -> None:
-        """Who the others are."""
         self._native.set_peers(peers, self._clock.now_ms)
 
     def set_payload(self, action: SendHeartbeats) -> None:
-        """The core lives."""
+        """Set the heartbeat payload and extend its validity."""
         if self._watched != (action.watched, action.watch_ms):
             self._watched = action.watched, action.watch_ms
             self._native.watch(action.watched, action.watch_ms)
@@ -87,15 +87,15 @@ class SimHeartbeats:
             self._send()
 
     def compose_will(self, incarnation: int) -> bytes:
-        """What may be sent when this boot is over."""
+        """Return the last will, which may be sent when this boot is over."""
         return self._native.compose_will(incarnation)
 
     def take(self) -> tuple[ReceivedHeartbeat, ...]:
-        """What was heard since the last call."""
+        """Return the heartbeats received since the last call."""
         return tuple([parse_heartbeat(entry) for entry in self._native.take()])
 
     def heard_on(self, networks: int, lost_ms: int) -> frozenset[tuple[NodeId, int]]:
-        """Who was heard where within that time, as the watcher of the service has it."""
+        """Return the (node, network) pairs with a heartbeat within ``lost_ms``, as the interface watcher does."""
         return frozenset(
             (NodeId(node), network)
             for node, ages in self._native.ages(self._clock.now_ms).items()
@@ -124,7 +124,9 @@ class SimHeartbeats:
     # --- receiving --------------------------------------------------------------------------------------------------
 
     def arrive(self, data: bytes, sender: NodeId, boot: int, sent_us: int | None, network: int = 0) -> None:
-        """A datagram reaches the socket on that network; a will was not sent by the service, and has no time."""
+        """Receive a datagram on a network. ``sent_us`` is None for a last will, which the service does not
+        send itself.
+        """
         if self._ended:
             return
         if not self._awake():
@@ -140,7 +142,7 @@ class SimHeartbeats:
             self._wake_core()
 
     def resume(self) -> None:
-        """The process runs again: what has waited is read, and the timer rings; nothing yet if the machine stands."""
+        """Process the buffered datagrams and send a heartbeat. Does nothing while the machine is suspended."""
         while self._waiting and self._awake():
             self.arrive(*self._waiting.popleft())
         if not self._ended and self._awake():

@@ -1,7 +1,7 @@
-"""A machine's disk: what is written, what of it is durable, and what a loss of power leaves.
+"""Simulated local disk: written data, durable data, and what survives a power failure.
 
-The journal lives in memory, since it is written all the time. Snapshots are real files in a folder of the story, since
-the library itself moves them about.
+The journal is kept in memory because it is written constantly. Snapshots are real files in the run's temporary
+directory, because PySyncObj renames them itself.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ from clussvc.consensus.raft.persistence.storage import AppendFile
 
 @dataclass(frozen=True, slots=True)
 class DiskCopy:
-    """What is on a disk at some moment."""
+    """The contents of a disk at one moment."""
 
     journals: dict[Path, bytes]
     files: dict[Path, bytes]
 
 
 class Disk:
-    """Implements the Storage port of the log for one machine."""
+    """The Raft log's Storage port for one machine."""
 
     def __init__(self, directory: Path, rng: random.Random, now_us: Callable[[], int]) -> None:
         self.directory = directory
@@ -36,13 +36,13 @@ class Disk:
         self._durable: dict[Path, int] = {}
         self._snapshot_names: dict[Path, bytes | None] = {}
         self.full = False
-        """Every write fails; what is there can be read and synced."""
+        """Whether every write fails. Existing data can still be read and synced."""
         self.writes_left: int | None = None
-        """The power goes off at the write after these; None: it does not."""
+        """The number of writes that succeed before the power fails. None means no limit."""
         self.stalled_until_us = -1
-        """Syncs that are asked for before that time are done only then."""
+        """Syncs requested before this time complete only then."""
         self._not_yet: list[tuple[int, Path, int]] = []
-        """Syncs that a stall holds up: when they are done, and how much of the file is durable before."""
+        """Syncs delayed by a stall: completion time, file, and the number of bytes that are durable until then."""
 
     def _operate(self) -> None:
         if self.full:
@@ -55,20 +55,17 @@ class Disk:
     # --- the Storage port -------------------------------------------------------------------------------------------
 
     def read(self, path: Path) -> bytes | None:
-        """See Storage."""
         if path in self._journals:
             return bytes(self._journals[path])
         return path.read_bytes() if path.exists() else None
 
     def append_to(self, path: Path, size: int) -> AppendFile:
-        """See Storage."""
         del self._journals[path][size:]
         self._durable[path] = size
         self._not_yet = [waiting for waiting in self._not_yet if waiting[1] != path]
         return _JournalFile(self, path)
 
     def write_synced(self, path: Path, data: bytes) -> None:
-        """See Storage."""
         self._operate()
         if path.name.startswith(JOURNAL_NAME):
             self._journals[path] = bytearray(data)
@@ -77,27 +74,24 @@ class Disk:
             path.write_bytes(data)
 
     def replace(self, path: Path, data: bytes) -> None:
-        """See Storage."""
         self.sync_directory(path.parent)
         self.write_synced(path, data)
         self.sync_directory(path.parent)
 
     def sync_file(self, path: Path) -> None:
-        """See Storage."""
         if path in self._journals:
             if self._now_us() < self.stalled_until_us:
                 self._not_yet.append((self.stalled_until_us, path, self._durable.get(path, 0)))
             self._durable[path] = len(self._journals[path])
 
     def sync_directory(self, directory: Path) -> None:
-        """See Storage."""
         snapshot = directory / SNAPSHOT_NAME
         self._snapshot_names[snapshot] = snapshot.read_bytes() if snapshot.exists() else None
 
-    # --- what the journal file does ---------------------------------------------------------------------------------
+    # --- journal file operations --------------------------------------------------------------------------------------
 
     def append(self, path: Path, data: bytes) -> None:
-        """Write at the end; a write that fails may have been done in part."""
+        """Append to a file. A failed write may be partly done."""
         try:
             self._operate()
         except OSError:
@@ -108,7 +102,7 @@ class Disk:
     # --- faults -----------------------------------------------------------------------------------------------------
 
     def lose_power(self) -> None:
-        """Leave what a loss of power leaves: what was synced, a torn rest, and perhaps not the newest names."""
+        """Simulate a power failure: keep synced data and a torn tail, and possibly lose the newest renames."""
         for done_us, path, durable in self._not_yet:
             if done_us > self._now_us():
                 self._durable[path] = min(self._durable[path], durable)
@@ -119,7 +113,7 @@ class Disk:
             lost = len(content) - kept
             del content[kept:]
             if lost and self._rng.random() < 0.3:
-                # The file had grown already, its last blocks had not arrived.
+                # The file had already grown, but its last blocks were not written.
                 content += bytes(self._rng.randint(1, lost))
             self._durable[path] = len(content)
         for path, before in self._snapshot_names.items():
@@ -131,7 +125,7 @@ class Disk:
         self.writes_left = None
 
     def copy(self) -> DiskCopy:
-        """What a loss of power at this moment certainly leaves."""
+        """Return the data that would certainly survive a power failure now."""
         journals = {path: bytes(content[: self._durable.get(path, 0)]) for path, content in self._journals.items()}
         waiting = {path: durable for done_us, path, durable in reversed(self._not_yet) if done_us > self._now_us()}
         journals |= {path: journals[path][:durable] for path, durable in waiting.items()}
@@ -139,7 +133,7 @@ class Disk:
         return DiskCopy(journals, files)
 
     def revert(self, copy: DiskCopy) -> None:
-        """Have the disk be what it was."""
+        """Revert the disk to a copy."""
         self.erase()
         for path, content in copy.files.items():
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -150,7 +144,7 @@ class Disk:
             self._durable[path] = len(journal)
 
     def erase(self) -> None:
-        """Forget everything, as a machine that is set up anew."""
+        """Erase everything, as when a machine is reinstalled."""
         self._journals.clear()
         self._durable.clear()
         self._not_yet.clear()
@@ -159,7 +153,7 @@ class Disk:
             shutil.rmtree(self.directory)
 
     def erase_directory(self, directory: Path) -> None:
-        """Forget what is in one folder."""
+        """Erase the contents of one directory."""
         for known in (self._journals, self._durable, self._snapshot_names):
             for path in [path for path in known if path.parent == directory]:
                 del known[path]
@@ -180,4 +174,4 @@ class _JournalFile:
         self._disk.sync_file(self._path)
 
     def close(self) -> None:
-        """Nothing is held open."""
+        """Do nothing: no real file is open."""

@@ -1,4 +1,4 @@
-"""One simulated machine: clocks, disk, resource monitors, and the service, which may run, stand still or be gone."""
+"""Simulated machine: clocks, disk, resource monitors, and a service that may be running, frozen or dead."""
 
 from __future__ import annotations
 
@@ -18,8 +18,11 @@ from tests.simulation.components.scheduler import MachineClock
 
 @dataclass
 class Machine:
-    """One machine. ``generation`` is raised whenever the service process ends: what an earlier one waited for never
-    arrives; ``power`` whenever the machine does."""
+    """The state of one machine.
+
+    ``generation`` is incremented when the service process exits, so that events for an earlier process are dropped.
+    ``power`` is incremented when the machine loses power.
+    """
 
     id: NodeId
     addresses: tuple[str, ...]
@@ -30,54 +33,54 @@ class Machine:
     power: int = 0
     core: NodeCore | None = None
     frozen: bool = False
-    """The service process is stopped by a signal."""
+    """Whether the service process is stopped by a signal."""
     suspended: bool = False
-    """The whole machine stands still, as a virtual machine that is paused; its clock runs on."""
+    """Whether the whole machine is suspended, like a paused virtual machine. Its clock keeps running."""
     stalled_until_us: int = -1
-    """The core's thread gets no time until then; the other threads of the service do."""
+    """Until this time the core's thread gets no processor time. The service's other threads keep running."""
     excused_until_us: int = -1
-    """Something beyond the assumptions has just ended; its monitors have until then to notice."""
+    """After a fault outside the safety assumptions has ended, the monitors have until this time to react."""
     monitors: dict[str, SimMonitor] = field(default_factory=dict)
     occupied: set[str] = field(default_factory=set)
-    """The monitors of which something may run, as marked in their folders."""
+    """The monitors that may run something, as marked in their directories."""
     last_will: tuple[int, bytes] | None = None
-    """What the last monitor sends when the service is dead, and of which incarnation."""
+    """The incarnation and the datagram that the last monitor sends when the service is dead."""
     peer_progress: PeerProgress = field(default_factory=PeerProgress)
     heartbeats: SimHeartbeats | None = None
-    """The heartbeats of its service; they go on while the core is stalled."""
+    """The service's heartbeats, which continue while the core is stalled."""
     links_down: set[int] = field(default_factory=set)
-    """The networks of which its cable is pulled."""
+    """The networks whose cable is unplugged."""
     seen: InterfacesChanged | None = None
-    """What the watcher of interfaces told last."""
+    """The last report of the interface watcher."""
     internal: tuple[int, ...] | None = None
-    """On which networks its service sends heartbeats; None: on all."""
+    """The networks on which the service sends heartbeats. None means all."""
     inbox: deque[Event] = field(default_factory=deque)
     draining: bool = False
     stored: list[tuple[int, Config]] = field(default_factory=list)
-    """What the configuration database holds, newest last; a crash may lose the newest."""
+    """The contents of the configuration database, newest last. A crash may lose the newest."""
     reverted: bool = False
-    """Its disk was put back to an earlier moment, and it does not have everything again."""
+    """Whether the disk was reverted to a snapshot and the node has not caught up yet."""
     forked: bool = False
-    """It has used a private copy of the quorum disk, and has a history that the referee does not follow."""
+    """Whether the machine has used a private copy of the quorum disk. The checker does not track that history."""
     wiped: bool = False
-    """Its data were removed; it is no member any more."""
+    """Whether the machine's data were removed after its eviction."""
     tick_us: int = -1
     tick_of: int = -1
-    """When the next tick comes, and for which generation; -1: none is scheduled."""
+    """The time of the next tick and the generation that it is for; -1 if none is scheduled."""
     last_config: Config | None = None
-    """What the service has read from the log, also after its end."""
+    """The last configuration that the service read. It is kept after the service exits."""
 
     def __hash__(self) -> int:
         return hash(self.id)
 
     @property
     def name(self) -> str:
-        """n1, n2, ..."""
+        """The node name: n1, n2, and so on."""
         return f"n{self.id}"
 
     @property
     def alive(self) -> bool:
-        """Whether the service process exists; it may stand still."""
+        """Whether the service process exists. It may be frozen."""
         return self.core is not None
 
     @property
@@ -85,23 +88,23 @@ class Machine:
         """Whether the service process runs."""
         return self.core is not None and not self.frozen and not self.suspended
 
-    # --- what the referee sees --------------------------------------------------------------------------------------
+    # --- ObservedMachine ----------------------------------------------------------------------------------------------
 
     @property
     def config(self) -> Config | None:
-        """What its service has read from the log."""
+        """The configuration that the service has read from the log."""
         return self.core.config if self.core is not None else self.last_config
 
     @property
     def excused(self) -> bool:
-        """Whether something beyond the assumptions happens to it, or has just ended."""
+        """Whether a fault outside the safety assumptions affects the machine or has just ended."""
         return self.forked or self.suspended or self.unwatched or self.excused_until_us > self.clock.world_us
 
     @property
     def unwatched(self) -> bool:
-        """Whether resources run while neither the service does, nor their monitor.
+        """Whether resources run while neither the service nor their monitor does.
 
-        Only a watchdog of the hardware ends that, and the simulated machines have none.
+        Only a hardware watchdog ends this state, and simulated machines have none.
         """
         deciding = self.awake and self.stalled_until_us <= self.clock.world_us
         return not deciding and any(
@@ -110,18 +113,16 @@ class Machine:
 
     @property
     def running(self) -> dict[ResourceId, int]:
-        """All that runs on the machine, in whatever monitor, with its epoch."""
+        """Return all running resources with their epochs."""
         return {resource: epoch for monitor in self.monitors.values() for resource, epoch in monitor.running.items()}
 
     def all_running(self) -> dict[ResourceId, int]:
-        """See Watched."""
         return self.running
 
     def all_online(self) -> set[ResourceId]:
-        """See Watched."""
         return {resource for monitor in self.monitors.values() for resource in monitor.online()}
 
     @property
     def busy(self) -> set[ResourceId]:
-        """Everything with a transition under way."""
+        """The resources with a transition in progress."""
         return {resource for monitor in self.monitors.values() for resource in monitor.busy}

@@ -1,7 +1,8 @@
-"""Simulated resource monitors: what runs on a machine, under which epoch and lease, and everything that can go wrong.
+"""Simulated resource monitors: the resources that run on a machine, their epochs and lease, and their faults.
 
-A monitor does what ``clussvc/resources/monitor`` does: it refuses old epochs and starts without a lease, has a deadman,
-and answers every command. Its resources may fail to start, to stop, or to die; it may hang, be stopped, or be killed.
+Like ``clussvc/resources/monitor``, a simulated monitor refuses old epochs and starts without a lease, has a deadman,
+and answers every command. Its resources may fail to start, to stop, or to be killed. The monitor itself may hang, be
+frozen, or be killed.
 """
 
 from __future__ import annotations
@@ -34,33 +35,33 @@ from clussvc.model.states import ResourceState
 from tests.simulation.components.scheduler import MachineClock, Scheduler
 
 CLEANUP_MS = (500, 3_000)
-"""What a dead monitor has left of some resources takes so long to undo."""
+"""The time that it takes to clean up some of the resources that a dead monitor has left."""
 
 
 def _has_slow_cleanup(resource: ResourceId, epoch: int) -> bool:
-    """One in three; told from the names, so that no other chance of the story changes."""
+    """Return True for one in three. A hash is used so that the run's random sequence is not affected."""
     return zlib.crc32(f"{resource}/{epoch}".encode()) % 3 == 0
 
 
 @dataclass
 class Behaviour:
-    """How resources behave, everywhere or on some nodes. Times are ranges in milliseconds."""
+    """The behaviour of resources, on all nodes or on some. Times are ranges in milliseconds."""
 
     start_ms: tuple[float, float] = (5, 60)
     stop_ms: tuple[float, float] = (5, 40)
     terminate_ms: tuple[float, float] = (1, 50)
     fails: dict[ResourceId, set[NodeId]] = field(default_factory=dict)
-    """They do not start on these nodes."""
+    """Resources that fail to start on the given nodes."""
     dead: set[ResourceId] = field(default_factory=set)
-    """They start nowhere."""
+    """Resources that fail to start on every node."""
     starved: set[ResourceId] = field(default_factory=set)
-    """They start nowhere either, since something is away that they all need, and that is no part of the cluster."""
+    """Resources that fail to start on every node because a shared external dependency is unavailable."""
     stuck: set[ResourceId] = field(default_factory=set)
-    """They do not stop when asked; they have to be terminated."""
+    """Resources that ignore a stop request and must be terminated."""
     unkillable: set[ResourceId] = field(default_factory=set)
-    """They cannot even be terminated; only the end of the machine ends them."""
+    """Resources that cannot be terminated. Only powering off the machine stops them."""
     answered: Callable[[NodeId, SyncSetAnswered], None] = lambda node, answer: None
-    """What leads copies hears the log."""
+    """The callback that delivers the log's answer to the primary of a replicated service."""
 
     def starts(self, resource: ResourceId, node: NodeId) -> bool:
         """Whether a start succeeds."""
@@ -69,8 +70,11 @@ class Behaviour:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MonitorEnvironment:
-    """What a monitor finds around it. ``started`` is asked before something begins to run; ``changed`` told after
-    something ended; ``report`` brings a report to the service, if that still is the one the monitor belongs to."""
+    """A monitor's connections to the simulation.
+
+    ``starting`` is called before a resource starts. ``report`` delivers a report to the service, if the process that
+    the monitor belongs to still exists.
+    """
 
     node: NodeId
     clock: MachineClock
@@ -80,10 +84,10 @@ class MonitorEnvironment:
     starting: Callable[[str, ResourceId, int], None]
     report: Callable[[str, MonitorReport], None]
     fence: Callable[[str], None]
-    """Ends the machine; the monitor does it when what it runs does not end within the release budget."""
+    """Self-fences the machine. Called when resources do not stop within the release budget."""
     budget_ms: Callable[[], int]
     emptied: Callable[[str], None]
-    """Its service is gone, and it has terminated everything."""
+    """Called when the service is gone and the monitor has terminated everything."""
 
 
 class SimMonitor:
@@ -93,60 +97,60 @@ class SimMonitor:
         self.name = name
         self._environment = environment
         self.running: dict[ResourceId, int] = {}
-        """What runs, or may, with the epoch it was started under."""
+        """The resources that run or may run, with the epoch under which each was started."""
         self.busy: dict[ResourceId, int] = {}
-        """The number of the transition under way."""
+        """For each resource in transition, the number of that transition."""
         self.lease_until_ms = -1
         self.budget_ms = environment.budget_ms()
         self.opened: dict[ResourceId, GroupId] = {}
         self.epochs: dict[GroupId, int] = {}
-        """The newest epoch seen of each group; commands of older ones are refused."""
+        """The newest epoch seen for each group. Commands with older epochs are refused."""
         self.hangs = False
-        """TerminateEverything is not obeyed; the deadman still terminates at the end of the lease."""
+        """Whether TerminateEverything is ignored. The deadman still fires when the lease expires."""
         self.frozen = False
-        """The process is stopped by a signal; what it started runs on."""
+        """Whether the process is stopped by a signal. Its resources keep running."""
         self.dead = False
-        """The process is gone; what it started may run on until its successor has cleaned up."""
+        """Whether the process is gone. Its resources may keep running until its successor has cleaned up."""
         self._waiting: list[MonitorCommand] = []
         self._hung: list[MonitorCommand] = []
         self._terminations: list[Callable[[tuple[ResourceId, ...]], None]] = []
-        """Ends of everything that are under way or wait for their turn, each with what is done when it is over."""
+        """The running and queued terminations of all resources, each as its completion callback."""
         self._interrupted = False
-        """One was under way when the process was stopped."""
+        """Whether a termination was in progress when the process was frozen."""
         self._due_ms: list[int] = []
-        """By when ends of everything that are under way, or left something, must be over (the last resort)."""
+        """The last-resort deadlines of terminations that are in progress or left something running."""
         self._deadman_unacknowledged = False
-        """The deadman has fired, and the service has not said since that it knows; nothing starts before."""
+        """Whether the deadman has fired and the service has not acknowledged it. Nothing starts until it does."""
         self._undoing: set[ResourceId] = set()
-        """What a dead monitor has left of these takes long to undo, and others need not wait for that."""
+        """Leftovers of a dead monitor whose cleanup is slow. Other resources need not wait for them."""
 
     def succeed(self, environment: MonitorEnvironment) -> SimMonitor:
-        """The monitor that is started in place of this one; it finds what this one left."""
+        """Return the monitor that replaces this one and inherits its leftover resources."""
         successor = SimMonitor(self.name, environment)
         successor.running = self.running
         successor.lease_until_ms, successor.budget_ms = self.lease_until_ms, self.budget_ms
         if not self.dead and not self.frozen:
-            # The old process is not killed by that; its deadman goes on.
+            # Being replaced does not kill the old process, so its deadman stays armed.
             successor._arm(self.lease_until_ms)
         self.dead = True
         self.busy.clear()
         return successor
 
     def begin(self) -> None:
-        """The process is ready: without being asked it ends what one before it has left."""
+        """Start cleaning up the previous monitor's leftovers, as a new monitor process does on its own."""
         self._undoing = {resource for resource, epoch in self.running.items() if _has_slow_cleanup(resource, epoch)}
         for resource in sorted(self._undoing):
             self._later(CLEANUP_MS, partial(self._cleanup_finished, resource))
         self._begin_termination(lambda left: None, piecemeal=True)
 
     def online(self) -> set[ResourceId]:
-        """What runs with nothing under way."""
+        """Return the running resources with no transition in progress."""
         return self.running.keys() - self.busy.keys()
 
     # --- commands ---------------------------------------------------------------------------------------------------
 
     def handle_command(self, command: MonitorCommand) -> None:
-        """Take a command; a stopped process reads it when it goes on."""
+        """Handle a command. A frozen process handles it when it is thawed."""
         if self.dead:
             return
         if self.frozen:
@@ -169,15 +173,15 @@ class SimMonitor:
                 self._environment.behaviour.answered(self._environment.node, command)
 
     def send_report(self, report: MonitorReport) -> None:
-        """A resource tells the service something."""
+        """Send a resource's report to the service."""
         self._report(report)
 
     def freeze(self) -> None:
-        """The process is stopped."""
+        """Stop the process, as SIGSTOP does."""
         self.frozen = True
 
     def thaw(self) -> None:
-        """The process goes on: first its deadman's timer, then what waited for it."""
+        """Continue the process. The deadman's timer runs first, then the buffered commands."""
         self.frozen = False
         self._use_last_resort()
         if self._interrupted:
@@ -192,21 +196,21 @@ class SimMonitor:
             self.handle_command(command)
 
     def recover(self) -> None:
-        """It hangs no more, and does what it was told meanwhile."""
+        """End a hang and handle the commands that were ignored."""
         self.hangs = False
         hung, self._hung = self._hung, []
         for command in hung:
             self.handle_command(command)
 
     def kill(self, *, leaving: bool) -> None:
-        """The process dies. ``leaving``: what it started does not die with it."""
+        """Kill the process. With ``leaving``, its resources keep running."""
         self.dead = True
         self.busy.clear()
         if not leaving:
             self.running.clear()
 
     def end_with_service(self) -> None:
-        """The connection to the service is gone: terminate everything, as at the end of a lease."""
+        """Terminate everything because the connection to the service has closed, as on lease expiry."""
 
         def over(left: tuple[ResourceId, ...]) -> None:
             if not left:
@@ -224,7 +228,7 @@ class SimMonitor:
         environment = self._environment
 
         def arrive() -> None:
-            # Written before it died or was stopped, so it arrives in any case.
+            # The report was already written, so it arrives even if the monitor dies or is frozen.
             environment.report(self.name, report)
 
         environment.scheduler.later(0.2, arrive)
@@ -235,7 +239,7 @@ class SimMonitor:
         def check() -> None:
             if self.lease_until_ms == until_ms and not self.frozen and not self.dead:
                 if self._environment.clock.now_ms <= until_ms:
-                    # The clock has slowed down meanwhile.
+                    # The clock has slowed down since the timer was set.
                     self._arm(until_ms)
                     return
                 self._fire(until_ms)
@@ -251,7 +255,7 @@ class SimMonitor:
         self._begin_termination(lambda left: self._report(DeadmanFired(lease_ended_ms=until_ms, left=left)))
 
     def _set_release_deadline(self, lease_ended_ms: int) -> None:
-        """What begins now has a release budget from the end of the lease on."""
+        """Set the last-resort deadline to one release budget after the end of the lease."""
         if not self.running and not self.busy:
             return
         due_ms = lease_ended_ms + self.budget_ms
@@ -265,7 +269,7 @@ class SimMonitor:
             self._environment.fence("a monitor could not terminate everything within the release budget")
 
     def _begin_termination(self, then: Callable[[tuple[ResourceId, ...]], None], *, piecemeal: bool = False) -> None:
-        """Terminate everything, which takes a while; nothing is started meanwhile, and one end follows the other."""
+        """Start terminating all resources. Nothing starts meanwhile, and terminations run one at a time."""
         self.busy.clear()
         if not piecemeal:
             self._undoing.clear()
@@ -277,7 +281,7 @@ class SimMonitor:
         if self.dead:
             return
         if self.frozen:
-            # It is in the middle of it, and goes on when the process does.
+            # The termination continues when the process is thawed.
             self._interrupted = True
             return
         self._terminations.pop(0)(self._clear())
@@ -285,7 +289,7 @@ class SimMonitor:
             self._later(self._environment.behaviour.terminate_ms, self._finish_termination)
 
     def _clear(self) -> tuple[ResourceId, ...]:
-        """Terminate everything that can be terminated; what is left."""
+        """Terminate every resource that can be terminated. Return the remaining ones."""
         self.busy.clear()
         left = tuple(sorted(self._environment.behaviour.unkillable & self.running.keys()))
         for resource in [resource for resource in self.running if resource not in {*left, *self._undoing}]:
@@ -349,7 +353,7 @@ class SimMonitor:
         environment = self._environment
         environment.starting(self.name, resource, command.epoch)
         current = self._under_way(resource)
-        # From now on something of it may run.
+        # From now on, part of the resource may be running.
         self.running[resource] = command.epoch
 
         def done() -> None:
@@ -380,11 +384,11 @@ class SimMonitor:
                 self.running.pop(resource, None)
             self._report(ResourceReported(resource=resource, epoch=command.epoch, state=state, detail=detail))
 
-        # One that does not stop when asked is terminated at the end of its pending time-out.
+        # A resource that ignores the stop request is terminated when its pending timeout expires.
         self._later((3_000, 3_000) if asked else behaviour.stop_ms, done)
 
     def fail(self, resource: ResourceId) -> None:
-        """A resource that runs dies by itself."""
+        """Make a running resource fail."""
         epoch = self.running.get(resource)
         if epoch is not None and resource not in self.busy and not self.dead and not self.frozen:
             self._report(

@@ -1,9 +1,9 @@
-"""The network between the machines: datagrams that get lost, doubled, late and out of order, and streams that break.
+"""Simulated network: datagrams that are lost, duplicated, delayed and reordered, and streams that break.
 
-Every direction of every link can be cut by itself; where machines are on several networks, so can it on each of them.
-A stream keeps its order; while one of its directions is cut its frames are held back, until the link is mended or both
-ends give the connection up. A firewall may close the port of one machine for streams alone: datagrams pass, and so does
-what that machine says on connections that it has made itself.
+Each direction of each link can be cut separately, on each network. A stream preserves order. While one of its
+directions is cut, its frames are held until the link is healed or both ends drop the connection. A firewall may block a
+machine's port for streams only. Datagrams then still pass, and so does what that machine sends on connections that it
+opened itself.
 """
 
 from __future__ import annotations
@@ -17,22 +17,22 @@ from tests.simulation.components.scheduler import Scheduler
 
 HELD_FRAMES_MAX = 2_000
 CONNECTION_TIMEOUT_MS = 3_000
-"""As TCP_USER_TIMEOUT of the real streams."""
+"""The equivalent of TCP_USER_TIMEOUT on real streams."""
 
 
 @dataclass(slots=True)
 class _Stream:
-    """The connection of two machines, in both directions."""
+    """The connection between two machines, in both directions."""
 
     up: bool = False
     number: int = 0
-    """Raised whenever it breaks; what was under way on an earlier one never arrives."""
+    """Incremented when the connection breaks. Frames in flight on an earlier connection never arrive."""
     free_us: dict[tuple[NodeId, NodeId], int] = field(default_factory=dict)
     held: list[tuple[NodeId, NodeId, bytes]] = field(default_factory=list)
 
 
 class Network:
-    """All links. ``deliver`` takes what arrives on streams, ``changed`` hears of their ups and downs."""
+    """All links. ``deliver`` receives stream frames, and ``changed`` is called when a stream goes up or down."""
 
     def __init__(
         self,
@@ -52,56 +52,55 @@ class Network:
         self._alive = alive
         self._streams: dict[frozenset[NodeId], _Stream] = {}
         self.cut: set[tuple[NodeId, NodeId]] = set()
-        """Directions in which nothing passes."""
+        """The directions in which nothing passes."""
         self.networks = networks
         self._internal = internal
         self.cut_on: set[tuple[NodeId, NodeId, int]] = set()
-        """Directions in which nothing passes on one network; streams take another one."""
+        """The directions in which nothing passes on one network. Streams use another network."""
         self.cut_streams: set[tuple[NodeId, NodeId]] = set()
-        """Directions in which streams carry nothing while datagrams pass, as after a cut whose end TCP has not tried
-        yet."""
+        """The directions in which only datagrams pass, as after a healed cut before TCP has retransmitted."""
         self.closed: set[tuple[NodeId, NodeId]] = set()
-        """From whom to whom no connection can be made, since a firewall is in the way; see close_ports."""
+        """The (source, target) pairs whose connections a firewall blocks; see close_ports."""
         self._known_up: set[tuple[NodeId, NodeId]] = set()
-        """Who believes that it has a connection, and to whom."""
+        """The (node, peer) pairs for which the node was notified that its connection is up."""
         self.slow_ms: dict[tuple[NodeId, NodeId], float] = {}
-        """By how much every datagram in a direction is late; they keep their order."""
+        """The extra delay of every datagram in a direction. It does not reorder them."""
         self.loss = 0.0
         self.duplication = 0.0
         self.late = 0.0
-        """The share of datagrams that take up to ``late_ms``, so that later ones overtake them."""
+        """The share of datagrams that are delayed by up to ``late_ms``, so that later ones overtake them."""
         self.late_ms = 400.0
         self.delay_ms = (0.1, 2.0)
 
     def passes(self, sender: NodeId, receiver: NodeId, network: int) -> bool:
-        """Whether anything can get from one to the other now on that network."""
+        """Return whether packets currently pass from sender to receiver on this network."""
         return (sender, receiver) not in self.cut and (sender, receiver, network) not in self.cut_on
 
     def flows(self, sender: NodeId, receiver: NodeId) -> bool:
-        """Whether a stream carries anything from one to the other now."""
+        """Return whether stream data currently passes from sender to receiver."""
         internal = self._internal(sender)
         used = range(self.networks) if internal is None else internal
         passes = any(self.passes(sender, receiver, network) for network in used)
         return passes and (sender, receiver) not in self.cut_streams
 
     def both_ways(self, one: NodeId, other: NodeId) -> bool:
-        """Whether they can talk to each other, in more than datagrams."""
+        """Return whether stream data passes in both directions."""
         return self.flows(one, other) and self.flows(other, one)
 
     def reaches(self, sender: NodeId, receiver: NodeId) -> bool:
-        """Whether the one can say something to the other on a stream now."""
+        """Return whether the sender has a working stream to the receiver."""
         stream = self._streams.get(frozenset((sender, receiver)))
         up = stream is not None and stream.up and (sender, receiver) not in self.closed
         return up and self.both_ways(sender, receiver)
 
     def connected(self, one: NodeId, other: NodeId) -> bool:
-        """Whether streams lead from each to the other, as soon as they are made."""
+        """Return whether streams can be established in both directions."""
         return self.both_ways(one, other) and not self.closed & {(one, other), (other, one)}
 
     # --- datagrams --------------------------------------------------------------------------------------------------
 
     def datagram(self, sender: NodeId, receiver: NodeId, arrive: Callable[[], None], network: int = 0) -> None:
-        """Send one on a network; it may arrive not at all, once or twice, and late."""
+        """Send a datagram on a network. It may be lost, duplicated or delayed."""
         rng = self._rng
         for _ in range(2 if self.duplication and rng.random() < self.duplication else 1):
             if not self.passes(sender, receiver, network) or (self.loss and rng.random() < self.loss):
@@ -115,7 +114,7 @@ class Network:
     # --- streams ----------------------------------------------------------------------------------------------------
 
     def send(self, sender: NodeId, receiver: NodeId, frame: bytes) -> None:
-        """Queue a frame; without a connection it is dropped."""
+        """Queue a frame. It is dropped if there is no connection."""
         stream = self._streams.get(frozenset((sender, receiver)))
         if stream is None or not stream.up or (sender, receiver) in self.closed:
             return
@@ -129,7 +128,7 @@ class Network:
         low, high = self.delay_ms
         delay_ms = low + (high - low) * self._rng.random()
         if self.loss and self._rng.random() < self.loss:
-            # A lost segment is sent again; the stream waits for it.
+            # A lost segment is retransmitted, and the stream waits for it.
             delay_ms += 40 + 160 * self._rng.random()
         arrival_us = max(self._scheduler.now_us + int(delay_ms * 1000), stream.free_us.get((sender, receiver), 0))
         stream.free_us[sender, receiver] = arrival_us
@@ -142,7 +141,7 @@ class Network:
         self._scheduler.later((arrival_us - self._scheduler.now_us) / 1000, arrive)
 
     def connect_soon(self, one: NodeId, other: NodeId) -> None:
-        """Both ends try to connect; it works if both live and can talk at that moment."""
+        """Try to connect shortly. This succeeds if both nodes are alive and reachable at that moment."""
         stream = self._streams.setdefault(frozenset((one, other)), _Stream())
 
         def connect() -> None:
@@ -155,7 +154,7 @@ class Network:
         self._scheduler.later(5 + 200 * self._rng.random(), connect)
 
     def _notify(self, node: NodeId, other: NodeId, *, up: bool) -> None:
-        """Of a connection that the node has made itself."""
+        """Notify a node that its outgoing connection went up or down."""
         pair = node, other
         if up and pair not in self.closed:
             self._known_up.add(pair)
@@ -165,7 +164,7 @@ class Network:
             self._changed(node, other, False)
 
     def close_ports(self, pairs: set[tuple[NodeId, NodeId]]) -> None:
-        """Let no stream pass from the first to the second of each pair; TCP takes a while to give up."""
+        """Block streams from the first to the second node of each pair. The sender notices after the TCP timeout."""
         self.closed |= pairs
         for node, other in sorted(pairs):
 
@@ -176,13 +175,13 @@ class Network:
             self._scheduler.later(CONNECTION_TIMEOUT_MS, give_up)
 
     def open_ports(self, pairs: set[tuple[NodeId, NodeId]]) -> None:
-        """The firewall lets them through again, and they are dialled within half a second."""
+        """Unblock streams. The nodes reconnect within half a second."""
         self.closed -= pairs
         for node, other in sorted(pairs):
             self._dial_soon(node, other)
 
     def _dial_soon(self, node: NodeId, other: NodeId) -> None:
-        """The other way may have worked all the time."""
+        """Reconnect one direction. The opposite direction may have been working all along."""
 
         def dial() -> None:
             if (node, other) not in self._known_up and self.reaches(node, other):
@@ -191,7 +190,10 @@ class Network:
         self._scheduler.later(5 + 500 * self._rng.random(), dial)
 
     def break_streams(self, node: NodeId, others: Iterable[NodeId], *, silently: bool) -> None:
-        """The process at one end is gone. Its kernel resets the connections at once, unless it is gone as well."""
+        """Break the streams of a process that has exited.
+
+        Its kernel resets them at once, unless the whole machine is gone (``silently``).
+        """
         for other in others:
             stream = self._streams.get(frozenset((node, other)))
             if stream is not None and stream.up:
@@ -212,7 +214,7 @@ class Network:
         self._scheduler.later(delay_ms, notice)
 
     def links_changed(self) -> None:
-        """Something was cut or mended: held frames go on, broken connections are given up or made anew."""
+        """React to cut or healed links: send held frames, and drop or re-establish connections."""
         for pair, stream in sorted(self._streams.items(), key=lambda item: sorted(item[0])):
             one, other = sorted(pair)
             held, stream.held = stream.held, []

@@ -1,8 +1,8 @@
-"""The quorum disk of a simulated cluster, with everything that a real one may do to those who use it.
+"""Simulated quorum disk, with the failure modes of a real shared disk.
 
-A write takes effect at some moment until it is answered. One that is answered with an error, or whose process or
-machine is gone, may take effect then, later, or never, and one of several sectors in parts. With reservations the disk
-refuses what comes of a machine whose key was preempted, also late. Without, it takes everything.
+A write takes effect at some moment before it is answered. If it fails, or its process or machine is gone, it may take
+effect immediately, later or never, and a multi-sector write may be torn. With reservations, the disk rejects writes
+from a machine whose key was preempted, including late ones. Without reservations it accepts all writes.
 """
 
 from __future__ import annotations
@@ -30,15 +30,15 @@ if TYPE_CHECKING:
 
 BLANK = bytes(SECTOR_BYTES)
 TIMEOUT_MS = 300.0
-"""After so long without an answer a device is called lost; what it was asked for may be done all the same."""
+"""The time without an answer after which a device counts as lost. The request may still be executed."""
 LATE_MS = 4_000.0
-"""A write that was under way may take effect so much later."""
+"""The longest delay with which an in-flight write may take effect."""
 
 Answer = Callable[[bytes | DiskFailed], None]
 
 
 class SharedDisk:
-    """Sectors, registrants, the reservation, and faults."""
+    """A shared disk with its sectors, registrants, reservation and faults."""
 
     def __init__(self, world: World, block: Superblock, *, reservations: bool) -> None:
         self._world = world
@@ -47,13 +47,13 @@ class SharedDisk:
         self._registered: dict[NodeId, int] = {}
         self._holder: NodeId | None = None
         self.cut_off: set[NodeId] = set()
-        """Machines that do not reach it."""
+        """The machines that cannot reach the disk."""
         self.stalled_until_us: dict[NodeId, int] = {}
-        """Until when it answers nobody on that machine."""
+        """For each machine, the time until which the disk does not answer it."""
         self.failing = 0.0
-        """The share of requests that fail for no reason."""
+        """The share of requests that fail at random."""
         self.private: dict[NodeId, dict[int, bytes]] = {}
-        """The copy that a machine finds in place of the disk."""
+        """The private copy that a machine sees in place of the disk."""
         self._replaced_for: set[NodeId] = set()
         """Machines whose next request fails, because they still have the replaced file open."""
         self._to_delay: dict[NodeId, bool] = {}
@@ -64,33 +64,33 @@ class SharedDisk:
         self._to_delay[node] = of_log
 
     def deliver_delayed_writes(self) -> None:
-        """Let the kept writes take effect."""
+        """Apply the delayed writes."""
         while self._delayed:
             self._perform(*self._delayed.pop(0))
 
     def copy(self) -> dict[int, bytes]:
-        """The present content."""
+        """Return a copy of the current contents."""
         return dict(self._sectors)
 
     def restore(self, copy: dict[int, bytes], *, renamed: bool) -> None:
-        """Go back to that content. ``renamed``: it is another file, which SharedFile reports once to each node."""
+        """Restore a copy. ``renamed`` means that the file was replaced, which SharedFile reports once to each node."""
         self._sectors = dict(copy)
         self._replaced_for = set(self._world.nodes) if renamed else set()
 
     @property
     def left(self) -> bool:
-        """Whether it says that the cluster has left it."""
+        """Whether the superblock records that the cluster no longer uses this disk."""
         block = decode_superblock(self._sectors[0])
         return block is not None and block.left
 
     def clear_faults(self) -> None:
-        """End every fault."""
+        """End all faults."""
         self.cut_off.clear()
         self.stalled_until_us.clear()
         self.failing = 0.0
 
     def ask(self, machine: Machine, request: DiskRequest, answer: Answer) -> None:
-        """Perform it, in time or never; ``answer`` is called once, whatever has become of who asked."""
+        """Submit a request, which may fail or be delayed. ``answer`` is called once, even if the caller is gone."""
         world = self._world
         rng = world.random
         delay_ms = 0.05 + 0.6 * rng.random() + (5.0 * rng.random() if rng.random() < 0.1 else 0.0)
@@ -107,7 +107,7 @@ class SharedDisk:
                 world.scheduler.later(LATE_MS * rng.random(), lambda: self._partly(machine, request))
             return
         if stall_ms > TIMEOUT_MS:
-            # The asker gives up first; the request is done when the disk goes on.
+            # The caller times out first. The request is executed when the stall ends.
             world.scheduler.later(TIMEOUT_MS, lambda: answer(lost))
             world.scheduler.later(stall_ms + delay_ms, lambda: self._too_late(machine.id, request))
             return
@@ -115,7 +115,7 @@ class SharedDisk:
 
         def perform() -> None:
             if machine.power != power and isinstance(request, Write):
-                # The machine is off: what has arrived of the write takes effect, now or when the fabric has it.
+                # The machine is off. Part of the write takes effect, either now or after a delay in the fabric.
                 if rng.random() < 0.5:
                     self._partly(machine, request)
                 else:
@@ -129,7 +129,7 @@ class SharedDisk:
         self._perform(node, request)
 
     def _partly(self, machine: Machine, request: DiskRequest) -> None:
-        """A late or torn write: some of its sectors."""
+        """Apply a late or torn write to some of its sectors."""
         if not isinstance(request, Write):
             return
         rng = self._world.random
@@ -164,7 +164,7 @@ class SharedDisk:
                 return self._reserve(node, request)
 
     def _reserve(self, node: NodeId, request: Register | Reserve | Preempt | Release | Clear) -> bytes | DiskFailed:
-        """SPC-4: a reservation is of a registrant, and goes with its registration."""
+        """Execute a reservation command. As in SPC-4, a reservation belongs to a registrant and ends with its key."""
         if isinstance(request, Register):
             self._registered[node] = request.key
             return b""

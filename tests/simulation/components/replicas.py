@@ -1,9 +1,10 @@
-"""A database with copies in a simulated cluster: the product's steps, log and planner, on made-up data.
+"""Simulated replicated database: the product's synchronous-set logic, log and planner, on synthetic data.
 
-A commit is a term and a number, and a copy a list of commits that outlives every crash. Whoever has the resource online
-writes, and acknowledges what all have that it requires. After every step of everybody:
+A commit is a term and a number. A replica is a list of commits that survives every crash. The node that has the
+resource online is the primary: it writes, and acknowledges the commits that all required replicas have.
 
-    Whoever may lead by the log, and whoever begins to, has every commit that was acknowledged.
+The invariant *commits* is checked after every step: each node that the log allows to be promoted, and each node that
+becomes primary, has every acknowledged commit.
 """
 
 from __future__ import annotations
@@ -23,12 +24,12 @@ from tests.simulation.components.monitors import SimMonitor
 STEP_MS = 40
 REPLY_TIMEOUT_MS = 3_000
 SLOW_MS = (100, 1_500)
-"""For so long a copy gets nothing, now and then."""
+"""The range of durations for which a replica occasionally receives nothing."""
 
 
 @dataclass
 class _Primary:
-    """From the moment at which the resource is online somewhere, until it is no more."""
+    """The state of a primary, for as long as the resource is online on its node."""
 
     monitor: SimMonitor
     epoch: int
@@ -44,7 +45,10 @@ class _Primary:
 
 
 class SimDatabase:
-    """Led by this resource. While it is ``troubled``, copies are slow and its group is moved now and then."""
+    """A database whose primary is this resource.
+
+    While ``faults_enabled`` is set, replicas lag and the group is moved at random.
+    """
 
     def __init__(self, world, resource, seed) -> None:
         self._world, self._resource = world, resource
@@ -76,23 +80,23 @@ class SimDatabase:
                     self._manage_sync_set(node, primary, connected)
         known = world.config.resources[self._resource]
         for node in known.in_step:
-            self._check_has_commits(node, "may lead")
+            self._check_has_commits(node, "may be promoted")
         if (
             self.faults_enabled
             and self._rng.random() < 0.01
             and (awake := [m for m in world.nodes.values() if m.awake])
         ):
-            move = MoveGroup(group=known.group, to=None, cause=MoveCause.ADMIN, because="a story")
+            move = MoveGroup(group=known.group, to=None, cause=MoveCause.ADMIN, because="testing")
             world.command(move, on=self._rng.choice(awake).name)
 
     def _check_has_commits(self, node, does: str) -> None:
         if self._data[node][: len(self.acknowledged)] != self.acknowledged:
             raise Violation(
-                "commits", f"n{node} {does} and lacks some of {len(self.acknowledged)} acknowledged commits"
+                "commits", f"n{node} {does} but is missing some of {len(self.acknowledged)} acknowledged commits"
             )
 
     def _write(self, node, primary: _Primary) -> list[ReplicaConnection]:
-        """One more commit; copies get what they can, and what all required ones have is acknowledged."""
+        """Write one commit, replicate, and acknowledge the commits that all required replicas have."""
         world, mine, connected = self._world, self._data[node], []
         mine.append((primary.term, len(mine)))
         for other, machine in world.nodes.items():
@@ -103,7 +107,7 @@ class SimDatabase:
             if theirs != mine[: len(theirs)]:
                 if name in primary.required:
                     continue
-                theirs.clear()  # It is copied anew.
+                theirs.clear()  # The replica has diverged and is rebuilt.
             if self.faults_enabled and self._rng.random() < 0.02:
                 self._slow_until_ms[other] = world.now_ms + self._rng.randint(*SLOW_MS)
             if world.now_ms >= self._slow_until_ms[other]:
@@ -113,12 +117,12 @@ class SimDatabase:
         safe = mine[: min((primary.confirmed.get(name, 0) for name in primary.required), default=len(mine))]
         shorter, longer = sorted((self.acknowledged, safe), key=len)
         if longer[: len(shorter)] != shorter:
-            raise Violation("commits", f"n{node} acknowledges beside another leader")
+            raise Violation("commits", f"n{node} acknowledges commits that conflict with another primary's")
         self.acknowledged = longer
         return connected
 
     def _manage_sync_set(self, node, primary: _Primary, connected) -> None:
-        """What the keeper of a real database does."""
+        """Take the next step for the synchronous set, as the manager of a real database does."""
         name, written = self._world.config.node_name(node), len(self._data[node])
         if not primary.agreed:
             self._request_sync_set(primary, frozenset({name}) if primary.term else None)
@@ -156,7 +160,7 @@ class SimDatabase:
             return
         if not primary.term:
             if answer.term == self._world.config.resources[self._resource].term:
-                self._check_has_commits(node, "begins to lead")
+                self._check_has_commits(node, "becomes primary")
             primary.term = self._terms[node] = answer.term
             primary.required = frozenset(answer.nodes) - {self._world.config.node_name(node)}
             primary.tracker = ReplicaTracker(now_ms=self._world.now_ms, down=answer.down)

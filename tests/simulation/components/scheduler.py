@@ -1,4 +1,4 @@
-"""Virtual time: what is to happen, in order, and how far each machine's own clocks have come."""
+"""Virtual time: the event queue of the simulator and the clocks of each machine."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ WALL_START_MS = 1_800_000_000_000
 
 
 class Scheduler:
-    """One queue of everything that will happen; the only source of time. All times inside are microseconds."""
+    """The queue of all future events, and the only source of time. Internal times are in microseconds."""
 
     def __init__(self) -> None:
         self.now_us = 0
@@ -19,19 +19,19 @@ class Scheduler:
 
     @property
     def now_ms(self) -> int:
-        """Milliseconds since the world began."""
+        """Milliseconds since the start of the simulation."""
         return self.now_us // 1000
 
     def later(self, delay_ms: float, action: Callable[[], None]) -> None:
-        """Do something after a delay; what is due at the same time happens in the order in which it was asked for."""
+        """Schedule an action after a delay. Actions that are due at the same time run in the order of scheduling."""
         heapq.heappush(self._queue, (self.now_us + int(delay_ms * 1000), next(self._order), action))
 
     def number(self) -> int:
-        """A number that was not given out before."""
+        """Return a unique number."""
         return next(self._order)
 
     def step(self, *, until_us: int) -> bool:
-        """Let the next thing happen; False if there is none before that time, which then is the present."""
+        """Run the next event. If none is due by ``until_us``, advance to that time and return False."""
         if not self._queue or self._queue[0][0] > until_us:
             self.now_us = until_us
             return False
@@ -41,7 +41,7 @@ class Scheduler:
 
 
 class MachineClock:
-    """The clocks of one machine: one that runs on at its own rate, and one on the wall that people may set."""
+    """The clocks of one machine: a boot-time clock with its own drift, and a wall clock that can be set."""
 
     def __init__(self, scheduler: Scheduler, *, offset_ms: int) -> None:
         self._scheduler = scheduler
@@ -52,7 +52,7 @@ class MachineClock:
         self._asked_us, self._answer_us = -1, 0
 
     def run_at(self, rate_ppm: int) -> None:
-        """From now on gain (or lose) that many microseconds in each second; the clock does not jump."""
+        """Set the drift in microseconds per second. The clock does not jump."""
         self._shown_us, self._since_us = self.now_us, self._scheduler.now_us
         self._asked_us = -1
         self.rate_ppm = rate_ppm
@@ -64,7 +64,7 @@ class MachineClock:
 
     @property
     def now_us(self) -> int:
-        """What the boot-time clock shows."""
+        """The boot-time clock in microseconds."""
         world_us = self._scheduler.now_us
         if world_us != self._asked_us:
             passed_us = world_us - self._since_us
@@ -74,15 +74,15 @@ class MachineClock:
 
     @property
     def now_ms(self) -> int:
-        """The same in milliseconds."""
+        """The boot-time clock in milliseconds."""
         return self.now_us // 1000
 
     @property
     def wall_ms(self) -> int:
-        """What the clock on the wall shows, in milliseconds since 1970."""
+        """The wall clock in milliseconds since 1970."""
         return WALL_START_MS + self._scheduler.now_ms + self.wall_offset_ms
 
     def until_ms(self, shown_ms: int) -> float:
-        """How long it takes, in the world's milliseconds, until the boot-time clock has passed a time."""
+        """Return the true milliseconds until the boot-time clock reaches ``shown_ms``."""
         left_us = shown_ms * 1000 - self.now_us
         return max(0.0, left_us * 1_000_000 / (1_000_000 + self.rate_ppm) / 1000)

@@ -1,7 +1,7 @@
-"""The share of a witness in the simulator: a register for each version of the voters, written once, and its faults.
+"""Simulated file share witness: one write-once register for each voters version, with faults.
 
-A share may be out of reach of a machine, slow, stuck, or fail. What a machine asked for may take effect although it was
-told that it did not, and long after; the register is written once all the same, which is what the share promises.
+The share may be unreachable from a machine, slow, stalled or failing. A request that was reported as failed may still
+take effect, even much later. The register is written only once in any case, which is the share's guarantee.
 """
 
 from __future__ import annotations
@@ -17,31 +17,31 @@ if TYPE_CHECKING:
     from tests.simulation.world import World
 
 LATE_MS_MAX = 5_000
-"""How long after its answer a request may still take effect."""
+"""The longest time after its answer at which a request may still take effect."""
 
 
 class SharedWitness:
-    """One for a world."""
+    """The witness share of a world."""
 
     def __init__(self, world: World) -> None:
         self._world = world
         self.decisions: dict[int, WitnessDecision] = {}
-        """What stands on the share, by the version of the voters."""
+        """The decisions on the share, by voters version."""
         self.cut_off: set[NodeId] = set()
         self.stalled_until_us: dict[NodeId, int] = {}
         self.failing = 0.0
-        """The part of all requests that fail."""
+        """The share of requests that fail."""
         self.slow_ms = 0.0
         self.asked = 0
 
     def clear_faults(self) -> None:
-        """End every fault."""
+        """End all faults."""
         self.cut_off.clear()
         self.stalled_until_us.clear()
         self.failing = self.slow_ms = 0.0
 
     def ask(self, machine: Machine, query: QueryWitness) -> None:
-        """Perform the action of a service."""
+        """Perform a service's QueryWitness action."""
         world = self._world
         self.asked += 1
         generation = machine.generation
@@ -54,7 +54,7 @@ class SharedWitness:
 
         def answer() -> None:
             if fails:
-                # The request may be on its way all the same.
+                # The request may still reach the share.
                 if fate < 0.5:
                     world.scheduler.later(LATE_MS_MAX * fate, lambda: self._write(query))
                 reply = WitnessAnswered(version=query.version, decision=None, trouble="the share does not answer")
@@ -67,7 +67,7 @@ class SharedWitness:
         world.scheduler.later(wait_ms, answer)
 
     def _write(self, query: QueryWitness) -> None:
-        """Once; what comes later finds it written."""
+        """Write the decision, unless this version already has one."""
         if query.drop is not None and query.version not in self.decisions:
             self.decisions[query.version] = WitnessDecision(
                 version=query.version, voters=query.voters, dropped=query.drop

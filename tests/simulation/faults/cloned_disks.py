@@ -1,7 +1,7 @@
-"""Quorum disks that are replaced, restored or duplicated while the cluster runs.
+"""Faults that replace, restore or clone the quorum disk while the cluster runs.
 
 Each fault is a short script, because the order matters. A disk that loses acknowledged writes is outside the safety
-assumptions until the owner has noticed; the scripts let that moment pass and then do the worst.
+assumptions until the owner has detected it. The scripts wait for that, and then inject the worst case.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from tests.simulation.logs.switching import SwitchingLog
 from tests.simulation.world import World
 
 DETECTION_MS: Final = CHECK_MS + 400
-"""Time for the owner to check and rewrite the disk, and for a standby to hear of that."""
+"""Time for the owner to check and rewrite the disk, and for a standby to be notified."""
 SPLIT_MS: Final = 5_000
 RESOLVED_MS: Final = 5_000
 """After the network has healed, one of two owners must have stopped within this time."""
 
 
 def disk_of(world: World) -> SharedDisk:
-    """The present quorum disk."""
+    """Return the current quorum disk."""
     assert isinstance(world.log, SwitchingLog) and world.log.disk is not None
     return world.log.disk
 
@@ -38,7 +38,7 @@ def isolate(world: World, machine: Machine) -> None:
 
 
 def fork(world: World, owner: Machine) -> None:
-    """Give the owner a private copy of the disk and isolate it in the same moment, so that nobody can notice."""
+    """Give the owner a private copy of the disk and isolate it at the same moment, so that no node can detect it."""
     disk = disk_of(world)
     disk.private[owner.id] = disk.copy()
     owner.forked = True
@@ -47,13 +47,13 @@ def fork(world: World, owner: Machine) -> None:
 
 
 def propose_entry(world: World, on: Machine) -> None:
-    """Have that node propose an entry."""
+    """Make a node propose a log entry."""
     name = f"extra-{world.new_request()}"
     world.command(CreateGroup(group=GroupId(name), name=name), on=on.name)
 
 
 def owner_and_standby(injector: FaultInjector, step: Step) -> tuple[Machine, Machine] | None:
-    """The owner and a standby; None unless the cluster is whole."""
+    """Return the disk's owner and a standby, or None unless at least two nodes exist and all are members."""
     world = injector.world
     if world.leader is None or len(world.members()) < max(2, len(world.nodes)):
         return None
@@ -62,7 +62,7 @@ def owner_and_standby(injector: FaultInjector, step: Step) -> tuple[Machine, Mac
 
 
 def restore_disk(injector: FaultInjector, step: Step) -> None:
-    """An older copy replaces the disk, by a rename or in place. Then the owner crashes or is isolated."""
+    """Replace the disk with an older copy, by a rename or in place. Then crash or isolate the owner."""
     world, disk = injector.world, disk_of(injector.world)
     if (roles := owner_and_standby(injector, step)) is None:
         return
@@ -78,7 +78,7 @@ def restore_disk(injector: FaultInjector, step: Step) -> None:
 
 
 def standby_sees_copy(injector: FaultInjector, step: Step) -> None:
-    """A standby finds a copy under the name of the disk, as below a missing mount. Then it is isolated."""
+    """Give a standby a copy at the disk's path, as under a missing mount. Then isolate it."""
     world, disk = injector.world, disk_of(injector.world)
     if (roles := owner_and_standby(injector, step)) is None:
         return
@@ -90,7 +90,7 @@ def standby_sees_copy(injector: FaultInjector, step: Step) -> None:
 
 
 def two_owners(injector: FaultInjector, step: Step) -> None:
-    """Storage and network split together, and both sides go on. The former owner may restart before they meet."""
+    """Split storage and network together, so that both sides continue. The old owner may restart before they rejoin."""
     world, disk = injector.world, disk_of(injector.world)
     if (roles := owner_and_standby(injector, step)) is None:
         return

@@ -1,6 +1,6 @@
-"""Writes to the quorum disk that fail and take effect seconds later, at the worst moment.
+"""Faults in which a write to the quorum disk fails and then takes effect seconds later, at the worst moment.
 
-Random faults rarely produce these sequences. All of it is within the assumptions, so the product survives it.
+Random faults rarely produce these sequences. They are within the safety assumptions, so the product must tolerate them.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from tests.simulation.faults.cloned_disks import disk_of, owner_and_standby, pro
 from tests.simulation.faults.steps import FaultInjector, Step
 
 TAKEOVER_MS: Final = 2_500
-"""Enough for a hold to end and for the next owner to begin."""
+"""Enough time for a disk lease to expire and the next owner to take over."""
 
 
 def late_slot_write(injector: FaultInjector, step: Step) -> None:
-    """A renewal of the owner arrives after the same node has owned the disk again and crashed."""
+    """Deliver an owner's lease renewal after the same node has owned the disk again and crashed."""
     disk, later = disk_of(injector.world), injector.world.scheduler.later
     if (roles := owner_and_standby(injector, step)) is None:
         return
@@ -29,7 +29,7 @@ def late_slot_write(injector: FaultInjector, step: Step) -> None:
 
 
 def late_log_write(injector: FaultInjector, step: Step) -> None:
-    """An entry of one owner arrives after the next owner has written a longer log and crashed."""
+    """Deliver an owner's log entry after the next owner has written a longer log and crashed."""
     world, disk, later = injector.world, disk_of(injector.world), injector.world.scheduler.later
     if (roles := owner_and_standby(injector, step)) is None:
         return

@@ -1,4 +1,4 @@
-"""Changes of the quorum in a simulated cluster: what an administrator gives, and the service does first."""
+"""Quorum changes in a simulated cluster: the administrator's command and the service's preparation for it."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ KINDS = (MAJORITY, RESERVATIONS, LEASES)
 
 
 def prepare_change(world: World, kind: str, node: NodeId) -> SetQuorum:
-    """Another quorum for the cluster, by what the service on that node has read; its disk is prepared."""
+    """Return the update that changes the quorum, based on this node's configuration. Prepare the disk if needed."""
     log = world.log
     assert isinstance(log, SwitchingLog)
     machine = world.nodes.get(node)
@@ -41,18 +41,18 @@ def prepare_change(world: World, kind: str, node: NodeId) -> SetQuorum:
 
 
 def change_quorum(world: World, kind: str, node: NodeId) -> Generator[Update, Report | None, None]:
-    """The script of an administrator who asks that node for it."""
+    """Request a quorum change that was prepared on this node (an administrator script)."""
     yield prepare_change(world, kind, node)
 
 
 def change(world: World, kind: str, *, on: str | None = None) -> Report | None:
-    """Give the command and wait for its outcome."""
+    """Change the quorum and wait for the outcome."""
     machine = world.node(on) if on else world.nodes[world.leader or NodeId(1)]
     return world.do(prepare_change(world, kind, machine.id), on=machine.name)
 
 
 def run_events(world: World, count: int) -> None:
-    """Let so many things happen."""
+    """Process this many events."""
     for _ in range(count):
         world.scheduler.step(until_us=world.scheduler.now_us + 10_000_000)
         world.events += 1

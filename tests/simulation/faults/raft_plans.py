@@ -1,7 +1,7 @@
-"""Faults to the moment for the real log: what it holds, what it has promised, and who must lose the power in between.
+"""Scripted faults for the Raft log, which time power failures and cuts by its messages and writes.
 
-As in :mod:`tests.simulation.faults.targeted_plans`, everything here is allowed to happen, and no ordinary seed draws
-it.
+As in :mod:`tests.simulation.faults.targeted_plans`, these faults are within the safety assumptions, and ordinary seeds
+do not generate them.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from tests.simulation.logs.switching import log_frame
 
 
 class _RaftFaultScript(FaultScript):
-    """A scene in which frames of the log are watched, and commands given that fill it."""
+    """A fault script that observes Raft frames and submits changes to fill the log."""
 
     def submit_changes(self, machine: Machine, *, count: int, every_ms: float) -> None:
-        """Have an administrator change something on this machine again and again; one entry each."""
+        """Submit changes on this machine at regular intervals. Each makes one log entry."""
         group = next(iter(self.world.config.groups))
 
         def change(number: int) -> None:
@@ -35,7 +35,7 @@ class _RaftFaultScript(FaultScript):
             self.at(number * every_ms, partial(change, number))
 
     def watch(self, seen: Callable[[NodeId, NodeId, wire.Message], None]) -> None:
-        """Look at every frame of the log that leaves, after it has left."""
+        """Call ``seen`` for every Raft frame after it is sent."""
         send = self._send = self.network.send
 
         def watched(sender: NodeId, receiver: NodeId, frame: bytes) -> None:
@@ -45,20 +45,22 @@ class _RaftFaultScript(FaultScript):
             if inner is not None and not self.injector.over:
                 seen(sender, receiver, wire.decode(inner))
 
-        self.network.send = watched  # type: ignore[method-assign]  # the network of this story alone
+        self.network.send = watched  # type: ignore[method-assign]  # the network of this run only
 
     def carry(self, sender: NodeId, receiver: NodeId, frame: bytes) -> bool:
-        """Whether a frame may leave now."""
+        """Return whether a frame may be sent now."""
         del sender, receiver, frame
         return True
 
     def stop_watching(self) -> None:
-        """Have frames leave unseen again."""
+        """Stop observing frames."""
         self.network.send = self._send  # type: ignore[method-assign]
 
 
 def _isolated_leader_appends(injector: FaultInjector, step: Step) -> None:
-    """A leader is isolated and takes changes that it cannot commit; the others go on until their logs are compacted."""
+    """Isolate the leader and submit changes that it cannot commit. The others continue until they compact
+    their logs.
+    """
     fault = _RaftFaultScript(injector, step)
     leader, other, *_ = fault.roles
     links = fault.all_links(leader)
@@ -69,9 +71,11 @@ def _isolated_leader_appends(injector: FaultInjector, step: Step) -> None:
 
 
 def _power_fails_after_a_vote(injector: FaultInjector, step: Step) -> None:
-    """Two candidates cannot hear each other. The voter between them loses its power as soon as one has its vote, and
-    that one its links; the other one asks when the voter is back. ``picks[2]`` below 0.5: it had decided to do so
-    before, but its disk stands still, and the request waits for the disk."""
+    """Power off a voter right after it has voted for one of two candidates that cannot reach each other.
+
+    The elected candidate is then isolated, and the other requests the vote when the voter is back. If ``picks[2]`` is
+    below 0.5, the other candidate started its election earlier, but its request waits for its stalled disk.
+    """
     fault = _RaftFaultScript(injector, step)
     voter, one, other = fault.roles[:3]
     candidates = {one.id: one, other.id: other}
@@ -108,8 +112,11 @@ def _power_fails_after_a_vote(injector: FaultInjector, step: Step) -> None:
 
 
 def _power_fails_in_truncation(injector: FaultInjector, step: Step) -> None:
-    """One follower is off and the other one was started anew, while changes keep coming; should it cut off entries, its
-    power fails in that very write, and the leader loses its links, so that the other two must go on."""
+    """Power off a follower in the write that truncates its log, if there is such a write.
+
+    One follower is off and the other is restarted while changes keep arriving. At the truncation the leader is
+    isolated, so the two followers must continue without it.
+    """
     fault = _RaftFaultScript(injector, step)
     leader, follower, absent = fault.roles[:3]
     links = fault.all_links(leader)
@@ -130,7 +137,7 @@ def _power_fails_in_truncation(injector: FaultInjector, step: Step) -> None:
         fault.world.start(absent.name, follower.name)
         injector.restore_network()
 
-    disk.append = append  # type: ignore[method-assign]  # the disk of this story alone
+    disk.append = append  # type: ignore[method-assign]  # the disk of this run only
     fault.world.crash(absent.name)
     fault.network.delay_ms = (5.0, 40.0)
     fault.submit_changes(leader, count=80, every_ms=8)
@@ -139,7 +146,7 @@ def _power_fails_in_truncation(injector: FaultInjector, step: Step) -> None:
 
 
 def _has_truncation(data: bytes) -> bool:
-    """Whether one of these records of a journal cuts entries off."""
+    """Return whether any of these journal records truncates the log."""
     offset = 0
     while (record := _read_record(data, offset)) is not None:
         if record[0] is _Kind.TRUNCATE_FROM:
@@ -149,11 +156,11 @@ def _has_truncation(data: bytes) -> bool:
 
 
 class _StaleTermReply(_RaftFaultScript):
-    """Among five, an answer stays on its way until the leader that it is for leads again in a later term.
+    """A five-node script that delays a reply until its leader is elected again in a later term.
 
-    A leader gets many entries to one follower, whose answers stand still; the others elect another leader, and both
-    lose those entries. Then the first one is elected again, and has one more follower when the old answers arrive. It
-    and that follower lose their power. The streams stand still here, and do not break; heartbeats pass all the time.
+    The leader replicates many entries to one follower, whose replies are held. The others elect a new leader, and both
+    nodes lose those entries. The first leader is then re-elected and has one more follower when the old replies arrive.
+    Then it and that follower lose power. Streams are held but never break, and heartbeats always pass.
     """
 
     def __init__(self, injector: FaultInjector, step: Step) -> None:
@@ -174,34 +181,33 @@ class _StaleTermReply(_RaftFaultScript):
     # --- streams ----------------------------------------------------------------------------------------------------
 
     def hold(self, sender: Machine, receiver: Machine) -> None:
-        """Frames in this direction wait from now on."""
+        """Hold the frames in this direction."""
         self.held.setdefault((sender.id, receiver.id), [])
 
     def stop(self, machine: Machine, *others: Machine) -> None:
-        """The same in both directions with each of these."""
+        """Hold the frames in both directions between the machine and each of the others."""
         for other in others:
             self.hold(machine, other)
             self.hold(other, machine)
 
     def flow(self, *machines: Machine) -> None:
-        """What waits between these machines arrives, and the rest follows."""
+        """Deliver the held frames between these machines and stop holding them."""
         ids = {machine.id for machine in machines}
         for pair in [pair for pair in self.held if ids.issuperset(pair)]:
             for frame in self.held.pop(pair):
                 self._send(*pair, frame)
 
     def carry(self, sender: NodeId, receiver: NodeId, frame: bytes) -> bool:
-        """See _LogScene."""
         waiting = self.held.get((sender, receiver))
         if waiting is None:
             return True
         waiting.append(frame)
         return False
 
-    # --- what happens -----------------------------------------------------------------------------------------------
+    # --- steps --------------------------------------------------------------------------------------------------------
 
     def seen(self, sender: NodeId, receiver: NodeId, message: wire.Message) -> None:
-        """A new leader shows itself by its first append."""
+        """Detect a new leader by its first append message."""
         del receiver
         if not isinstance(message, wire.Append) or message.term <= self.term:
             return
@@ -215,7 +221,7 @@ class _StaleTermReply(_RaftFaultScript):
             self.at(40, self.arrive)
 
     def depose(self) -> None:
-        """The second leader is heard no more, and only the first one can win."""
+        """Cut off the second leader so that only the first one can win the election."""
         self.others.remove(self.leading)
         self.stop(self.leading, self.leader, self.follower, *self.others)
         self.stop(*self.others)
@@ -223,7 +229,9 @@ class _StaleTermReply(_RaftFaultScript):
             self.hold(self.follower, other)
 
     def arrive(self) -> None:
-        """One follower gets the newest entry; the old answers arrive; then leader and follower are gone."""
+        """Replicate the newest entry to one follower, deliver the old replies, then crash the leader and that
+        follower.
+        """
         near, far = self.others
         self.hold(self.leader, far)
         self.submit_changes(self.leader, count=1, every_ms=0)
@@ -231,12 +239,12 @@ class _StaleTermReply(_RaftFaultScript):
         self.at(25, lambda: self.lose(self.leader, near))
 
     def release(self, sender: Machine, receiver: Machine) -> None:
-        """What waits in this direction arrives."""
+        """Deliver the held frames in this direction."""
         for frame in self.held.pop((sender.id, receiver.id), []):
             self._send(sender.id, receiver.id, frame)
 
     def lose(self, *machines: Machine) -> None:
-        """Their power fails; the streams of the rest flow again."""
+        """Power off these machines and release the streams of the others."""
         self.world.crash(*(machine.name for machine in machines))
         lost = {machine.id for machine in machines}
         for pair in [pair for pair in self.held if not lost.isdisjoint(pair)]:
@@ -244,20 +252,19 @@ class _StaleTermReply(_RaftFaultScript):
         self.flow(*self.world.nodes.values())
 
     def end(self) -> None:
-        """Everything is as it was."""
+        """End the fault and restart all machines."""
         self.flow(*self.world.nodes.values())
         self.stop_watching()
         self.world.start(*(machine.name for machine in self.roles))
 
 
 def _stale_term_reply(injector: FaultInjector, step: Step) -> None:
-    """See the class."""
     _StaleTermReply(injector, step)
 
 
 KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
-    "leader works alone": _isolated_leader_appends,
+    "isolated leader appends": _isolated_leader_appends,
     "power fails after a vote": _power_fails_after_a_vote,
-    "power fails in a cut": _power_fails_in_truncation,
-    "answer of a former term": _stale_term_reply,
+    "power fails in truncation": _power_fails_in_truncation,
+    "stale term reply": _stale_term_reply,
 }

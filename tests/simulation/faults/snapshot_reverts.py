@@ -1,9 +1,9 @@
-"""Machines whose disks are put back to an earlier moment, as with a backup of the data folder or a snapshot.
+"""Faults that revert a machine's disk to an earlier state, as with a backup of the data directory or a VM snapshot.
 
-What can be known is known: beside the folder stands how far the node has gone, or the hypervisor says that the machine
-was put back. So nothing that was acknowledged may be lost as long as every majority has a node in it that has forgotten
-nothing; no more nodes than that are put back at once. What happens when nobody can know is tried with the log alone
-(tests/adapters/raft/test_reverted_nodes.py), for there is no truth then to which a referee could hold anybody.
+The revert is always detectable here: the node's progress is recorded outside the directory, or the hypervisor reports
+the revert. No acknowledged change may be lost as long as every majority contains a node that was not reverted, so no
+more nodes than that are reverted at once. Undetectable reverts are tested with the Raft log alone
+(tests/adapters/raft/test_reverted_nodes.py), because the checker would have no true history to compare with.
 """
 
 from __future__ import annotations
@@ -23,17 +23,17 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MachineSnapshot:
-    """A machine's disk at some moment."""
+    """A machine's persistent state at one moment."""
 
     disk: DiskCopy
     stored: list[tuple[int, Config]]
     metadata: LogMetadata
     entries: int
-    """So many entries were in the log when the copy was made."""
+    """The length of the log when the snapshot was taken."""
 
 
 def take_snapshot(world: World, machine: Machine) -> MachineSnapshot:
-    """A copy that is made while the machine runs: what a loss of power at this moment would leave."""
+    """Take a snapshot of a running machine. It contains what a power failure would leave."""
     assert isinstance(world.log, SwitchingLog)
     return MachineSnapshot(
         disk=machine.disk.copy(),
@@ -44,7 +44,7 @@ def take_snapshot(world: World, machine: Machine) -> MachineSnapshot:
 
 
 def may_revert(world: World, machine: Machine, snapshot: MachineSnapshot) -> bool:
-    """Whether every majority that there was since then keeps a node that has forgotten nothing."""
+    """Return whether every majority since the snapshot would still contain a node that was not reverted."""
     configs = [config for _, config, _ in world.entries[max(0, snapshot.entries - 1) :] if config is not None]
     fewest = min((len(config.voters) for config in configs), default=0)
     reverted_nodes = {each.id for each in world.nodes.values() if each.reverted} | {machine.id}
@@ -52,10 +52,10 @@ def may_revert(world: World, machine: Machine, snapshot: MachineSnapshot) -> boo
 
 
 def revert(world: World, machine: Machine, snapshot: MachineSnapshot) -> None:
-    """The machine loses its power, and has the disk of that moment when it starts again."""
+    """Power off the machine and revert its disk to the snapshot."""
     assert isinstance(world.log, SwitchingLog)
     world.crash(machine.name)
-    world.trace(machine.id, f"its disk is put back to what it was at entry {snapshot.entries}")
+    world.trace(machine.id, f"its disk is reverted to its state at entry {snapshot.entries}")
     machine.disk.revert(snapshot.disk)
     machine.stored = list(snapshot.stored)
     world.log.revert(machine, snapshot.metadata)
@@ -63,7 +63,7 @@ def revert(world: World, machine: Machine, snapshot: MachineSnapshot) -> None:
 
 
 def revert_machine(injector: FaultInjector, step: Step) -> None:
-    """A copy is made now; it takes the place of the disk later."""
+    """Take a snapshot now and revert to it at the end of the step."""
     world, machine = injector.world, injector.machine(step.picks[0])
     if not machine.alive or machine.id not in world.config.voters:
         return

@@ -1,8 +1,8 @@
-"""Everything bad that a seed can have happen, as steps: what, when, to whom, for how long.
+"""Fault injection: the steps of a scenario, each with a kind, a start time, a target and a duration.
 
-The steps of a story are drawn before it begins, each with its own end, and each does nothing where it does not apply
-(a crash of what is off). So steps can be left out of a story without touching the others, which is how a failing story
-is made short.
+All steps are generated before the run starts. Each step ends its own fault and does nothing where it does not apply,
+such as crashing a machine that is off. Steps can therefore be removed independently, which is how a failing scenario is
+shrunk.
 """
 
 from __future__ import annotations
@@ -24,12 +24,14 @@ from tests.simulation.logs.switching import SwitchingLog
 from tests.simulation.world import World
 
 MONITOR_HUNG_MS = 1_500
-"""After so long the service takes a monitor that does not answer for hung, and kills it."""
+"""The time after which the service considers an unresponsive monitor hung and kills it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Step:
-    """One thing that happens. ``picks`` choose among what there is at that moment, ``for_ms`` is when it ends."""
+    """One fault or command. ``picks`` select among the targets that exist at that moment; ``for_ms`` is the
+    duration.
+    """
 
     at_ms: int
     kind: str
@@ -41,7 +43,7 @@ class Step:
 
 
 class FaultInjector:
-    """Performs steps in a world."""
+    """The executor of steps in a world."""
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -51,7 +53,7 @@ class FaultInjector:
         self.over = False
 
     def perform(self, step: Step) -> None:
-        """Begin a step; its end comes by itself."""
+        """Start a step. Its end is scheduled automatically."""
         if not self.over:
             self.world.trace(None, f"--- {step.kind} for {step.for_ms} ms")
             known = (
@@ -67,60 +69,60 @@ class FaultInjector:
             known[step.kind](self, step)
 
     def later(self, step: Step, action: Callable[[], None]) -> None:
-        """The end of a step; nothing if everything was made good meanwhile."""
+        """Schedule the end of a step. It is skipped if all faults have been cleared by then."""
         self.world.scheduler.later(step.for_ms, lambda: None if self.over else action())
 
-    # --- picking ----------------------------------------------------------------------------------------------------
+    # --- choosing targets ---------------------------------------------------------------------------------------------
 
     def machine(self, pick: float) -> Machine:
-        """One of the machines that were not evicted."""
+        """Choose a machine that was not evicted."""
         machines = [machine for machine in self.world.nodes.values() if not machine.wiped]
         return machines[int(pick * len(machines))]
 
     def some(self, pick: float) -> list[Machine]:
-        """A choice of them, by the bits of a number."""
+        """Choose a subset of those machines, by the bits of a number."""
         machines = [machine for machine in self.world.nodes.values() if not machine.wiped]
         bits = int(pick * 2 ** len(machines))
         return [machine for bit, machine in enumerate(machines) if bits >> bit & 1]
 
     def group(self, pick: float) -> GroupId | None:
-        """One of the groups."""
+        """Choose a group other than the default group."""
         groups = [group for group in self.world.config.groups if group != self.world.config.default_group]
         return groups[int(pick * len(groups))] if groups else None
 
     def resource(self, pick: float) -> str | None:
-        """One of the resources, by name."""
+        """Choose a resource and return its name."""
         resources = [resource.name for resource in self.world.config.resources.values()]
         return resources[int(pick * len(resources))] if resources else None
 
     def member(self, pick: float) -> NodeId:
-        """One of the nodes in the configuration."""
+        """Choose a node of the configuration."""
         nodes = list(self.world.config.nodes)
         return nodes[int(pick * len(nodes))]
 
     # --- network ----------------------------------------------------------------------------------------------------
 
     def partition(self, step: Step) -> None:
-        """Two sides."""
+        """Partition the machines into two sides."""
         one = {machine.name for machine in self.some(step.picks[0])}
         self.world.partition(one, {machine.name for machine in self.world.nodes.values()} - one)
         self.later(step, self.world.heal)
 
     def isolate(self, step: Step) -> None:
-        """One against the rest."""
+        """Isolate one machine."""
         name = self.machine(step.picks[0]).name
         self.world.partition({name}, {machine.name for machine in self.world.nodes.values()} - {name})
         self.later(step, self.world.heal)
 
     def cut_one_way(self, step: Step) -> None:
-        """One direction of one link, or of all links of a machine."""
+        """Cut one direction of one link, or of all links of a machine."""
         one, other = self.machine(step.picks[0]), self.machine(step.picks[1])
         others = [other] if step.picks[2] < 0.5 else list(self.world.nodes.values())
         pairs = {(one.id, other.id) if step.picks[2] < 0.75 else (other.id, one.id) for other in others}
         self._cut({(a, b) for a, b in pairs if a != b}, step)
 
     def cut_links(self, step: Step) -> None:
-        """Some links in both directions, so that not everybody who is heard hears everybody."""
+        """Cut some links in both directions, so that reachability is not transitive."""
         machines = [machine.id for machine in self.world.nodes.values() if not machine.wiped]
         pairs = list(itertools.combinations(machines, 2))
         chosen = random.Random(step.picks[0]).sample(pairs, int(step.picks[1] * len(pairs)))
@@ -137,7 +139,7 @@ class FaultInjector:
         self.later(step, heal)
 
     def swizzle(self, step: Step) -> None:
-        """Cut the links of some machines one after another, and mend them in another order."""
+        """Cut the links of some machines one after another, and heal them in a different order."""
         rng = random.Random(step.picks[0])
         machines = [machine.id for machine in self.world.nodes.values() if not machine.wiped]
         chosen = rng.sample(machines, max(1, int(step.picks[1] * len(machines))))
@@ -159,7 +161,7 @@ class FaultInjector:
             self.world.scheduler.later(end_ms, heal)
 
     def degrade_network(self, step: Step) -> None:
-        """Losses, doubles, and datagrams that overtake each other."""
+        """Lose, duplicate, delay and reorder datagrams."""
         network = self.world.network
         network.loss = step.picks[0] ** 3 * 0.4
         network.duplication = step.picks[1] ** 2 * 0.3
@@ -168,13 +170,13 @@ class FaultInjector:
         self.later(step, self.restore_network)
 
     def restore_network(self) -> None:
-        """As it was."""
+        """Restore normal loss and delay."""
         network = self.world.network
         network.loss = network.duplication = network.late = 0.0
         network.delay_ms = (0.1, 2.0)
 
     def close_port(self, step: Step) -> None:
-        """A firewall lets heartbeats pass and drops streams: to a machine, from it, or between two machines alone."""
+        """Block streams but not heartbeats: to a machine, from it, or between two machines only."""
         machine, other = self.machine(step.picks[0]), self.machine(step.picks[1])
         others = [other] if step.picks[2] < 0.3 else list(self.world.nodes.values())
         ways = [{"in"}, {"out"}, {"in", "out"}][int(step.picks[3] * 3)]
@@ -192,13 +194,13 @@ class FaultInjector:
                 self.world.start(machine.name)
 
     def crash(self, step: Step) -> None:
-        """Power off, and on again later."""
+        """Power off a machine and start it again later."""
         machine = self.machine(step.picks[0])
         self.world.crash(machine.name)
         self.later(step, lambda: self._start(machine))
 
     def crash_some(self, step: Step) -> None:
-        """Several at once, or all."""
+        """Power off several machines at once, or all of them."""
         chosen = self.some(step.picks[0] if step.picks[1] < 0.6 else 0.999_999)
         for machine in chosen:
             self.world.crash(machine.name)
@@ -211,7 +213,7 @@ class FaultInjector:
             self.world.scheduler.later(step.for_ms * (1 + number * step.picks[2]), again)
 
     def crash_service(self, step: Step) -> None:
-        """Only the service; its monitors and what they run are left."""
+        """Kill only the service. Its monitors and their resources remain."""
         machine = self.machine(step.picks[0])
         self.world.crash_service(machine.name)
         self.later(step, lambda: self._start(machine))
@@ -223,23 +225,23 @@ class FaultInjector:
         self.later(step, lambda: self._start(machine))
 
     def freeze(self, step: Step) -> None:
-        """The service stands still."""
+        """Freeze the service process."""
         machine = self.machine(step.picks[0])
         self.world.freeze(machine.name)
         self.later(step, lambda: self.world.thaw(machine.name))
 
     def stall_core(self, step: Step) -> None:
-        """One thread of the service gets no time."""
+        """Stall the core's thread."""
         self.world.stall(self.machine(step.picks[0]), step.for_ms)
 
     def suspend(self, step: Step) -> None:
-        """The whole machine stands still."""
+        """Suspend the whole machine."""
         machine = self.machine(step.picks[0])
         self.world.suspend(machine.name)
         self.later(step, lambda: self.world.resume(machine.name))
 
     def stop_everything(self, step: Step) -> None:
-        """Service and monitors stand still while the resources run on, and there is no watchdog: the excused case."""
+        """Freeze the service and its monitors while the resources keep running. Without a watchdog, this is excused."""
         machine = self.machine(step.picks[0])
         if not machine.awake:
             return
@@ -247,7 +249,7 @@ class FaultInjector:
         self.later(step, lambda: self.world.continue_processes(machine.name))
 
     def disk_full(self, step: Step) -> None:
-        """No write succeeds; the service ends, and is started again and again."""
+        """Make every write fail. The service exits and is restarted repeatedly."""
         machine = self.machine(step.picks[0])
         machine.disk.full = True
 
@@ -258,16 +260,16 @@ class FaultInjector:
         self.later(step, free)
 
     def disk_stalls(self, step: Step) -> None:
-        """Syncs take very long."""
+        """Delay all syncs until the end of the step."""
         machine = self.machine(step.picks[0])
         machine.disk.stalled_until_us = self.world.scheduler.now_us + step.for_ms * 1000
 
     def drift(self, step: Step) -> None:
-        """A clock runs a little faster or slower, as clocks do."""
+        """Make a clock drift within the allowed rate."""
         self.machine(step.picks[0]).clock.run_at(int((step.picks[1] - 0.5) * 980))
 
     def drift_beyond(self, step: Step) -> None:
-        """A clock runs faster or slower than anybody reckons with."""
+        """Make a clock drift beyond the allowed rate."""
         machine = self.machine(step.picks[0])
         machine.clock.run_at(int((step.picks[1] - 0.5) * 400_000))
         after_us = 5 * self.world.timing.silence_ms() * 1000
@@ -277,14 +279,14 @@ class FaultInjector:
         self.later(step, lambda: machine.clock.run_at(0))
 
     def wall_clock_jumps(self, step: Step) -> None:
-        """Somebody sets the clock on the wall, by up to a year."""
+        """Set a wall clock forward or back by up to a year."""
         machine = self.machine(step.picks[0])
         machine.clock.wall_offset_ms = int((step.picks[1] - 0.5) * 2 * 365 * 86_400_000)
 
     # --- the quorum disk --------------------------------------------------------------------------------------------
 
     def quorum_disk_cut_off(self, step: Step) -> None:
-        """A machine, some, or all reach the quorum disk no more."""
+        """Make the quorum disk unreachable from one, some or all machines."""
         disk = self._quorum_disk()
         chosen = [self.machine(step.picks[0])] if step.picks[1] < 0.6 else self.some(step.picks[0])
         machines = {machine.id for machine in (self.world.nodes.values() if step.picks[1] > 0.9 else chosen)}
@@ -292,7 +294,7 @@ class FaultInjector:
         self.later(step, lambda: disk.cut_off.difference_update(machines))
 
     def quorum_disk_stalls(self, step: Step) -> None:
-        """It answers one machine, or nobody, for a while."""
+        """Stall the quorum disk for one machine or for all."""
         disk = self._quorum_disk()
         one = self.machine(step.picks[0])
         until_us = self.world.scheduler.now_us + step.for_ms * 1000
@@ -300,7 +302,7 @@ class FaultInjector:
             disk.stalled_until_us[machine.id] = until_us
 
     def quorum_disk_fails(self, step: Step) -> None:
-        """Some requests fail."""
+        """Make some requests to the quorum disk fail."""
         disk = self._quorum_disk()
         disk.failing = 0.6 * step.picks[0]
 
@@ -310,7 +312,7 @@ class FaultInjector:
         self.later(step, work)
 
     def owner_cut_off(self, step: Step) -> None:
-        """Whoever owns the quorum disk loses the network, the disk, or the power."""
+        """Make the owner of the quorum disk lose the network, the disk or its power."""
         leader = self.world.leader
         if leader is None:
             return
@@ -328,21 +330,21 @@ class FaultInjector:
             self.later(step, lambda: self._start(machine))
 
     def _quorum_disk(self) -> SharedDisk:
-        """That of this moment; the newest one where there is none now, or one that nobody uses."""
+        """Return the current quorum disk. If there is none, return the newest former one, or an unused one."""
         log = self.world.log
         assert isinstance(log, SwitchingLog)
         return log.disk or next(reversed(log.disks.values()), self._unused_disk)
 
-    # --- changes of the quorum --------------------------------------------------------------------------------------
+    # --- quorum changes -----------------------------------------------------------------------------------------------
 
     def change_quorum(self, step: Step) -> None:
-        """An administrator chooses another quorum; in the middle of it somebody may lose the power, or the network."""
+        """Change the quorum, possibly with a crash, partition or freeze in the middle of the change."""
         world = self.world
         if not isinstance(world.log, SwitchingLog):
             return
         node = self.member(step.picks[1])
         self.administrator.run(change_quorum(world, KINDS_OF_QUORUM[int(step.picks[0] * len(KINDS_OF_QUORUM))], node))
-        # In every second story something happens within the next few milliseconds, most often at once.
+        # Half of the changes get a fault within 200 ms, most often almost immediately.
         when = step.picks[2]
         if when < 0.5:
             world.scheduler.later(200 * (2 * when) ** 3, lambda: None if self.over else self._hit(step))
@@ -369,21 +371,21 @@ class FaultInjector:
     # --- the witness ------------------------------------------------------------------------------------------------
 
     def witness_cut_off(self, step: Step) -> None:
-        """A machine, some, or all reach the share no more."""
+        """Make the witness share unreachable from one, some or all machines."""
         chosen = [self.machine(step.picks[0])] if step.picks[1] < 0.5 else self.some(step.picks[0])
         machines = {machine.id for machine in (self.world.nodes.values() if step.picks[1] > 0.8 else chosen)}
         self.world.witness.cut_off |= machines
         self.later(step, lambda: self.world.witness.cut_off.difference_update(machines))
 
     def witness_stalls(self, step: Step) -> None:
-        """The share answers one machine, or nobody, for a while."""
+        """Stall the witness share for one machine or for all."""
         one = self.machine(step.picks[0])
         until_us = self.world.scheduler.now_us + step.for_ms * 1000
         for machine in [one] if step.picks[1] < 0.6 else self.world.nodes.values():
             self.world.witness.stalled_until_us[machine.id] = until_us
 
     def witness_fails(self, step: Step) -> None:
-        """Some requests fail, and may have taken effect all the same."""
+        """Make some requests to the witness fail. They may still take effect."""
         self.world.witness.failing = 0.8 * step.picks[0]
         self.world.witness.slow_ms = 300 * step.picks[1]
 
@@ -393,7 +395,7 @@ class FaultInjector:
         self.later(step, work)
 
     def half_lost(self, step: Step) -> None:
-        """Half of the machines is cut off from the other half, or loses its power; with an odd number about half."""
+        """Isolate or power off half of the machines, rounded down."""
         world = self.world
         machines = [machine for machine in world.nodes.values() if not machine.wiped]
         order = random.Random(step.picks[0]).sample(machines, len(machines))
@@ -409,13 +411,13 @@ class FaultInjector:
     # --- monitors and resources -------------------------------------------------------------------------------------
 
     def kill_monitor(self, step: Step) -> None:
-        """The resource monitor dies; what it ran dies with it, or not."""
+        """Kill a machine's resource monitors. Their resources may or may not die with them."""
         machine = self.machine(step.picks[0])
         for name in sorted(machine.monitors):
             self.world.kill_monitor(machine.name, name, leaving=step.picks[1] < 0.5)
 
     def freeze_monitor(self, step: Step) -> None:
-        """The resource monitor stands still; the service kills it when it has not answered for long."""
+        """Freeze a machine's resource monitors. The service kills them if they stay unresponsive for too long."""
         machine = self.machine(step.picks[0])
         if not machine.awake:
             return
@@ -436,7 +438,7 @@ class FaultInjector:
         self.world.scheduler.later(min(step.for_ms, MONITOR_HUNG_MS), over)
 
     def hang_monitor(self, step: Step) -> None:
-        """The resource monitor does not answer when told to terminate everything."""
+        """Make a machine's resource monitors ignore TerminateEverything."""
         monitors = list(self.machine(step.picks[0]).monitors.values())
         for monitor in monitors:
             monitor.hangs = True
@@ -448,13 +450,13 @@ class FaultInjector:
         self.world.scheduler.later(step.for_ms, over)
 
     def fail_resource(self, step: Step) -> None:
-        """A resource dies."""
+        """Make a resource fail."""
         name = self.resource(step.picks[0])
         if name is not None:
             self.world.fail_resource(name)
 
     def break_resource(self, step: Step) -> None:
-        """A resource will not start on some nodes, will not stop, or cannot be killed."""
+        """Make a resource fail to start on some nodes, fail to stop, or survive termination."""
         name = self.resource(step.picks[0])
         if name is None:
             return
@@ -476,11 +478,13 @@ class FaultInjector:
             self.world.fail_resource(name)
 
     def shared_outage(self, step: Step) -> None:
-        """Something outside the cluster is away, a database say: what needs it dies, and starts nowhere. It comes back
-        in its own time, whatever else is made good."""
+        """Take down an external dependency, such as a database. The resources that need it fail and start nowhere.
+
+        The outage lasts for its full duration, even after the other faults are cleared.
+        """
         behaviour = self.world.behaviour
         resources = list(self.world.config.resources)
-        # In their order: that of a set differs from one process to the next, and the story with it.
+        # Use a list: the order of a set differs between processes, which would change the run.
         starved = [each for place, each in enumerate(resources) if int(step.picks[0] * 2**16) >> place % 16 & 1]
         behaviour.starved.update(starved)
         for resource in starved:
@@ -490,7 +494,7 @@ class FaultInjector:
     # --- administrators ---------------------------------------------------------------------------------------------
 
     def administer(self, step: Step) -> None:
-        """Something that people do on a working day."""
+        """Run a random routine administrative command."""
         world = self.world
         group = self.group(step.picks[0])
         node = self.member(step.picks[1])
@@ -515,12 +519,12 @@ class FaultInjector:
         self.administrator.run(script)
 
     def add_node(self, step: Step) -> None:
-        """A new machine joins."""
+        """Join a new machine to the cluster."""
         del step
         self.world.join_new_machine(self.administrator.run)
 
     def evict_node(self, step: Step) -> None:
-        """A machine is taken out of the cluster for good; another one takes its place later."""
+        """Evict a machine, and join a replacement later."""
         world = self.world
         machine = self.machine(step.picks[0])
         if len(world.config.nodes) < 3 or not machine.awake:
@@ -533,10 +537,10 @@ class FaultInjector:
         world.scheduler.later(1_500, lambda: None if self.over else evict())
         self.later(step, lambda: world.join_new_machine(self.administrator.run))
 
-    # --- the end ----------------------------------------------------------------------------------------------------
+    # --- recovery -----------------------------------------------------------------------------------------------------
 
     def clear_faults(self) -> None:
-        """End every fault, and have everything run that can."""
+        """End all faults and resume everything that is frozen or stalled."""
         self.over = True
         world = self.world
         self.restore_network()
@@ -571,25 +575,25 @@ KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
     "one-way cut": FaultInjector.cut_one_way,
     "cut links": FaultInjector.cut_links,
     "swizzled links": FaultInjector.swizzle,
-    "bad weather": FaultInjector.degrade_network,
+    "degraded network": FaultInjector.degrade_network,
     "crash": FaultInjector.crash,
-    "crash of several": FaultInjector.crash_some,
-    "crash of a service": FaultInjector.crash_service,
+    "multiple crashes": FaultInjector.crash_some,
+    "service crash": FaultInjector.crash_service,
     "crash while writing": FaultInjector.crash_at_write,
-    "stopped service": FaultInjector.freeze,
+    "frozen service": FaultInjector.freeze,
     "stalled core": FaultInjector.stall_core,
     "suspended machine": FaultInjector.suspend,
-    "stopped service and monitor": FaultInjector.stop_everything,
+    "frozen service and monitor": FaultInjector.stop_everything,
     "full disk": FaultInjector.disk_full,
     "stalled disk": FaultInjector.disk_stalls,
     "drift": FaultInjector.drift,
-    "drift beyond the budget": FaultInjector.drift_beyond,
-    "jump of the wall clock": FaultInjector.wall_clock_jumps,
+    "excessive drift": FaultInjector.drift_beyond,
+    "wall clock jump": FaultInjector.wall_clock_jumps,
     "killed monitor": FaultInjector.kill_monitor,
-    "stopped monitor": FaultInjector.freeze_monitor,
+    "frozen monitor": FaultInjector.freeze_monitor,
     "hanging monitor": FaultInjector.hang_monitor,
     "failing resource": FaultInjector.fail_resource,
-    "unwilling resource": FaultInjector.break_resource,
+    "broken resource": FaultInjector.break_resource,
     "administration": FaultInjector.administer,
     "new node": FaultInjector.add_node,
     "eviction": FaultInjector.evict_node,
@@ -599,18 +603,18 @@ DISK_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
     "quorum disk cut off": FaultInjector.quorum_disk_cut_off,
     "stalled quorum disk": FaultInjector.quorum_disk_stalls,
     "failing quorum disk": FaultInjector.quorum_disk_fails,
-    "owner in trouble": FaultInjector.owner_cut_off,
+    "disk owner fault": FaultInjector.owner_cut_off,
 }
-"""What happens besides where there is a quorum disk."""
+"""Additional faults for clusters with a quorum disk."""
 
 HEALTH_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
     "closed port": FaultInjector.close_port,
     "full disk": FaultInjector.disk_full,
 }
-"""What lasts for long in every second story: a node is heard and cannot act."""
+"""Long faults, for odd seeds, that leave a node sending heartbeats but unable to act."""
 
 OUTAGE_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {"shared outage": FaultInjector.shared_outage}
-"""What happens besides where something is missing everywhere for a while."""
+"""Additional faults for scenarios with an outage of an external dependency."""
 
 WITNESS_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
     "witness cut off": FaultInjector.witness_cut_off,
@@ -618,39 +622,37 @@ WITNESS_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
     "failing witness": FaultInjector.witness_fails,
     "half lost": FaultInjector.half_lost,
 }
-"""What happens besides where there is a witness."""
-QUORUM_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {"change of the quorum": FaultInjector.change_quorum}
-"""What happens besides where the quorum changes."""
+"""Additional faults for clusters with a witness."""
+QUORUM_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {"quorum change": FaultInjector.change_quorum}
+"""Additional steps for scenarios with quorum changes."""
 
-REVERT_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {"machine put back": revert_machine}
-"""What happens besides where machines are put back to an earlier moment."""
+REVERT_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {"reverted machine": revert_machine}
+"""Additional faults for scenarios with reverted machines."""
 
 SCRIPTED_KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {}
-"""Kinds that no seed draws, for stories that are written by hand; :mod:`tests.simulation.mutations.catalog` brings
-them.
-"""
+"""Faults that only scripted scenarios use. The modules of :mod:`tests.simulation.mutations` register them."""
 
 WEIGHTS = {
     "administration": 8,
     "new node": 0.4,
     "eviction": 0.6,
-    "drift beyond the budget": 0.3,
-    "stopped service and monitor": 0.5,
+    "excessive drift": 0.3,
+    "frozen service and monitor": 0.5,
     "failing resource": 3,
     "partition": 2,
     "isolation": 2,
 }
-"""How often compared with the others; those that are not named count once."""
+"""The relative frequency of each kind. The default is 1."""
 
 
 def draw_steps(rng: random.Random, *, until_ms: int, rate_per_s: float) -> list[Step]:
-    """The steps of a story."""
+    """Generate the steps of a scenario."""
     kinds = list(KINDS)
     weights = [WEIGHTS.get(kind, 1) for kind in kinds]
     steps = []
     at_ms = 0.0
     while (at_ms := at_ms + rng.expovariate(rate_per_s) * 1000) < until_ms:
-        # Most faults are short against the lease or about as long; some last for seconds.
+        # Most faults are shorter than the lease or about as long. Some last for seconds.
         for_ms = int(20 * (250 ** rng.random()))
         steps.append(
             Step(
@@ -664,8 +666,10 @@ def draw_steps(rng: random.Random, *, until_ms: int, rate_per_s: float) -> list[
 
 
 def draw_faults_of(kinds: Collection[str], name: str, *, until_ms: int) -> list[Step]:
-    """The steps of a story with a quorum disk, or a witness, that others do not have; drawn apart, so that theirs stay
-    the same."""
+    """Generate additional faults of these kinds.
+
+    They use a separate random generator, seeded with ``name``, so that the other steps do not change.
+    """
     rng = random.Random(name)
     rate_per_s = rng.choice([0.2, 0.5, 1.0])
     steps = []
@@ -678,7 +682,7 @@ def draw_faults_of(kinds: Collection[str], name: str, *, until_ms: int) -> list[
 
 
 def draw_lasting_faults(seed: int, *, until_ms: int) -> list[Step]:
-    """One or two, or none, that last for longer than a node takes to give up; drawn apart, like the others."""
+    """Generate up to two faults that can outlast a node's time to withdraw, from a separate random generator."""
     rng = random.Random(f"lasting faults of {seed}")
     return [
         Step(
@@ -692,7 +696,7 @@ def draw_lasting_faults(seed: int, *, until_ms: int) -> list[Step]:
 
 
 def draw_outages(seed: int, *, until_ms: int) -> list[Step]:
-    """One or two shared outages of a minute, which last longer than all other trouble; drawn apart, like the others."""
+    """Generate one or two one-minute outages, which outlast all other faults, from a separate random generator."""
     rng = random.Random(f"outages of {seed}")
     return [
         Step(
@@ -706,7 +710,7 @@ def draw_outages(seed: int, *, until_ms: int) -> list[Step]:
 
 
 def draw_quorum_changes(seed: int, *, until_ms: int) -> list[Step]:
-    """The steps of a story whose quorum changes; drawn apart, like the others."""
+    """Generate the quorum changes of a scenario, from a separate random generator."""
     rng = random.Random(f"changes of the quorum of {seed}")
     rate_per_s = rng.choice([0.1, 0.2, 0.4])
     steps = []
@@ -714,5 +718,5 @@ def draw_quorum_changes(seed: int, *, until_ms: int) -> list[Step]:
     while (at_ms := at_ms + rng.expovariate(rate_per_s) * 1000) < until_ms:
         picks = tuple(rng.random() for _ in range(4))
         for_ms = int(20 * (250 ** rng.random()))
-        steps.append(Step(at_ms=int(at_ms), kind="change of the quorum", picks=picks, for_ms=for_ms))
+        steps.append(Step(at_ms=int(at_ms), kind="quorum change", picks=picks, for_ms=for_ms))
     return steps

@@ -1,9 +1,9 @@
-"""Stories that tempt one weakness each: which faults come, how often, and a few that are written down to the moment.
+"""Targeted scenarios, each aimed at one weakness: a chosen mix of faults, or a precisely timed script.
 
-An ordinary seed has a weakness shown only when several things happen within the same few milliseconds. Here the things
-are made to happen; what is left to the seed is who they happen to, and small differences of time. The kinds of faults
-below (and those for the real log in :mod:`tests.simulation.faults.raft_plans`) are drawn by no ordinary seed;
-everything in them is allowed to happen, so the product as it is survives them.
+An ordinary seed exposes some weaknesses only if several events coincide within a few milliseconds. These scenarios
+force the coincidence, and the seed chooses only the targets and small time differences. Ordinary seeds never generate
+the faults below or those in :mod:`tests.simulation.faults.raft_plans`. All of them are within the safety assumptions,
+so the unmodified product must tolerate them.
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ from tests.simulation.run import FAULT_PHASE_MS, TIE_BREAKERS, Scenario, draw_pa
 ScenarioFactory = Callable[[int], Scenario]
 
 FIRST_MS = 3_000
-"""By then the groups of a story are online."""
+"""The time by which the groups of a scenario are online."""
 
-# --- stories ------------------------------------------------------------------------------------------------------
+# --- scenarios --------------------------------------------------------------------------------------------------------
 
 
 def ordinary(*, log: str = "ordered", nodes: int = 3) -> ScenarioFactory:
-    """The ordinary stories, with everything that can happen in them."""
+    """Return a factory of ordinary scenarios, with all kinds of faults."""
     return lambda seed: draw_scenario(seed, nodes=nodes, log=log)
 
 
@@ -45,7 +45,7 @@ def focused(
     compaction_entries: int = 5_000,
     throughout: str = "",
 ) -> ScenarioFactory:
-    """Stories of a few kinds of faults only, each with its weight. ``throughout`` begins with the story."""
+    """Return a factory of scenarios with only these weighted kinds of faults. ``throughout`` starts at time zero."""
 
     def draw(seed: int) -> Scenario:
         rng = random.Random(seed)
@@ -70,7 +70,7 @@ def repeated(
     nodes: int = 3,
     compaction_entries: int = 5_000,
 ) -> ScenarioFactory:
-    """Stories of one kind of fault, one after another; ``picks`` fixes some of its choices."""
+    """Return a factory of scenarios that repeat one kind of fault. ``picks`` fixes some of its random choices."""
 
     def draw(seed: int) -> Scenario:
         rng = random.Random(seed)
@@ -83,17 +83,17 @@ def repeated(
 
 
 def with_fence_devices(draw: ScenarioFactory) -> ScenarioFactory:
-    """The same stories, told of nodes that others can switch off."""
+    """Add fence devices to the scenarios of a factory."""
     return lambda seed: replace(draw(seed), fence_devices=True)
 
 
 def with_separate_monitors(draw: ScenarioFactory) -> ScenarioFactory:
-    """The same stories, with resources that have monitors of their own."""
+    """Add resources with their own monitors to the scenarios of a factory."""
     return lambda seed: replace(draw(seed), separate_monitors=True)
 
 
 def with_parallel_groups(draw: ScenarioFactory) -> ScenarioFactory:
-    """The same stories, with groups that run on several nodes at once."""
+    """Add parallel groups to the scenarios of a factory."""
     return lambda seed: replace(draw(seed), parallel=draw_parallel_groups(seed))
 
 
@@ -125,11 +125,11 @@ def _scenario(seed: int, steps: list[Step], *, log: str, nodes: int, compaction_
     )
 
 
-# --- kinds of faults that are written down to the moment ------------------------------------------------------------
+# --- scripted faults --------------------------------------------------------------------------------------------------
 
 
 class FaultScript:
-    """What several faults need that belong together. Roles are given from the leader on, the others as drawn."""
+    """Helpers for a sequence of related faults. ``roles`` lists the leader first, then the others in random order."""
 
     def __init__(self, injector: FaultInjector, step: Step) -> None:
         self.injector = injector
@@ -141,31 +141,31 @@ class FaultScript:
         self.roles = sorted(machines, key=lambda machine: machine.id != self.world.leader)
 
     def at(self, after_ms: float, action: Callable[[], None]) -> None:
-        """Do something so much later; nothing if everything was made good meanwhile."""
+        """Schedule an action after a delay. It is skipped if all faults have been cleared by then."""
         self.world.scheduler.later(after_ms, lambda: None if self.injector.over else action())
 
     def cut(self, *pairs: tuple[Machine, Machine]) -> None:
-        """Nothing passes in these directions any more."""
+        """Cut these directions."""
         self.network.cut |= _ids(pairs)
         self.world.network_changed()
 
     def heal(self, *pairs: tuple[Machine, Machine]) -> None:
-        """It does again."""
+        """Heal these directions."""
         self.network.cut -= _ids(pairs)
         self.world.network_changed()
 
     def cut_streams(self, *pairs: tuple[Machine, Machine]) -> None:
-        """Streams carry nothing in these directions any more."""
+        """Cut these directions for streams only."""
         self.network.cut_streams |= _ids(pairs)
         self.world.network_changed()
 
     def heal_streams(self, *pairs: tuple[Machine, Machine]) -> None:
-        """They do again."""
+        """Heal these directions for streams."""
         self.network.cut_streams -= _ids(pairs)
         self.world.network_changed()
 
     def all_links(self, machine: Machine) -> tuple[tuple[Machine, Machine], ...]:
-        """Both directions of every link of a machine."""
+        """Return both directions of every link of a machine."""
         others = [other for other in self.world.nodes.values() if other is not machine]
         return tuple(pair for other in others for pair in ((machine, other), (other, machine)))
 
@@ -180,7 +180,7 @@ def _ids(pairs: tuple[tuple[Machine, Machine], ...]) -> set[tuple[NodeId, NodeId
 
 
 def _streams_recover_late(injector: FaultInjector, step: Step) -> None:
-    """A node is isolated until the others have declared it down; then heartbeats come back before the log does."""
+    """Isolate a node until it is declared down. Then restore heartbeats before the log's streams."""
     fault = FaultScript(injector, step)
     links = fault.all_links(injector.machine(step.picks[1]))
     fault.cut_streams(*links)
@@ -190,7 +190,7 @@ def _streams_recover_late(injector: FaultInjector, step: Step) -> None:
 
 
 def _admission_is_read_late(injector: FaultInjector, step: Step) -> None:
-    """A service is started anew and asks, and is admitted; it is isolated before it reads so, and declared down."""
+    """Restart a service, and isolate it after it is admitted but before it reads that, until it is declared down."""
     fault = FaultScript(injector, step)
     _, restarted, *_ = fault.roles
     links = fault.all_links(restarted)
@@ -202,7 +202,7 @@ def _admission_is_read_late(injector: FaultInjector, step: Step) -> None:
 
 
 def _restarted_behind_a_firewall(injector: FaultInjector, step: Step) -> None:
-    """A service is started anew while streams reach its machine no more; heartbeats do."""
+    """Restart a service while a firewall blocks its streams but not its heartbeats."""
     fault = FaultScript(injector, step)
     machine = fault.roles[1]
     pairs = _ids(fault.all_links(machine))
@@ -212,7 +212,9 @@ def _restarted_behind_a_firewall(injector: FaultInjector, step: Step) -> None:
 
 
 def _slow_report(injector: FaultInjector, step: Step) -> None:
-    """What a voter reports to the coordinator is late; first the one, then the other hears nothing of a node."""
+    """Delay a voter's reports to the coordinator. Then cut a node off from the voter, and later from the
+    coordinator.
+    """
     fault = FaultScript(injector, step)
     coordinator, reporter, node = fault.roles[:3]
     late_ms = 250
@@ -225,8 +227,11 @@ def _slow_report(injector: FaultInjector, step: Step) -> None:
 
 
 def _consecutive_silences(injector: FaultInjector, step: Step) -> None:
-    """First a voter hears nothing of a node, then the coordinator does. What the voter reported last says that it was
-    silent for long, and is not followed by its next report until the coordinator's own silence is as long."""
+    """Cut a node off from a voter first, and from the coordinator afterwards.
+
+    The voter's last report shows a long silence. Its next report arrives only when the coordinator's own silence is
+    just as long.
+    """
     fault = FaultScript(injector, step)
     coordinator, reporter, node = fault.roles[:3]
     fault.cut((node, reporter))
@@ -238,7 +243,7 @@ def _consecutive_silences(injector: FaultInjector, step: Step) -> None:
 
 
 def _isolated_with_unkillable_resources(injector: FaultInjector, step: Step) -> None:
-    """A node is isolated while nothing that runs on it can be terminated."""
+    """Isolate a node while none of its resources can be terminated."""
     fault = FaultScript(injector, step)
     machine = injector.machine(step.picks[1])
     links = fault.all_links(machine)
@@ -250,7 +255,7 @@ def _isolated_with_unkillable_resources(injector: FaultInjector, step: Step) -> 
 
 
 def _killed_with_unkillable_resources(injector: FaultInjector, step: Step) -> None:
-    """A service is killed while nothing that runs on its node can be terminated."""
+    """Kill a service while none of its node's resources can be terminated."""
     fault = FaultScript(injector, step)
     machine = injector.machine(step.picks[1])
     unkillable = set(machine.running) - fault.world.behaviour.unkillable
@@ -261,7 +266,9 @@ def _killed_with_unkillable_resources(injector: FaultInjector, step: Step) -> No
 
 
 def _voter_restarts_during_silence(injector: FaultInjector, step: Step) -> None:
-    """The coordinator hears nothing of a node; the other voter did, until its service was started anew."""
+    """Cut a node off from the coordinator, and from the other voter at the moment when that voter's service
+    restarts.
+    """
     fault = FaultScript(injector, step)
     coordinator, reporter, node = fault.roles[:3]
     fault.cut((node, coordinator))
@@ -275,7 +282,7 @@ def _voter_restarts_during_silence(injector: FaultInjector, step: Step) -> None:
 
 
 def _missed_faster_profile(injector: FaultInjector, step: Step) -> None:
-    """The cluster becomes faster while a node cannot read the log; then nobody hears it any more."""
+    """Switch to a faster profile while a node cannot read the log. Then isolate that node."""
     fault = FaultScript(injector, step)
     machine = injector.machine(step.picks[1])
     links = fault.all_links(machine)
@@ -288,7 +295,7 @@ def _missed_faster_profile(injector: FaultInjector, step: Step) -> None:
 
 
 def _frozen_after_faster_profile(injector: FaultInjector, step: Step) -> None:
-    """The cluster becomes faster; a moment later a service stands still, and its monitors have the former lease."""
+    """Switch to a faster profile, then freeze a service while its monitors still have a lease of the old profile."""
     fault = FaultScript(injector, step)
     machine = injector.machine(step.picks[1])
     links = fault.all_links(machine)
@@ -308,7 +315,7 @@ def _frozen_after_faster_profile(injector: FaultInjector, step: Step) -> None:
 
 
 def _late_proposals(injector: FaultInjector, step: Step) -> None:
-    """What a service proposes may be taken for lost, and reach the log long after it was proposed anew."""
+    """Report some proposals as lost, and deliver them to the log long after they were proposed again."""
     world = injector.world
     rng = random.Random(step.picks[0])
     in_time = world.log.propose
@@ -325,30 +332,30 @@ def _late_proposals(injector: FaultInjector, step: Step) -> None:
         world.post_later(machine, 2, lost)
         world.scheduler.later(step.for_ms * (0.3 + 0.7 * rng.random()), lambda: in_time(machine, action))
 
-    world.log.propose = propose  # type: ignore[method-assign]  # the log of this story alone
+    world.log.propose = propose  # type: ignore[method-assign]  # the log of this run only
 
 
 _DELAYED_UPDATES = (NodeUp, NodeDown, GroupReleased)
 
 
 def _move(injector: FaultInjector, step: Step) -> None:
-    """An administrator moves a group."""
+    """Move a group."""
     group = injector.group(step.picks[0])
     if group is not None:
         injector.administrator.run(admin.move_group(group, injector.member(step.picks[1])))
 
 
 KINDS: dict[str, Callable[[FaultInjector, Step], None]] = {
-    "streams come back later": _streams_recover_late,
+    "streams recover late": _streams_recover_late,
     "admission is read late": _admission_is_read_late,
     "restarted behind a firewall": _restarted_behind_a_firewall,
     "slow report": _slow_report,
-    "born into silence": _voter_restarts_during_silence,
-    "silences in turn": _consecutive_silences,
-    "isolated with what cannot be killed": _isolated_with_unkillable_resources,
-    "killed with what cannot be killed": _killed_with_unkillable_resources,
-    "faster behind its back": _missed_faster_profile,
-    "faster and then stopped": _frozen_after_faster_profile,
+    "voter restarts during silence": _voter_restarts_during_silence,
+    "consecutive silences": _consecutive_silences,
+    "isolated with unkillable resources": _isolated_with_unkillable_resources,
+    "killed with unkillable resources": _killed_with_unkillable_resources,
+    "missed faster profile": _missed_faster_profile,
+    "frozen after faster profile": _frozen_after_faster_profile,
     "late proposals": _late_proposals,
     "move": _move,
 }

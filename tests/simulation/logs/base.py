@@ -1,8 +1,8 @@
-"""What the simulated services use as their replicated log: a port with three implementations.
+"""Interface of the replicated log for simulated services. It has three implementations:
 
-:mod:`tests.simulation.logs.raft` has the real library behind the real guard and journal inside;
-:mod:`tests.simulation.logs.disk` has the real log of a quorum disk, on a simulated shared disk;
-:mod:`tests.simulation.logs.model` is a list, for clusters that are too large for that, and for speed.
+* :mod:`tests.simulation.logs.raft` is the real PySyncObj with the real guard and journal.
+* :mod:`tests.simulation.logs.disk` is the real quorum disk log, on a simulated shared disk.
+* :mod:`tests.simulation.logs.model` is a plain list, for large clusters and for speed.
 """
 
 from __future__ import annotations
@@ -24,49 +24,49 @@ class LogModel(Protocol):
 
     @property
     def entries(self) -> list[tuple[Proposal, Config | None, Report | None]]:
-        """Every entry that some machine has applied, with the configuration after it, in order; index 1 comes first."""
+        """Every entry that any machine has applied, in order from index 1, with the configuration after it."""
 
     def boot(self, machine: Machine, *, members: frozenset[NodeId], joining: bool) -> None:
-        """The service on this machine opens its log."""
+        """Open the log for the service on this machine."""
 
     def stop(self, machine: Machine) -> None:
-        """The service on this machine is gone."""
+        """Close the log because the service on this machine has exited."""
 
     def propose(self, machine: Machine, action: Propose) -> None:
-        """Perform the action."""
+        """Submit a proposal."""
 
     def change_members(self, machine: Machine, action: AddLogMember | RemoveLogMember) -> None:
-        """Perform the action."""
+        """Add or remove a member of the log."""
 
     def set_timing(self, machine: Machine, timing: Timing) -> None:
-        """Perform the action."""
+        """Switch to another timing."""
 
     def contest(self, machine: Machine, action: SeekQuorumDisk) -> None:
-        """Perform the action."""
+        """Start or stop competing for the quorum disk."""
 
     def give_back(self, machine: Machine) -> None:
-        """Perform the action GiveQuorumBack."""
+        """Release the quorum disk."""
 
     def use_decision(self, machine: Machine, decision: WitnessDecision) -> None:
-        """Perform the action."""
+        """Apply a decision of the witness."""
 
     def deliver(self, sender: NodeId, receiver: NodeId, frame: bytes) -> None:
-        """A frame has arrived on a stream."""
+        """Deliver a frame that arrived on a stream."""
 
     def link_changed(self, node: NodeId, other: NodeId, up: bool) -> None:
-        """A node's connection to another one came or went."""
+        """Report that a node's connection to another went up or down."""
 
     def erase(self, machine: Machine) -> None:
-        """The machine is set up anew."""
+        """Erase the machine's log, as when it is reinstalled."""
 
     def forget_leader(self, machine: Machine, node: NodeId) -> None:
-        """Perform the action."""
+        """Stop treating this node as the leader."""
 
     def thawed(self, machine: Machine) -> None:
-        """The service goes on after it stood still."""
+        """Continue after the service was frozen."""
 
     def network_changed(self) -> None:
-        """Links were cut or mended."""
+        """React to links that were cut or healed."""
 
     def leader(self) -> NodeId | None:
-        """Who leads, if anybody certainly does."""
+        """Return the leader, or None if no node is certainly the leader."""

@@ -1,7 +1,7 @@
-"""The log on a quorum disk in the simulator: the real one of every node, on one simulated disk.
+"""Quorum disk log in the simulator: every node runs the real log, on one simulated disk.
 
-What the thread of the log does in the service is done here in the same order: what has happened is told to the log, and
-what the log wants then is performed. The messages between nodes pass through their real form.
+This module follows the order of the service's log thread: it passes each event to the log and then performs the log's
+actions. Messages between nodes use their real encoding.
 """
 
 from __future__ import annotations
@@ -49,15 +49,15 @@ if TYPE_CHECKING:
 
 CLUSTER = "5" * 32
 LINGER_MS = 2_000
-"""A service that gives the disk back ends so much later at most."""
+"""The longest time that a stopping service waits for the disk to be released."""
 
 Call = Callable[[int], None]
 SendFrame = Callable[[NodeId, NodeId, bytes], None]
-"""From a node, to a node, a frame."""
+"""A function of sender, receiver and frame."""
 
 
 def simulated_quorum(log: str) -> Quorum:
-    """The quorum of a world with that log."""
+    """Return the quorum for a world with this kind of log."""
     if not log.startswith("disk-"):
         return Quorum(kind=QuorumKind.LOCAL) if log == "local" else Quorum()
     return Quorum(
@@ -70,7 +70,7 @@ def simulated_quorum(log: str) -> Quorum:
 
 
 def superblock(quorum: Quorum) -> Superblock:
-    """What the first sector of its disk says."""
+    """Return the superblock (first sector) of the quorum's disk."""
     return Superblock(
         cluster=CLUSTER,
         cluster_name="SIM",
@@ -83,13 +83,13 @@ def superblock(quorum: Quorum) -> Superblock:
 
 @dataclass(slots=True)
 class _Member:
-    """The log's part of one service process."""
+    """The log state of one service process."""
 
     log: QuorumDiskLog
     generation: int
     power: int
     waiting: deque[Call] = field(default_factory=deque)
-    """What has happened while the process stood still."""
+    """The calls that were queued while the process was frozen."""
     tick_us: int = -1
     held: DiskLeaseRenewed | None = None
     releasing: bool = False
@@ -97,10 +97,10 @@ class _Member:
 
 
 class DiskQuorumLog:
-    """See the module."""
+    """The LogModel for one generation of a disk quorum."""
 
     def __init__(self, world: World, quorum: Quorum, disk: SharedDisk, history: CommonHistory, send: SendFrame) -> None:
-        """``send`` brings a frame to the same log of another node."""
+        """``send`` delivers a frame to the same log on another node."""
         self.world = world
         self._history = history
         self._send_frame = send
@@ -114,7 +114,6 @@ class DiskQuorumLog:
     # --- the port ---------------------------------------------------------------------------------------------------
 
     def boot(self, machine: Machine, *, members: frozenset[NodeId], joining: bool) -> None:
-        """See LogModel."""
         del members, joining
         quorum, profile = self._quorum, self.world.timing.profile
         index, config = machine.stored[-1] if machine.stored else (0, None)
@@ -136,12 +135,11 @@ class DiskQuorumLog:
         self._members[machine.id] = _Member(log=log, generation=machine.generation, power=machine.power)
 
     def stop(self, machine: Machine) -> None:
-        """See LogModel."""
         member = self._members.pop(machine.id, None)
         released = member is not None and member.releasing
         self.world.checker.disk_lease_ended(machine, self._generation, released=released)
         if member is not None and member.releasing and member.power == machine.power:
-            # The process ends when the disk has taken note that it is free.
+            # The process exits only after the release is recorded on the disk.
             self._lingering[machine.id] = member
             self.world.scheduler.later(LINGER_MS, lambda: self._stop_lingering(machine, member))
 
@@ -150,19 +148,17 @@ class DiskQuorumLog:
             del self._lingering[machine.id]
 
     def erase(self, machine: Machine) -> None:
-        """See LogModel: what the node wrote on the disk stays there."""
+        """Do nothing: what the node wrote stays on the shared disk."""
 
     def thawed(self, machine: Machine) -> None:
-        """See LogModel."""
         member = self._members.get(machine.id)
         if member is not None:
             self._resume(machine, member)
 
     def network_changed(self) -> None:
-        """See LogModel: the network itself tells what changed."""
+        """Do nothing: the network reports changes through link_changed."""
 
     def leader(self) -> NodeId | None:
-        """See LogModel."""
         for node, member in self._members.items():
             machine = self.world.nodes[node]
             if (
@@ -175,7 +171,6 @@ class DiskQuorumLog:
         return None
 
     def propose(self, machine: Machine, action: Propose) -> None:
-        """See LogModel."""
         request, generation = action.proposal.request, machine.generation
 
         def done(fate: CommandResult, detail: str) -> None:
@@ -198,17 +193,15 @@ class DiskQuorumLog:
             )
 
     def use_decision(self, machine: Machine, decision: WitnessDecision) -> None:
-        """See LogModel: only the real log of a majority counts by decisions of a witness."""
+        """Do nothing: only the Raft log uses witness decisions."""
 
     def contest(self, machine: Machine, action: SeekQuorumDisk) -> None:
-        """See LogModel."""
         member = self._members.get(machine.id)
         if member is not None:
             log, wanted, networks = member.log, action.wanted, action.client_networks
             self._soon(machine, lambda now_ms: log.contest(wanted=wanted, client_networks=networks, now_ms=now_ms))
 
     def give_back(self, machine: Machine) -> None:
-        """See LogModel."""
         member = self._members.get(machine.id)
         if member is not None:
             member.releasing = True
@@ -216,7 +209,6 @@ class DiskQuorumLog:
             self._soon(machine, lambda now_ms: log.give_back(now_ms=now_ms))
 
     def set_timing(self, machine: Machine, timing: Timing) -> None:
-        """See LogModel."""
         member = self._members.get(machine.id)
         if member is not None:
             config = machine.core.config if machine.core is not None else None
@@ -226,23 +218,21 @@ class DiskQuorumLog:
             self._soon(machine, lambda now_ms: log.set_timing(wanted, now_ms=now_ms))
 
     def forget_leader(self, machine: Machine, node: NodeId) -> None:
-        """See LogModel: a hold ends by itself."""
+        """Do nothing: a disk lease expires on its own."""
 
     def change_members(self, machine: Machine, action: AddLogMember | RemoveLogMember) -> None:
-        """See LogModel: nobody votes here."""
+        """Fail: a disk log has no voting members."""
         raise AssertionError(action)
 
     # --- network ----------------------------------------------------------------------------------------------------
 
     def deliver(self, sender: NodeId, receiver: NodeId, frame: bytes) -> None:
-        """See LogModel."""
         member = self._members.get(receiver)
         if member is not None:
             log, message = member.log, wire.decode(frame)
             self._act(self.world.nodes[receiver], member, lambda now_ms: log.received(sender, message, now_ms=now_ms))
 
     def link_changed(self, node: NodeId, other: NodeId, up: bool) -> None:
-        """See LogModel."""
         member = self._members.get(node)
         if member is not None:
             change = member.log.peer_connected if up else member.log.peer_disconnected
@@ -251,7 +241,7 @@ class DiskQuorumLog:
     # --- turns ------------------------------------------------------------------------------------------------------
 
     def _soon(self, machine: Machine, call: Call) -> None:
-        """What the core wants reaches the log's thread a moment later."""
+        """Run a call from the core on the log's thread, after a short delay."""
         member = self._members[machine.id]
         self.world.scheduler.later(0.05, lambda: self._act(machine, member, call))
 
@@ -286,7 +276,7 @@ class DiskQuorumLog:
         self._perform(machine, member)
 
     def _diverged(self, machine: Machine, member: _Member, error: Diverged) -> None:
-        """The service ends, and starts again without its state."""
+        """Make the service exit and restart without its state."""
         if not machine.forked and self.world.checker.strict:
             raise Violation("one log", f"n{machine.id} has the common history, but reports: {error}")
         if self._members.get(machine.id) is member:

@@ -1,6 +1,6 @@
-"""The one history of a simulated cluster, and the state machine that each node's log drives.
+"""Common log history of a simulated cluster, and the state machine that each node's log drives.
 
-Whoever is the first to apply an entry says what stands at that index; all others must agree.
+The first node to apply an entry defines the contents of that index. All other nodes must match it.
 """
 
 from __future__ import annotations
@@ -23,13 +23,13 @@ if TYPE_CHECKING:
     from tests.simulation.world import World
 
 RECOMPUTED_EVERY = 16
-"""Applying is pure, so one computation serves all nodes; every so often it is done anew and compared."""
+"""``apply`` is pure, so all nodes share one result. At this interval a node recomputes it and compares."""
 _INDEX = struct.Struct("<Q")
 
 
 @dataclass(frozen=True, slots=True)
 class _Entry:
-    """What stands at one index, and what it meant, as the first node to apply it found."""
+    """The command at one index and its result, as computed by the first node that applied it."""
 
     command: bytes
     before: Config | None
@@ -38,7 +38,7 @@ class _Entry:
 
 
 class SimState:
-    """The state machine of one node. It differs from ReplicatedState only in sharing the work with the other nodes."""
+    """The state machine of one node. It differs from ReplicatedState only in sharing results with other nodes."""
 
     def __init__(
         self,
@@ -49,8 +49,9 @@ class SimState:
         index: int = 0,
         config: Config | None = None,
     ) -> None:
-        """``of_log``: the generation of the quorum whose log this is; ``index`` and ``config``: what a log that keeps
-        no state of its own begins with."""
+        """``of_log`` is the log's quorum generation. ``index`` and ``config`` are the initial state for a log that
+        stores no state of its own.
+        """
         self._log = history
         self._machine = machine
         self._generation = machine.generation
@@ -61,35 +62,28 @@ class SimState:
 
     @property
     def readmitted(self) -> bool:
-        """See StateMachine."""
         known = self._config.nodes.get(self._machine.id) if self._config is not None else None
         return known is not None and known.boot == self._boot
 
     @property
     def highest_node(self) -> int:
-        """See StateMachine."""
         return self._config.next_node_id - 1 if self._config is not None else 0
 
     @property
     def retired(self) -> bool:
-        """See StateMachine."""
         return self._config is not None and self._config.quorum.generation > self._of_log
 
     @property
     def mark(self) -> str:
-        """See StateMachine."""
         return lineage.mark_of(self._config)
 
     def has_applied(self, command: bytes) -> bool:
-        """See StateMachine."""
         return lineage.has_applied(self._config, command)
 
     def precedes(self, image: bytes) -> bool:
-        """See StateMachine."""
         return lineage.precedes(self._config, image)
 
     def apply(self, index: int, command: bytes) -> bytes:
-        """See StateMachine."""
         if self.retired:
             return _INDEX.pack(index)
         if index != self._index + 1:
@@ -115,20 +109,17 @@ class SimState:
         return _INDEX.pack(index)
 
     def snapshot_for_reset(self) -> bytes:
-        """See StateMachine."""
         return self.snapshot()
 
     def snapshot(self) -> bytes:
-        """See StateMachine."""
         return codec.encode_config(self._config) if self._config is not None else b""
 
     def restore(self, index: int, image: bytes) -> None:
-        """See StateMachine."""
         self._index = index
         decoded = codec.decode_config(image) if image else None
         known = decoded if self._machine.forked else self._log.config_at(index)
         if decoded != known:
-            raise Violation("equal state", f"n{self._machine.id} restores another state of index {index} than applied")
+            raise Violation("equal state", f"n{self._machine.id} restores a wrong state for index {index}")
         self._config = known
         if self._config is not None:
             self._notify(ConfigInstalled(index=index, config=self._config))
@@ -139,14 +130,14 @@ class SimState:
         world = self._log.world
         stalled_us = self._machine.disk.stalled_until_us - world.scheduler.now_us
         if stalled_us > 0:
-            # What is applied is on the disk before anybody hears of it.
+            # An applied entry is on disk before the core is notified of it.
             world.post_later(self._machine, stalled_us / 1000, event)
         else:
             world.post(self._machine, event)
 
 
 class CommonHistory:
-    """See the module; the part of a log that is the same for every kind of quorum, and goes on when it changes."""
+    """The history that all nodes share. It is independent of the kind of quorum and continues across quorum changes."""
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -154,7 +145,7 @@ class CommonHistory:
         self.entries: list[tuple[Proposal, Config | None, Report | None]] = []
 
     def entry(self, machine: Machine, index: int, command: bytes, before: Config | None) -> _Entry:
-        """What stands at this index; the first node to come there says it, the others must agree."""
+        """Return the entry at this index. The first caller defines it, and later callers are checked against it."""
         if index <= len(self._entries):
             entry = self._entries[index - 1]
             if entry.command != command:
@@ -164,11 +155,11 @@ class CommonHistory:
                     f" {entry.proposal.request} was applied before",
                 )
             if before is not entry.before and before != entry.before:
-                raise Violation("equal state", f"n{machine.id} has another state than others before index {index}")
+                raise Violation("equal state", f"n{machine.id} differs from the other nodes before index {index}")
             if (index + machine.id) % RECOMPUTED_EVERY == 0:
                 again = apply(before, codec.decode_proposal(command))
                 if again != entry.applied:
-                    raise Violation("equal state", f"n{machine.id} comes to another state at index {index}")
+                    raise Violation("equal state", f"n{machine.id} computes a different state at index {index}")
             return entry
         proposal = codec.decode_proposal(command)
         entry = _Entry(command, before, proposal, apply(before, proposal))
@@ -182,6 +173,6 @@ class CommonHistory:
         return index <= len(self._entries) and self._entries[index - 1].command == command
 
     def config_at(self, index: int) -> Config | None:
-        """The configuration after an entry that somebody has applied."""
+        """Return the configuration after an entry that has been applied."""
         config = self._entries[index - 1].applied.config if index else None
         return config if cluster_exists(config) else None

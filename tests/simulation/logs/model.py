@@ -1,6 +1,7 @@
-"""The *ordered-log model*: one list of entries, a leader that is some node of a connected majority, and followers that
-learn entries after a delay while they can reach the leader. It keeps what consensus promises (one order, nothing
-acknowledged is lost) and leaves out how.
+"""Ordered-log model: a single list of entries in place of the replicated log.
+
+The leader is any node in a connected majority. Followers receive entries after a delay while they can reach it. The
+model keeps the guarantees of consensus (one order, no acknowledged entry lost) without the protocol.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class OrderedLog:
-    """See the module."""
+    """The LogModel that is a plain list."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -49,7 +50,6 @@ class OrderedLog:
     # --- the port ---------------------------------------------------------------------------------------------------
 
     def boot(self, machine: Machine, *, members: frozenset[NodeId], joining: bool) -> None:
-        """See LogModel."""
         del members, joining
         self._members |= {machine.id}
         self._applied[machine.id] = machine.stored[-1][0] if machine.stored else 0
@@ -58,22 +58,18 @@ class OrderedLog:
         self._consider_election()
 
     def stop(self, machine: Machine) -> None:
-        """See LogModel."""
         if self._leader == machine.id:
             self._lose_leader()
 
     def thawed(self, machine: Machine) -> None:
-        """See LogModel."""
         self._notify_leadership(machine)
         self._catch_up_soon(machine)
 
     def leader(self) -> NodeId | None:
-        """See LogModel."""
         leader = self._world.nodes.get(self._leader) if self._leader else None
         return leader.id if leader is not None and leader.awake else None
 
     def propose(self, machine: Machine, action: Propose) -> None:
-        """See LogModel."""
         request = action.proposal.request
         leader = self.leader()
         if leader is None or not self._world.network.connected(machine.id, leader):
@@ -93,31 +89,30 @@ class OrderedLog:
         self._world.scheduler.later(self._rng.uniform(0.5, 3.0), commit)
 
     def set_timing(self, machine: Machine, timing: Timing) -> None:
-        """See LogModel: it goes by what the world has read last."""
+        """Do nothing: the model uses the world's current timing."""
 
     def use_decision(self, machine: Machine, decision: WitnessDecision) -> None:
-        """See LogModel: only the real log of a majority counts by decisions of a witness."""
+        """Do nothing: only the Raft log uses witness decisions."""
 
     def contest(self, machine: Machine, action: SeekQuorumDisk) -> None:
-        """See LogModel: a majority is not contested."""
+        """Do nothing: a majority quorum has no disk."""
 
     def give_back(self, machine: Machine) -> None:
-        """See LogModel: there is nothing to give back."""
+        """Do nothing: a majority quorum has no disk."""
 
     def deliver(self, sender: NodeId, receiver: NodeId, frame: bytes) -> None:
-        """See LogModel: this log sends nothing."""
+        """Do nothing: the model sends no frames."""
 
     def link_changed(self, node: NodeId, other: NodeId, up: bool) -> None:
-        """See LogModel: this log looks at the links themselves."""
+        """Do nothing: the model inspects the links directly."""
 
     def erase(self, machine: Machine) -> None:
-        """See LogModel: nothing is kept on machines."""
+        """Do nothing: the model stores nothing on machines."""
 
     def forget_leader(self, machine: Machine, node: NodeId) -> None:
-        """See LogModel: this log loses its leader at once when the process ends."""
+        """Do nothing: the model drops its leader as soon as that process exits."""
 
     def change_members(self, machine: Machine, action: AddLogMember | RemoveLogMember) -> None:
-        """See LogModel."""
         if self._leader != machine.id:
             return
         if isinstance(action, AddLogMember):
@@ -127,7 +122,6 @@ class OrderedLog:
         self._notify_leadership(machine)
 
     def network_changed(self) -> None:
-        """See LogModel."""
         if self._leader is not None and not self._majority(self._leader):
             self._world.scheduler.later(self._world.timing.raft_election_ms, self._step_down)
         for machine in self._world.nodes.values():

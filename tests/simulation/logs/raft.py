@@ -1,7 +1,7 @@
-"""The real log in the simulator: PySyncObj behind our guard and journal, on the world's time, network and disks.
+"""Raft log in the simulator: the real PySyncObj, guard and journal, on simulated time, network and disks.
 
-What the thread of the log and the assembly do in the service is done here in the same order: a step whenever something
-arrived or is due, the outcome of proposals as events, changes of leadership as events.
+This module follows the order of the service's log thread and wiring. It runs a step whenever a frame arrives or a timer
+is due, and reports proposal outcomes and leadership changes as events.
 """
 
 from __future__ import annotations
@@ -31,29 +31,29 @@ if TYPE_CHECKING:
 
 CLUSTER = "simulated-cluster"
 Send = Callable[[NodeId, NodeId, bytes], None]
-"""From a node, to a node, a frame."""
+"""A function of sender, receiver and frame."""
 
 
 @dataclass(slots=True)
 class _Member:
-    """The log's part of one service process."""
+    """The log state of one service process."""
 
     node: RaftNode
     generation: int
     wake_us: int = -1
-    """When the next step is scheduled; -1: not at all."""
+    """The time of the next scheduled step; -1 if there is none."""
     last_notified: tuple[int | None, bool, frozenset[int]] = (None, False, frozenset())
     blocked_until_us: int = -1
-    """The disk does not answer until then: what the step before has written is not durable, and nothing goes on."""
+    """Until this time the disk is stalled: the previous step's writes are not durable, and no step runs."""
 
 
 class RaftLog:
-    """See the module."""
+    """The LogModel for one generation of a Raft quorum."""
 
     def __init__(
         self, world: World, settings: RaftSettings, history: CommonHistory, generation: int, send: Send
     ) -> None:
-        """``generation``: of the quorum whose log this is; ``send`` brings a frame to the same log of another node."""
+        """``generation`` is the log's quorum generation. ``send`` delivers a frame to the same log on another node."""
         self.world = world
         self._history = history
         self._generation = generation
@@ -67,7 +67,7 @@ class RaftLog:
     # --- the port ---------------------------------------------------------------------------------------------------
 
     def boot(self, machine: Machine, *, members: frozenset[NodeId], joining: bool) -> None:
-        """See LogModel. Raises ClusterError when the log cannot be opened."""
+        """Open the log. Raises ClusterError if that fails."""
         world = self.world
         member_of: list[_Member] = []
 
@@ -114,25 +114,25 @@ class RaftLog:
         self._wake(machine, member, 0)
 
     def directory_of(self, machine: Machine) -> Path:
-        """Where the machine keeps this log."""
+        """Return the directory of this log on the machine."""
         return machine.disk.directory / f"log-{self._generation}"
 
     def begin(self, machine: Machine, snapshot: Snapshot) -> None:
-        """The machine begins to take part with a snapshot, made durable here. Raises OSError."""
+        """Store the initial snapshot with which the machine joins this log. Raises OSError."""
         directory = self.directory_of(machine)
         machine.disk.erase_directory(directory)
         self._begun[machine.id] = store_initial_snapshot(directory, machine.disk, snapshot, node_id=machine.id)
 
     def snapshot_of(self, machine: Machine) -> bytes | None:
-        """The snapshot that the machine has."""
+        """Return the machine's snapshot, if it has one."""
         return machine.disk.read(self.directory_of(machine) / SNAPSHOT_NAME)
 
     def metadata_of(self, machine: Machine) -> tuple[bool, tuple[frozenset[int], bool] | None]:
-        """What the machine knows of this log besides its files."""
+        """Return the machine's state for this log that is not in its files."""
         return machine.id in self._booted, self._begun.get(machine.id)
 
     def revert(self, machine: Machine, part: tuple[bool, tuple[frozenset[int], bool] | None]) -> None:
-        """It knows again what it knew then."""
+        """Restore the state that ``metadata_of`` returned."""
         booted, begun = part
         self._booted.discard(machine.id)
         self._begun.pop(machine.id, None)
@@ -142,35 +142,31 @@ class RaftLog:
             self._begun[machine.id] = begun
 
     def stop(self, machine: Machine) -> None:
-        """See LogModel."""
         member = self._members.pop(machine.id, None)
         if member is not None:
             member.node.close()
 
     def erase(self, machine: Machine) -> None:
-        """The machine is set up anew."""
+        """Erase the machine's log, as when it is reinstalled."""
         self._booted.discard(machine.id)
         self._begun.pop(machine.id, None)
         machine.disk.erase()
 
     def thawed(self, machine: Machine) -> None:
-        """See LogModel."""
         member = self._members.get(machine.id)
         if member is not None:
             self._wake(machine, member, 0)
 
     def network_changed(self) -> None:
-        """See LogModel: the network itself tells what changed."""
+        """Do nothing: the network reports changes through link_changed."""
 
     def leader(self) -> NodeId | None:
-        """See LogModel."""
         for node, member in self._members.items():
             if self.world.nodes[node].awake and member.node.is_leader_with_lease:
                 return node
         return None
 
     def propose(self, machine: Machine, action: Propose) -> None:
-        """See LogModel."""
         request = action.proposal.request
         member = self._members.get(machine.id)
         generation = machine.generation
@@ -192,41 +188,36 @@ class RaftLog:
         self._wake(machine, member, 0.05)
 
     def set_timing(self, machine: Machine, timing: Timing) -> None:
-        """See LogModel."""
         member = self._members.get(machine.id)
         if member is not None:
             member.node.set_timing(heartbeat_ms=timing.raft_heartbeat_ms, election_timeout_ms=timing.raft_election_ms)
             self._wake(machine, member, 0)
 
     def use_decision(self, machine: Machine, decision: WitnessDecision) -> None:
-        """See LogModel."""
         member = self._members.get(machine.id)
         if member is not None:
             member.node.use_decision(decision)
             self._wake(machine, member, 0)
 
     def contest(self, machine: Machine, action: SeekQuorumDisk) -> None:
-        """See LogModel: a majority is not contested."""
+        """Do nothing: a majority quorum has no disk."""
 
     def give_back(self, machine: Machine) -> None:
-        """See LogModel: there is nothing to give back."""
+        """Do nothing: a majority quorum has no disk."""
 
     def forget_leader(self, machine: Machine, node: NodeId) -> None:
-        """See LogModel."""
         member = self._members.get(machine.id)
         if member is not None:
             member.node.forget_leader(int(node))
             self._wake(machine, member, 0)
 
     def remind(self, machine: Machine, node: NodeId, applied: int) -> None:
-        """See SwitchingLog."""
         member = self._members.get(machine.id)
         if member is not None:
             member.node.remind(int(node), applied)
             self._wake(machine, member, 0)
 
     def change_members(self, machine: Machine, action: AddLogMember | RemoveLogMember) -> None:
-        """See LogModel."""
         member = self._members.get(machine.id)
         if member is None:
             return
@@ -247,7 +238,7 @@ class RaftLog:
         if member is None or stalled_us <= 0:
             self._send_frame(machine.id, NodeId(receiver), frame)
             return
-        # The sync that this frame waits for takes so long.
+        # The frame waits for a sync on the stalled disk.
         generation = machine.generation
 
         def leave() -> None:
@@ -257,14 +248,14 @@ class RaftLog:
         self.world.scheduler.later(stalled_us / 1000, leave)
 
     def deliver(self, sender: NodeId, receiver: NodeId, frame: bytes) -> None:
-        """A frame has arrived."""
+        """Deliver a frame that arrived on a stream."""
         member = self._members.get(receiver)
         if member is not None:
             member.node.receive(sender, frame)
             self._wake(self.world.nodes[receiver], member, 0)
 
     def link_changed(self, node: NodeId, other: NodeId, up: bool) -> None:
-        """A node's connection to another one came or went."""
+        """Report that a node's connection to another went up or down."""
         member = self._members.get(node)
         if member is None:
             return
@@ -295,7 +286,7 @@ class RaftLog:
         if member.blocked_until_us > self.world.scheduler.now_us:
             self._wake(machine, member, (member.blocked_until_us - self.world.scheduler.now_us) / 1000)
             return
-        # What the disk is asked for in this step is answered when the stall is over; so is all that follows from it.
+        # Disk requests of this step complete when the stall ends, and so does everything that depends on them.
         member.blocked_until_us = machine.disk.stalled_until_us
         member.node.step()
         if self._members.get(machine.id) is not member:

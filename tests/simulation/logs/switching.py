@@ -1,8 +1,8 @@
-"""The log of a cluster whose quorum changes while it runs: one log after the other, with one history.
+"""Log switching for quorum changes: a sequence of logs with one common history.
 
-What the assembly does in the service when the core says ChangeLog is done here in the same order: the beginning of the
-new log is made durable, then that this machine takes part in it, then the new log is opened, and the old one is left
-alone for a moment before it ends. What nodes of different generations say to each other passes through its real form.
+On a SwitchLog action, this module follows the order of the service's wiring. It makes the new log's initial state
+durable, records durably that the machine uses the new log, opens that log, and closes the old one a moment later.
+Messages between nodes of different generations use their real encoding.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from tests.simulation.world import World
 
 LINGER_MS = 1_000
-"""So long a log that was left goes on, so that others read of it what they lack."""
+"""How long a former log stays open, so that other nodes can read the entries that they are missing."""
 CONTROL_BYTES_MAX = 2 * 1024 * 1024
 NOTICE_PAUSE_MS = 100
 _HEAD = struct.Struct("<IB")
@@ -44,7 +44,7 @@ _LOG, _CONTROL = 0, 1
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogMetadata:
-    """What a machine knows of the logs besides their files, at some moment."""
+    """A machine's state for all logs that is not in their files, at one moment."""
 
     quorum: Quorum
     initial_state: tuple[int, Config] | None
@@ -52,13 +52,13 @@ class LogMetadata:
 
 
 def log_frame(frame: bytes) -> bytes | None:
-    """The frame of a log in what is sent between nodes; None: it is a word about the quorum."""
+    """Return the log frame inside a stream frame, or None for a control message about the quorum."""
     _, form = _HEAD.unpack_from(frame)
     return frame[_HEAD.size :] if form == _LOG else None
 
 
 class SwitchingLog:
-    """See the module. Implements LogModel."""
+    """The LogModel that delegates to the log of each machine's current quorum."""
 
     def __init__(self, world: World, quorum: Quorum, settings: RaftSettings) -> None:
         self.world = world
@@ -69,15 +69,15 @@ class SwitchingLog:
         self.disks: dict[str, SharedDisk] = {}
         """Every disk that was prepared, by its identifier."""
         self._quorums: dict[NodeId, Quorum] = {}
-        """Durable: in the log of which quorum each machine takes part."""
+        """Durable state: the quorum whose log each machine uses."""
         self._initial_state: dict[NodeId, tuple[int, Config]] = {}
-        """Durable: with what it began, if that log is on a disk."""
+        """Durable state: the initial index and configuration of each machine, if that log is on a disk."""
         self._lingering: dict[NodeId, int] = {}
         self._connected: set[tuple[NodeId, NodeId]] = set()
         self._readers: dict[NodeId, StateAssembler] = {}
         self._noticed_us: dict[tuple[NodeId, NodeId], int] = {}
         self.changes = 0
-        """How often a machine has changed its log."""
+        """The total number of log switches on all machines."""
         if quorum.on_disk:
             self.prepare(quorum)
         self._model(quorum)
@@ -85,14 +85,14 @@ class SwitchingLog:
     # --- disks ------------------------------------------------------------------------------------------------------
 
     def prepare(self, quorum: Quorum) -> SharedDisk:
-        """Make a disk the quorum disk of the cluster, before it is chosen."""
+        """Format a disk as a quorum disk for the cluster, before the quorum is changed to it."""
         disk = SharedDisk(self.world, superblock(quorum), reservations=quorum.reservations)
         self.disks[quorum.disk] = disk
         return disk
 
     @property
     def disk(self) -> SharedDisk | None:
-        """The disk of the newest quorum that anybody has read of; None: it is none."""
+        """The disk of the newest quorum that any node uses, or None if that quorum has no disk."""
         newest = max(self._quorums.values(), key=lambda each: each.generation, default=self._first)
         return self.disks.get(newest.disk)
 
@@ -111,13 +111,15 @@ class SwitchingLog:
         return self._models[number]
 
     def quorum_of(self, machine: Machine) -> Quorum:
-        """The quorum in whose log the machine takes part; of a new one, that of the cluster when it joins."""
+        """Return the quorum whose log the machine uses. A new machine gets the cluster's quorum at the time
+        it joins.
+        """
         newest = self.entries[-1][1] if self.entries else None
         known = newest is not None and newest.cluster and machine.id in newest.nodes
         return self._quorums.setdefault(machine.id, newest.quorum if newest is not None and known else self._first)
 
     def begins_with(self, machine: Machine) -> tuple[int, Config] | None:
-        """What a machine begins with whose database is of another generation than its log."""
+        """Return the initial state for a machine whose database is of a different generation than its log."""
         return self._initial_state.get(machine.id) if self.quorum_of(machine).on_disk else None
 
     def _current_log(self, machine: Machine) -> RaftLog | DiskQuorumLog:
@@ -127,16 +129,14 @@ class SwitchingLog:
 
     @property
     def entries(self) -> list[tuple[Proposal, Config | None, Report | None]]:
-        """See LogModel."""
         return self.history.entries
 
     def boot(self, machine: Machine, *, members: frozenset[NodeId], joining: bool) -> None:
-        """See LogModel."""
         self._readers[machine.id] = StateAssembler()
         self._current_log(machine).boot(machine, members=members, joining=joining)
 
     def change(self, machine: Machine, action: SwitchLog) -> None:
-        """Perform the action. Raises ClusterError or OSError when the new log cannot be begun."""
+        """Switch the machine to a new log. Raises ClusterError or OSError if that log cannot be created."""
         former = self.quorum_of(machine)
         model = self._model(action.quorum)
         if isinstance(model, RaftLog):
@@ -172,26 +172,24 @@ class SwitchingLog:
         self.world.scheduler.later(LINGER_MS, end)
 
     def stop(self, machine: Machine) -> None:
-        """See LogModel."""
         for model in self._models.values():
             model.stop(machine)
         self._lingering.pop(machine.id, None)
         self._connected = {pair for pair in self._connected if pair[0] != machine.id}
 
     def erase(self, machine: Machine) -> None:
-        """See LogModel."""
         for model in self._models.values():
             model.erase(machine)
         self._quorums.pop(machine.id, None)
         self._initial_state.pop(machine.id, None)
 
     def metadata_of(self, machine: Machine) -> LogMetadata:
-        """For a copy of its disk."""
+        """Return the metadata that belongs in a snapshot of the machine."""
         logs = {number: log.metadata_of(machine) for number, log in self._models.items() if isinstance(log, RaftLog)}
         return LogMetadata(quorum=self.quorum_of(machine), initial_state=self._initial_state.get(machine.id), logs=logs)
 
     def revert(self, machine: Machine, metadata: LogMetadata) -> None:
-        """It knows again what it knew when the copy was made."""
+        """Restore the metadata from a snapshot of the machine."""
         self._quorums[machine.id] = metadata.quorum
         self._initial_state.pop(machine.id, None)
         if metadata.initial_state is not None:
@@ -201,51 +199,42 @@ class SwitchingLog:
                 model.revert(machine, metadata.logs.get(number, (False, None)))
 
     def thawed(self, machine: Machine) -> None:
-        """See LogModel."""
         for model in list(self._models.values()):
             model.thawed(machine)
 
     def network_changed(self) -> None:
-        """See LogModel: the network itself tells what changed."""
+        """Do nothing: the network reports changes through link_changed."""
 
     def leader(self) -> NodeId | None:
-        """See LogModel."""
-        # A machine that is about to join may be meant for a log that nobody has opened yet.
+        # A joining machine may be assigned to a log that no node has opened yet.
         begun = [each.generation for each in self._quorums.values() if each.generation in self._models]
         return self._models[max(begun, default=self._first.generation)].leader()
 
     def propose(self, machine: Machine, action: Propose) -> None:
-        """See LogModel."""
         self._current_log(machine).propose(machine, action)
 
     def set_timing(self, machine: Machine, timing: Timing) -> None:
-        """See LogModel."""
         self._current_log(machine).set_timing(machine, timing)
 
     def contest(self, machine: Machine, action: SeekQuorumDisk) -> None:
-        """See LogModel."""
         self._current_log(machine).contest(machine, action)
 
     def give_back(self, machine: Machine) -> None:
-        """See LogModel."""
         self._current_log(machine).give_back(machine)
 
     def forget_leader(self, machine: Machine, node: NodeId) -> None:
-        """See LogModel."""
         self._current_log(machine).forget_leader(machine, node)
 
     def use_decision(self, machine: Machine, decision: WitnessDecision) -> None:
-        """See LogModel."""
         self._current_log(machine).use_decision(machine, decision)
 
     def remind(self, machine: Machine, node: NodeId, applied: int) -> None:
-        """The machine tells another one that it has said that it had applied so much."""
+        """Remind another node of the applied index that it reported earlier."""
         model = self._current_log(machine)
         if isinstance(model, RaftLog):
             model.remind(machine, node, applied)
 
     def change_members(self, machine: Machine, action: AddLogMember | RemoveLogMember) -> None:
-        """See LogModel."""
         self._current_log(machine).change_members(machine, action)
 
     # --- network ----------------------------------------------------------------------------------------------------
@@ -254,7 +243,6 @@ class SwitchingLog:
         return sorted(other for node, other in self._connected if node == machine.id)
 
     def link_changed(self, node: NodeId, other: NodeId, up: bool) -> None:
-        """See LogModel."""
         machine = self.world.nodes[node]
         if up:
             self._connected.add((node, other))
@@ -268,12 +256,11 @@ class SwitchingLog:
             self._notice(machine, [other])
 
     def _open_logs(self, machine: Machine) -> list[RaftLog | DiskQuorumLog]:
-        """The log in which it takes part, and the one that it has just left."""
+        """Return the machine's current log, and its previous log if that is still open."""
         lingers = self._lingering.get(machine.id)
         return [self._current_log(machine), *([self._models[lingers]] if lingers is not None else [])]
 
     def deliver(self, sender: NodeId, receiver: NodeId, frame: bytes) -> None:
-        """See LogModel."""
         number, form = _HEAD.unpack_from(frame)
         body, machine = frame[_HEAD.size :], self.world.nodes[receiver]
         own = self.quorum_of(machine).generation
@@ -316,7 +303,7 @@ class SwitchingLog:
         image = decode_snapshot(whole, cluster_id=CLUSTER, source="the news").image if message.snapshot else whole
         config = self.history.config_at(message.index)
         if codec.decode_config(image) != config or config is None:
-            raise ClusterError("malformed-configuration", f"n{sender} tells n{machine.id} of another state")
+            raise ClusterError("malformed-configuration", f"n{sender} sent n{machine.id} a wrong state")
         self.world.post(
             machine,
             QuorumChangeReceived(
@@ -325,7 +312,7 @@ class SwitchingLog:
         )
 
     def send_quorum_change(self, machine: Machine, action: SendQuorumChange) -> None:
-        """Perform the action."""
+        """Send the state of the current quorum to another node."""
         model, quorum = self._current_log(machine), self.quorum_of(machine)
         replicated = isinstance(model, RaftLog) and not action.newcomer
         if isinstance(model, RaftLog) and replicated:

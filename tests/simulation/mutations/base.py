@@ -1,4 +1,4 @@
-"""What a mutation is: one way to break the product, and the stories that must show it."""
+"""Mutation testing: the definition of a deliberate bug and of the scenarios that must expose it."""
 
 from __future__ import annotations
 
@@ -13,25 +13,25 @@ from tests.simulation.faults.targeted_plans import ScenarioFactory
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mutation:
-    """One way to break the product."""
+    """A deliberate bug in the product."""
 
     name: str
     breaks: str
-    """The rule that rests on what is taken away."""
+    """The rule that depends on the removed safeguard."""
     description: str
-    """What the broken product does, in a sentence."""
+    """One sentence that describes the bug."""
     caught_as: frozenset[str]
-    """The rules of the referee that count as noticed; ``liveness`` only where coming back is what is promised."""
+    """The checker rules whose violation counts as detection. ``liveness`` counts only for bugs in recovery."""
     broken: Callable[[], AbstractContextManager[None]]
-    """The product is broken while this is entered."""
+    """A context manager inside which the bug is active."""
     scenario: ScenarioFactory
-    """The story of a seed, with the faults that tempt this weakness."""
+    """The factory of scenarios whose faults expose the bug."""
     seeds_max: int
-    """Within how many seeds, from 1 on, it must be noticed."""
+    """The number of seeds, starting at 1, within which the bug must be detected."""
 
 
 def broken_by(*changes: tuple[object, str, object]) -> Callable[[], AbstractContextManager[None]]:
-    """Replaces these attributes of classes and modules for a while, also where ``apply`` has listed them."""
+    """Return a context manager factory that patches these attributes, including their entries in ``apply``'s tables."""
 
     @contextmanager
     def breaking() -> Iterator[None]:

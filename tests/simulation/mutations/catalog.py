@@ -1,24 +1,24 @@
-"""Mutations: the product broken on purpose, one rule after another, to see that the referee notices each.
+"""Catalog of mutations: deliberate bugs that verify that the invariant checker detects each broken rule.
 
-A checker that never fails proves nothing. So each mutation here takes away one thing on which a promise rests, while
-the program runs and never on disk, and tells stories until a promise is seen broken; it must be within a stated number
-of seeds. The same stories must end well with the product as it is (the *control*), or the mutation proves nothing.
+Each mutation removes one safeguard, in memory only, and runs scenarios until an invariant is violated. That must happen
+within a stated number of seeds. The same scenario must pass with the unmodified product (the *control*), or the
+mutation proves nothing.
 
-Most of what is taken away is caught by a second layer in the product as well (a monitor's deadman, a fuse in the
-journal), which is what such layers are for. Where that layer would hide the mutation it is taken away too; the sentence
-of the mutation says so.
+Most safeguards have a second layer in the product, such as a monitor's deadman or the journal's check against
+truncating committed entries. Where that layer would hide the mutation, it is removed too, and the mutation's
+description says so.
 
-Four weaknesses are no mutations here, since no story can show them as a broken rule:
+Four weaknesses have no mutation, because no scenario can expose them as a violation:
 
-* that monitors refuse older epochs guards against commands that arrive late, and in the simulator (as in the service)
-  one pipe brings them in order;
-* an election without a pre-vote, or while a leader is heard, only costs time: terms and logs decide who may lead;
-* two majorities that do not overlap need two changes of the voters under way at once, and the coordinator makes one;
-* a follower that confirms more than was compared has nothing more: an append reaches to the end of the leader's log,
-  and with the first one of a term comes an entry of that term, so what a follower holds beyond it conflicts and is cut
-  off. Only logs that differ by more than one batch (1280 KB) could show it, which no story fills.
+* Monitors refuse older epochs to guard against late commands. In the simulator, as in the service, a single pipe
+  delivers the commands in order.
+* An election without a pre-vote, or while a leader is reachable, only costs time. Terms and logs decide who may lead.
+* Two disjoint majorities require two concurrent changes of the voters, and the coordinator makes one at a time.
+* A follower that confirms more entries than were compared has no further entries. An append extends to the end of the
+  leader's log, and the first append of a term includes an entry of that term, so anything beyond it conflicts and is
+  truncated. Only logs that differ by more than one batch (1280 KB) could expose this, and no scenario writes that much.
 
-``python -m tests.simulation --mutations`` prints the table.
+``python -m tests.simulation --mutations`` prints the results.
 """
 
 from __future__ import annotations
@@ -97,12 +97,12 @@ from tests.simulation.world import World
 SCRIPTED_KINDS.update(targeted_plans.KINDS | raft_plans.KINDS)
 
 CPU_S_MAX = 60.0
-"""Processor time after which no further seed is tried for a mutation; it then counts as not caught."""
+"""The processor time after which no further seed is tried and the mutation counts as not caught."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Detection:
-    """What became of a mutation. ``seed`` is 0 when nobody noticed it."""
+    """The outcome for one mutation. ``seed`` is 0 if it was not caught."""
 
     name: str
     seed: int
@@ -195,10 +195,10 @@ def _silence_until_reception(table: HeartbeatTable, peer: _Peer, heard: Received
 
 
 def _silence_before_boot(table: HeartbeatTable, peer: _Peer, heard: ReceivedHeartbeat) -> None:
-    hearings = tuple(
+    peer_reports = tuple(
         each._replace(silent_ms=each.silent_ms if each.seq else 60_000) for each in heard.heartbeat.reports
     )
-    _take_silences(table, peer, replace(heard, heartbeat=replace(heard.heartbeat, reports=hearings)))
+    _take_silences(table, peer, replace(heard, heartbeat=replace(heard.heartbeat, reports=peer_reports)))
 
 
 # --- ownership (R1) -----------------------------------------------------------------------------------------------
@@ -214,8 +214,8 @@ def _node_up_again(config: Config, update: NodeUp, at_ms: int) -> Result:
     node = config.nodes.get(update.node)
     if node is None:
         return _node_up(config, update, at_ms)
-    forgetful = replace(config, nodes={**config.nodes, node.id: replace(node, boot=0, attempt=0)})
-    return _node_up(forgetful, replace(update, incarnation=node.incarnation), at_ms)
+    without_boot = replace(config, nodes={**config.nodes, node.id: replace(node, boot=0, attempt=0)})
+    return _node_up(without_boot, replace(update, incarnation=node.incarnation), at_ms)
 
 
 def _node_down_of_any_incarnation(config: Config, update: NodeDown, at_ms: int) -> Result:
@@ -276,7 +276,7 @@ def _version_read(heartbeats: HeartbeatControl) -> int:
     return config.voters_version if config is not None else 0
 
 
-# --- wills ----------------------------------------------------------------------------------------------------------
+# --- last wills -------------------------------------------------------------------------------------------------------
 
 _end_with_service = SimMonitor.end_with_service
 
@@ -293,7 +293,7 @@ def _first_monitor_sends_last_will(world: World, machine: Machine, power: int, n
         world.send_last_will(machine)
 
 
-# --- applying -----------------------------------------------------------------------------------------------------
+# --- apply ------------------------------------------------------------------------------------------------------------
 
 
 def _remember_nothing(config: Config, request: RequestId, refusal: Report | None) -> dict[RequestId, Report | None]:
@@ -308,7 +308,7 @@ def _image_without_requests(config: Config) -> bytes:
     return _encode_config(replace(config, recent={}))
 
 
-# --- answers to administrators ------------------------------------------------------------------------------------
+# --- replies to administrators ----------------------------------------------------------------------------------------
 
 _command_arrived = NodeCore._command_arrived
 _no_quorum = reports.no_quorum
@@ -324,7 +324,7 @@ def _unknown_is_refused(detail: str) -> Report:
     return _no_quorum("of this cluster", detail)
 
 
-# --- the log ------------------------------------------------------------------------------------------------------
+# --- the Raft log -----------------------------------------------------------------------------------------------------
 
 _deliver_append = Follower._deliver_append
 _receive_answer = Guard._receive_answer
@@ -356,7 +356,7 @@ def _deliver_untrimmed(follower: Follower, sender: int, message: wire.Append, en
     )
 
 
-def _truncate_without_fuse(journal: Journal, index: int) -> None:
+def _truncate_unchecked(journal: Journal, index: int) -> None:
     journal._floor = 0
     _truncate_from(journal, index)
 
@@ -388,7 +388,7 @@ def _pre_vote_for_any_candidate(elections: Elections, sender: int, message: wire
 
 
 class _NeverSynced:
-    """A file whose content reaches the disk when the system likes."""
+    """A file whose ``sync`` does nothing."""
 
     def __init__(self, file: AppendFile) -> None:
         self._file = file
@@ -397,7 +397,7 @@ class _NeverSynced:
         self._file.write(data)
 
     def sync(self) -> None:
-        """Not done."""
+        """Skip the sync."""
 
     def close(self) -> None:
         self._file.close()
@@ -457,9 +457,11 @@ _declare_down = regroup.declare_down
 
 
 def _declare_down_by_silence(
-    config: Config, table: HeartbeatTable, *, node: NodeId, jury: FailureQuorum, now_ms: int
+    config: Config, table: HeartbeatTable, *, node: NodeId, failure_quorum: FailureQuorum, now_ms: int
 ) -> tuple[NodeDown, ...]:
-    return _declare_down(replace(config, fencing_required=False), table, node=node, jury=jury, now_ms=now_ms)
+    return _declare_down(
+        replace(config, fencing_required=False), table, node=node, failure_quorum=failure_quorum, now_ms=now_ms
+    )
 
 
 # --- parallel groups ----------------------------------------------------------------------------------------------
@@ -476,7 +478,7 @@ def _remove_at_once(
 _remove = instances._remove
 
 
-# --- coming back --------------------------------------------------------------------------------------------------
+# --- recovery ---------------------------------------------------------------------------------------------------------
 
 _termination_failed = LocalResource.termination_failed
 
@@ -496,33 +498,33 @@ def _terminate_once(local: LocalResource, detail: str, now_ms: int) -> None:
     local.terminating, local.terminate_again_ms = True, None
 
 
-# --- the table ----------------------------------------------------------------------------------------------------
+# --- the catalog ------------------------------------------------------------------------------------------------------
 
 _OWNERSHIP_RULES = frozenset({"R1", "R2", "one owner"})
-"""However it begins, something runs where it must not."""
+"""The rules that are violated when a resource runs where it must not."""
 
 _CUTS = {"partition": 2.0, "isolation": 2.0, "one-way cut": 2.0, "cut links": 2.0, "swizzled links": 1.0}
-_STOPS = {"stopped service": 2.0, "stalled core": 2.0, "crash": 1.0, "crash of a service": 1.0}
+_STOPS = {"frozen service": 2.0, "stalled core": 2.0, "crash": 1.0, "service crash": 1.0}
 _WORK = {"administration": 6.0}
-_POWER = {"crash": 2.0, "crash of several": 3.0, "crash while writing": 1.0}
+_POWER = {"crash": 2.0, "multiple crashes": 3.0, "crash while writing": 1.0}
 
 _NO_LAST_RESORT = (SimMonitor, "_use_last_resort", lambda monitor: None)
-"""It would hide what the service itself does not do."""
+"""Disables the monitors' last resort, which would hide a bug in the service."""
 
 MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
-        name="lease without end",
+        name="lease never expires",
         breaks="R2",
-        description="A node takes its lease for running, and feeds its monitors, although nobody hears it.",
+        description="A node keeps extending its own lease and its monitors' although no node receives its heartbeats.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((HeartbeatTable, "quorum_until_ms", _lease_never_expires)),
         scenario=ordinary(),
         seeds_max=10,
     ),
     Mutation(
-        name="lease of a minority",
+        name="lease from a minority",
         breaks="R2",
-        description="One voter that hears a node is enough for its quorum, among five.",
+        description="Among five nodes, the acknowledgement of one voter is enough for quorum.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((HeartbeatTable, "quorum_until_ms", _lease_of_any_voter)),
         scenario=ordinary(nodes=5),
@@ -531,25 +533,25 @@ MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="lease from reception",
         breaks="R2",
-        description="An acknowledged heartbeat extends the lease from when the answer came, not from when it was sent.",
+        description="The lease is counted from the acknowledgement's arrival instead of the heartbeat's send time.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((HeartbeatTable, "_extend_lease", _lease_from_reception)),
         scenario=repeated("one-way cut", every_ms=5_000, for_ms=(2_000, 3_000), picks={2: 0.6}),
         seeds_max=10,
     ),
     Mutation(
-        name="lease that comes back",
+        name="expired lease resumed",
         breaks="R2",
-        description="A node that had lost its lease goes on as the same incarnation when the lease is back.",
+        description="A node whose lease expired continues as the same incarnation when it gets a lease again.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((NodeCore, "_check_membership", _resume_when_lease_returns)),
-        scenario=repeated("streams come back later", every_ms=4_000, for_ms=(1_050, 1_300)),
+        scenario=repeated("streams recover late", every_ms=4_000, for_ms=(1_050, 1_300)),
         seeds_max=10,
     ),
     Mutation(
-        name="gap in the lease while asking",
+        name="lease gap during admission",
         breaks="R2",
-        description="An admission counts although the lease had a gap since it was asked for.",
+        description="An admission is used although the lease had a gap after it was requested.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((NodeCore, "_check_lease", _lease_gap_while_asking)),
         scenario=repeated("admission is read late", every_ms=4_500, for_ms=(300, 600)),
@@ -558,106 +560,106 @@ MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="no deadman",
         breaks="R4",
-        description="Monitors go on when the service that fed them stands still (in the simulated monitors).",
+        description="The simulated monitors keep running resources when their service is frozen.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((SimMonitor, "_fire", lambda monitor, until_ms: None)),
         scenario=ordinary(),
         seeds_max=10,
     ),
     Mutation(
-        name="no fence",
+        name="no self-fencing",
         breaks="R4",
-        description="A node that cannot terminate something does not fence itself, and neither do its monitors.",
+        description="Neither a node nor its monitors self-fence when a resource cannot be terminated.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((NodeCore, "handle", _handle_without_fence), _NO_LAST_RESORT),
-        scenario=repeated("isolated with what cannot be killed", every_ms=4_000, for_ms=(1_000, 2_000)),
+        scenario=repeated("isolated with unkillable resources", every_ms=4_000, for_ms=(1_000, 2_000)),
         seeds_max=10,
     ),
     Mutation(
         name="no last resort",
         breaks="R4",
-        description="A monitor whose service is dead does not end its machine when what it runs does not end.",
+        description="The monitor of a dead service does not self-fence when its resources cannot be terminated.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by(_NO_LAST_RESORT),
-        scenario=repeated("killed with what cannot be killed", every_ms=4_000, for_ms=(2_000, 3_000)),
+        scenario=repeated("killed with unkillable resources", every_ms=4_000, for_ms=(2_000, 3_000)),
         seeds_max=10,
     ),
     Mutation(
-        name="will before the end",
+        name="last will before termination",
         breaks="R1",
-        description="The monitors of a dead service say that nothing runs before they have terminated it.",
+        description="The monitors of a dead service send the last will before they have terminated the resources.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((SimMonitor, "end_with_service", _last_will_before_termination)),
-        scenario=focused({"crash of a service": 1.0}),
+        scenario=focused({"service crash": 1.0}),
         seeds_max=10,
     ),
     Mutation(
-        name="will of the first monitor",
+        name="last will from first monitor",
         breaks="R1",
-        description="The first monitor that has terminated everything sends the will, and not the last.",
+        description="The first monitor that has terminated its resources sends the last will, instead of the last.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((World, "_monitor_emptied", _first_monitor_sends_last_will)),
-        scenario=with_separate_monitors(focused({"crash of a service": 1.0})),
+        scenario=with_separate_monitors(focused({"service crash": 1.0})),
         seeds_max=10,
     ),
     Mutation(
-        name="what is left does not count",
+        name="leftovers ignored",
         breaks="R4",
-        description="A monitor that could not terminate everything is taken for clean, and has no last resort.",
+        description="A monitor that could not terminate everything counts as clean, and has no last resort.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((LocalResources, "_everything_terminated", _ignore_leftovers), _NO_LAST_RESORT),
-        scenario=repeated("isolated with what cannot be killed", every_ms=4_000, for_ms=(1_000, 2_000)),
+        scenario=repeated("isolated with unkillable resources", every_ms=4_000, for_ms=(1_000, 2_000)),
         seeds_max=10,
     ),
     Mutation(
-        name="any end of an agent counts",
+        name="fence failure ignored",
         breaks="R1",
-        description="A node counts as fenced when its fence agent has ended, whatever it said.",
+        description="A node counts as fenced when the fence agent exits, regardless of its result.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((FenceCoordinator, "record_result", _treat_failure_as_fenced)),
-        scenario=with_fence_devices(repeated("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
+        scenario=with_fence_devices(repeated("frozen service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
         seeds_max=20,
     ),
     Mutation(
-        name="fenced without a device",
+        name="fenced when ordered",
         breaks="R1",
-        description="A node counts as fenced as soon as the order is given.",
+        description="A node counts as fenced as soon as fencing is ordered.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((FenceCoordinator, "_next_order", _fenced_when_ordered)),
-        scenario=with_fence_devices(repeated("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
+        scenario=with_fence_devices(repeated("frozen service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
         seeds_max=10,
     ),
     Mutation(
-        name="one device for its level",
+        name="one power feed is enough",
         breaks="R1",
         description="A node counts as fenced when one of its redundant power feeds is off.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((fencing_rules, "fence_levels", _one_device_each)),
-        scenario=with_fence_devices(repeated("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
+        scenario=with_fence_devices(repeated("frozen service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
         seeds_max=20,
     ),
     Mutation(
-        name="silence where fencing is required",
+        name="required fencing skipped",
         breaks="R1",
-        description="A silent node counts as down although it has to be fenced first.",
+        description="An unreachable node is declared down although it must be fenced first.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((regroup, "declare_down", _declare_down_by_silence)),
-        scenario=with_fence_devices(repeated("stopped service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
+        scenario=with_fence_devices(repeated("frozen service and monitor", every_ms=4_000, for_ms=(2_000, 3_000))),
         seeds_max=10,
     ),
     Mutation(
         name="down after the lease",
         breaks="R3",
-        description="A node is declared down when its lease must be over; the release budget is not waited for.",
+        description="A node is declared down when its lease has expired, without waiting for the release budget.",
         caught_as=frozenset({"R3"}),
         broken=broken_by((Timing, "silence_ms", lambda timing: timing.lease_ms + 1)),
         scenario=ordinary(),
         seeds_max=10,
     ),
     Mutation(
-        name="down after a moment",
+        name="down after a short silence",
         breaks="R3",
-        description="A node is declared down after three tenths of the time.",
+        description="A node is declared down after three tenths of the required silence.",
         caught_as=frozenset({"R3"}),
         broken=broken_by((Timing, "silence_ms", lambda timing: 3 * (timing.lease_ms + timing.release_budget_ms) // 10)),
         scenario=ordinary(),
@@ -673,54 +675,54 @@ MUTATIONS: tuple[Mutation, ...] = (
         seeds_max=10,
     ),
     Mutation(
-        name="judged by the newest profile",
+        name="silence of the newest profile",
         breaks="R3",
-        description="A node that has not read of a faster profile is declared down by the silence of that one.",
+        description="A node that has not read a faster profile is declared down after that profile's silence.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((regroup, "silence_needed_ms", _silence_of_newest_profile)),
-        scenario=repeated("faster behind its back", every_ms=8_000, for_ms=(1_000, 2_000)),
+        scenario=repeated("missed faster profile", every_ms=8_000, for_ms=(1_000, 2_000)),
         seeds_max=10,
     ),
     Mutation(
-        name="faster at once",
+        name="faster profile announced early",
         breaks="R3",
-        description="A node says that it acts by a faster profile while leases of the former one run.",
+        description="A node announces that it uses a faster profile while leases of the previous one are valid.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((HeartbeatControl, "announced_version", property(_version_read))),
-        scenario=repeated("faster and then stopped", every_ms=6_000, for_ms=(1_000, 2_000)),
+        scenario=repeated("frozen after faster profile", every_ms=6_000, for_ms=(1_000, 2_000)),
         seeds_max=20,
     ),
     Mutation(
         name="silences at different times",
         breaks="R3",
-        description="The silences of a majority count although they were not at the same time.",
+        description="The silences of a majority count although they were not simultaneous.",
         caught_as=frozenset({"R3"}),
         broken=broken_by((HeartbeatTable, "common_silence_ms", _silences_at_different_times)),
-        scenario=repeated("silences in turn", every_ms=5_000, for_ms=(1_600, 2_400)),
+        scenario=repeated("consecutive silences", every_ms=5_000, for_ms=(1_600, 2_400)),
         seeds_max=20,
     ),
     Mutation(
         name="silence until reception",
         breaks="R3",
-        description="A reported silence is taken to last until the report came, though it may have been written long before.",
+        description="A reported silence is assumed to last until the report arrives, however old the report is.",
         caught_as=frozenset({"R3"}),
         broken=broken_by((HeartbeatTable, "_record_silences", _silence_until_reception)),
         scenario=repeated("slow report", every_ms=4_500, for_ms=(850, 950)),
         seeds_max=10,
     ),
     Mutation(
-        name="silence from before birth",
+        name="silence from before boot",
         breaks="R3",
-        description="A service that was started anew reports that it has never heard the others, as if it had listened.",
+        description="A restarted service reports silences that cover the time before it started.",
         caught_as=frozenset({"R3"}),
         broken=broken_by((HeartbeatTable, "_record_silences", _silence_before_boot)),
-        scenario=repeated("born into silence", every_ms=4_500, for_ms=(350, 550)),
+        scenario=repeated("voter restarts during silence", every_ms=4_500, for_ms=(350, 550)),
         seeds_max=10,
     ),
     Mutation(
-        name="asks before it is clean",
+        name="admission before cleanup",
         breaks="R2",
-        description="A node asks to be admitted anew while it still terminates what it ran.",
+        description="A node requests readmission while it is still terminating its resources.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((MonitorPool, "clean", property(lambda pool: True))),
         scenario=ordinary(),
@@ -729,7 +731,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="released too early",
         breaks="R1",
-        description="An owner says that it let a group go when it begins to stop it.",
+        description="An owner reports a group as released when it begins to stop it.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((Sequencer, "step", _release_at_once)),
         scenario=ordinary(),
@@ -747,7 +749,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="admitted twice",
         breaks="R1",
-        description="A request for admission that was granted is granted again when it reaches the log a second time.",
+        description="A granted admission request is granted again when it reaches the log a second time.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((nodes, "node_up", _node_up_again)),
         scenario=focused(
@@ -756,9 +758,9 @@ MUTATIONS: tuple[Mutation, ...] = (
         seeds_max=10,
     ),
     Mutation(
-        name="death of any incarnation",
+        name="NodeDown of any incarnation",
         breaks="R1",
-        description="A declared death of an earlier incarnation ends the present one.",
+        description="A NodeDown for an earlier incarnation ends the current one.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((nodes, "node_down", _node_down_of_any_incarnation)),
         scenario=focused(
@@ -767,9 +769,9 @@ MUTATIONS: tuple[Mutation, ...] = (
         seeds_max=10,
     ),
     Mutation(
-        name="assigned though owned",
+        name="assigned while owned",
         breaks="R1",
-        description="A group is assigned on an epoch that is over, though it is not released.",
+        description="An assignment based on an old epoch is applied although the group is not released.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((ownership, "assign_group", _assign_owned_group)),
         scenario=focused(
@@ -780,7 +782,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="release of any epoch",
         breaks="R1",
-        description="An owner's word that it let a group go counts for a later epoch as well.",
+        description="An owner's release of a group also counts for a later epoch.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((ownership, "group_released", _released_of_any_epoch)),
         scenario=focused({"move": 1.0}, rate_per_s=4.0, for_ms=(900, 1_500), throughout="late proposals"),
@@ -789,16 +791,16 @@ MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="start without provider",
         breaks="dependencies",
-        description="A resource is started while one that it depends on is not online.",
+        description="A resource is started while one of its providers is not online.",
         caught_as=frozenset({"dependencies"}),
         broken=broken_by((machine_module, "blocked_by", _no_provider_is_missing)),
         scenario=ordinary(),
         seeds_max=10,
     ),
     Mutation(
-        name="start on what a dead monitor ran",
+        name="provider in a dead monitor",
         breaks="dependencies",
-        description="What a dead monitor ran counts as online until somebody says that it is gone, and others start on it.",
+        description="A dead monitor's resources count as online until reported otherwise, so dependents start.",
         caught_as=frozenset({"dependencies"}),
         broken=broken_by(
             (machine_module, "_ProviderStatus", _certain_if_known_online), (Sequencer, "monitor_died", lambda *_: None)
@@ -818,16 +820,16 @@ MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="snapshot without requests",
         breaks="equal state",
-        description="The image of the state leaves out which requests were applied.",
+        description="A snapshot omits the ids of the applied requests.",
         caught_as=frozenset({"equal state"}),
         broken=broken_by((codec, "encode_config", _image_without_requests)),
         scenario=ordinary(log="raft"),
         seeds_max=30,
     ),
     Mutation(
-        name="done when proposed",
+        name="acknowledged when proposed",
         breaks="acknowledged",
-        description="An administrator is told that a change is done when it is handed to the log.",
+        description="A change is acknowledged to the administrator as soon as it is submitted to the log.",
         caught_as=frozenset({"acknowledged"}),
         broken=broken_by((NodeCore, "_command_arrived", _answer_when_proposed)),
         scenario=ordinary(),
@@ -836,27 +838,27 @@ MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="unknown means refused",
         breaks="acknowledged",
-        description="An administrator is told that nothing was changed when nobody knows.",
+        description="A change whose outcome is unknown is reported as not made.",
         caught_as=frozenset({"acknowledged"}),
         broken=broken_by((reports, "outcome_unknown", _unknown_is_refused)),
         scenario=ordinary(log="raft"),
         seeds_max=30,
     ),
     Mutation(
-        name="matching entries cut off",
+        name="matching entries truncated",
         breaks="log",
-        description="An append cuts off entries that match and follow it; the journal's fuse is taken out as well.",
+        description="An append truncates later entries that match. The journal's own check is removed too.",
         caught_as=frozenset({"one log", "acknowledged", "equal state"}),
         broken=broken_by(
-            (Follower, "_deliver_append", _deliver_untrimmed), (Journal, "_truncate_from", _truncate_without_fuse)
+            (Follower, "_deliver_append", _deliver_untrimmed), (Journal, "_truncate_from", _truncate_unchecked)
         ),
-        scenario=repeated("power fails in a cut", every_ms=8_000, for_ms=(4_000, 5_000), log="raft"),
+        scenario=repeated("power fails in truncation", every_ms=8_000, for_ms=(4_000, 5_000), log="raft"),
         seeds_max=20,
     ),
     Mutation(
         name="no sync before a reply",
         breaks="log",
-        description="Messages leave before the journal has reached the disk.",
+        description="Messages are sent before the journal is durable.",
         caught_as=frozenset({"one log", "one leader", "acknowledged", "equal state"}),
         broken=broken_by((Journal, "sync", _sync_nothing)),
         scenario=focused(_POWER | _WORK, log="raft", for_ms=(100, 1_000)),
@@ -865,7 +867,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="vote forgotten",
         breaks="log",
-        description="A node does not know after a restart for whom it has voted in this term.",
+        description="A restarted node forgets its vote in the current term.",
         caught_as=frozenset({"one log", "one leader"}),
         broken=broken_by((Journal, "_load", _load_without_vote)),
         scenario=repeated(
@@ -876,7 +878,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="term forgotten",
         breaks="log",
-        description="A node has after a restart only the term of its newest entry.",
+        description="A restarted node falls back to the term of its newest entry.",
         caught_as=frozenset({"one log", "one leader"}),
         broken=broken_by((Journal, "_load", _load_term_of_entries), (Journal, "setCurrentTerm", _keep_term_in_memory)),
         scenario=repeated(
@@ -885,31 +887,31 @@ MUTATIONS: tuple[Mutation, ...] = (
         seeds_max=10,
     ),
     Mutation(
-        name="snapshot moves the commit",
+        name="snapshot chunk commits",
         breaks="log",
-        description="A piece of a snapshot commits whatever entries a node has (in pieces of 1 KB: one is not the whole).",
+        description="A snapshot chunk commits all entries of the receiver. Chunks are 1 KB, so there are several.",
         caught_as=frozenset({"one log"}),
         broken=broken_by((Follower, "_deliver_alive", _commit_all_entries), (snapshot_sender, "CHUNK_BYTES", 1_024)),
         scenario=repeated(
-            "leader works alone", every_ms=8_000, for_ms=(4_000, 5_000), log="raft", compaction_entries=60
+            "isolated leader appends", every_ms=8_000, for_ms=(4_000, 5_000), log="raft", compaction_entries=60
         ),
         seeds_max=20,
     ),
     Mutation(
-        name="answers of any term",
+        name="replies of any term",
         breaks="log",
-        description="A leader counts answers that were given to it in an earlier term.",
+        description="A leader counts replies that it was sent in an earlier term.",
         caught_as=frozenset({"one log", "acknowledged"}),
         broken=broken_by((Guard, "_receive_answer", _answer_of_any_term)),
         scenario=repeated(
-            "answer of a former term", every_ms=9_000, for_ms=(6_500, 7_000), log="raft", nodes=5, until_ms=14_000
+            "stale term reply", every_ms=9_000, for_ms=(6_500, 7_000), log="raft", nodes=5, until_ms=14_000
         ),
         seeds_max=20,
     ),
     Mutation(
-        name="votes for anybody",
+        name="vote for any candidate",
         breaks="log",
-        description="A candidate that lacks entries gets votes.",
+        description="A candidate with missing entries gets votes.",
         caught_as=frozenset({"one log", "acknowledged"}),
         broken=broken_by(
             (Elections, "receive_vote_request", _vote_for_any_candidate),
@@ -921,7 +923,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="two instances on a node",
         breaks="one instance",
-        description="Neither the planner nor the log minds whether a node has another instance of a parallel group.",
+        description="Neither the planner nor apply checks whether a node has another instance of a parallel group.",
         caught_as=frozenset({"one instance"}),
         broken=broken_by(
             (eligibility, "check_no_other_instance", lambda config, group, node_id: None),
@@ -931,45 +933,45 @@ MUTATIONS: tuple[Mutation, ...] = (
         seeds_max=10,
     ),
     Mutation(
-        name="instances end unasked",
+        name="instance removed unreleased",
         breaks="R1",
-        description="An instance too many disappears from the log although its owner has not let it go.",
+        description="A surplus instance is removed from the log before its owner has released it.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((instances, "_remove", _remove_at_once)),
         scenario=with_parallel_groups(ordinary()),
         seeds_max=20,
     ),
     Mutation(
-        name="epochs of instances forgotten",
+        name="instance epochs reused",
         breaks="R1",
-        description="An instance that comes again begins with the epochs that it had before.",
+        description="A re-created instance reuses its earlier epochs.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((instances, "_newest_epoch", lambda pattern, gone: pattern.epoch)),
         scenario=with_parallel_groups(ordinary()),
         seeds_max=20,
     ),
     Mutation(
-        name="proposed once",
-        breaks="coming back",
-        description="What a service has proposed and what was lost is never proposed again.",
+        name="proposal not retried",
+        breaks="recovery",
+        description="A lost proposal is never proposed again.",
         caught_as=frozenset({"liveness"}),
         broken=broken_by((ProposalTracker, "failed", _propose_once), (proposals, "PROPOSAL_TIMEOUT_MS", 10_000_000)),
         scenario=ordinary(),
         seeds_max=30,
     ),
     Mutation(
-        name="terminated once",
-        breaks="coming back",
-        description="What could not be terminated is not terminated again.",
+        name="termination not retried",
+        breaks="recovery",
+        description="A failed termination is never retried.",
         caught_as=frozenset({"liveness"}),
         broken=broken_by((LocalResource, "termination_failed", _terminate_once)),
-        scenario=focused({"unwilling resource": 3.0, "administration": 1.0}),
+        scenario=focused({"broken resource": 3.0, "administration": 1.0}),
         seeds_max=30,
     ),
     Mutation(
-        name="failures without pauses",
-        breaks="coming back",
-        description="Restarts and failovers follow each other at once, and what has used them up is never tried again.",
+        name="no backoff",
+        breaks="recovery",
+        description="Restarts and failovers have no backoff, and a resource that has used them up is never retried.",
         caught_as=frozenset({"liveness"}),
         broken=broken_by(
             (restart_policy, "RESTART_BACKOFF_MS", (0,)),
@@ -988,16 +990,16 @@ MUTATIONS: tuple[Mutation, ...] = (
 )
 
 
-# --- the command --------------------------------------------------------------------------------------------------
+# --- running ----------------------------------------------------------------------------------------------------------
 
 
 def mutation_named(name: str) -> Mutation:
-    """The mutation of that name."""
+    """Return the mutation with this name."""
     return next(mutation for mutation in MUTATIONS if mutation.name == name)
 
 
 def detect(name: str, *, first: int = 1) -> Detection:
-    """Tell stories of a broken product until a promise is seen broken, that of the seed ``first`` before the others."""
+    """Run scenarios with the mutation until an invariant is violated. The seed ``first`` is tried first."""
     mutation = mutation_named(name)
     begin_s = time.process_time()
     for seed in dict.fromkeys([first, *range(1, mutation.seeds_max + 1)]):

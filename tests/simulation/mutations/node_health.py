@@ -1,4 +1,4 @@
-"""Mutations of what keeps nodes that cannot act from being members; see :mod:`tests.simulation.mutations.catalog`."""
+"""Mutations of node health, which keeps unhealthy nodes out; see :mod:`tests.simulation.mutations.catalog`."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from clussvc.model.states import HealthFault, NodePhase
 from tests.simulation.faults.targeted_plans import repeated
 from tests.simulation.mutations.base import Mutation, broken_by
 
-_HEALTH_RULES = frozenset({"fitness"})
+_HEALTH_RULES = frozenset({"node health"})
 _CLOSED = repeated("closed port", every_ms=18_000, for_ms=(16_000, 18_000), picks={2: 0.9})
 
 
 def _withdraw_before_release(health: HealthSupervisor) -> None:
-    """As soon as something ails the node, and whatever runs."""
+    """Propose the withdrawal as soon as the node is unhealthy, even while resources still run."""
     context, known = health._context, health._context.member
     unhealthy = health.fault is not HealthFault.NONE
     if known is not None and known.up and unhealthy and context.phase is NodePhase.MEMBER:
@@ -27,7 +27,7 @@ def _withdraw_before_release(health: HealthSupervisor) -> None:
             node=context.node,
             incarnation=known.incarnation,
             voters_version=context.config.voters_version,
-            because="it is about to let go",
+            because="it is about to release",
         )
         context.propose("gone", gone)
 
@@ -39,18 +39,18 @@ def _fault_counts_as_withdrawal(table: HeartbeatTable, member: Node) -> bool:
 
 HEALTH_MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
-        name="heard is fit",
-        breaks="fitness",
-        description="A node that is heard keeps its groups, though it cannot act.",
+        name="unhealthy node stays",
+        breaks="node health",
+        description="A node that sends heartbeats keeps its groups although it cannot act.",
         caught_as=_HEALTH_RULES,
         broken=broken_by((NodeHealth, "must_withdraw", lambda health, timing, now_ms: False)),
         scenario=_CLOSED,
         seeds_max=10,
     ),
     Mutation(
-        name="gone and still heard",
-        breaks="fitness",
-        description="A node that has let go of everything goes on with its heartbeats, and nobody takes it at its word.",
+        name="withdrawal ignored",
+        breaks="node health",
+        description="A node that has released everything keeps sending heartbeats, and its withdrawal is ignored.",
         caught_as=_HEALTH_RULES,
         broken=broken_by(
             (HealthSupervisor, "suppresses_heartbeats", property(lambda health: False)),
@@ -61,9 +61,9 @@ HEALTH_MUTATIONS: tuple[Mutation, ...] = (
         seeds_max=10,
     ),
     Mutation(
-        name="admitted without proof",
-        breaks="fitness",
-        description="A node asks whether or not it can follow the log, and the coordinator lets in whoever asks.",
+        name="unhealthy node admitted",
+        breaks="node health",
+        description="A node requests admission even if it cannot replicate the log, and the coordinator admits it.",
         caught_as=_HEALTH_RULES,
         broken=broken_by(
             (NodeHealth, "may_request_admission", lambda health, contact, timing, now_ms: True),
@@ -73,18 +73,18 @@ HEALTH_MUTATIONS: tuple[Mutation, ...] = (
         seeds_max=10,
     ),
     Mutation(
-        name="word before deed",
+        name="withdrawal before release",
         breaks="R1",
-        description="A node that cannot act says that it has let go before it has.",
+        description="An unhealthy node announces its withdrawal before it has released its groups.",
         caught_as=frozenset({"R1", "one owner"}),
         broken=broken_by((HealthSupervisor, "propose_withdrawal", _withdraw_before_release)),
         scenario=repeated("full disk", every_ms=9_000, for_ms=(7_000, 8_000)),
         seeds_max=10,
     ),
     Mutation(
-        name="any word of an ill node",
+        name="fault counts as withdrawal",
         breaks="R1",
-        description="A node that says that something ails it counts as one that has let go.",
+        description="A node that reports a health fault counts as having released its groups.",
         caught_as=frozenset({"R1", "R3", "one owner"}),
         broken=broken_by((regroup, "withdrawal_received", _fault_counts_as_withdrawal)),
         scenario=_CLOSED,

@@ -1,11 +1,12 @@
-"""Mutations of clusters with a quorum disk; see :mod:`tests.simulation.mutations.catalog`.
+"""Mutations of the quorum disk; see :mod:`tests.simulation.mutations.catalog`.
 
-Some weaknesses cannot be seen as a broken rule, since something else holds as well; they were tried:
+These weaknesses were tried, but cause no violation because another safeguard also applies:
 
-* reservations that are not taken: everything rests on slots and areas then, as it does where a disk has none;
-* an owner that does not look for contests: nobody contests before its slot has stood still, and then its hold is over;
-* an owner whose grants, or whose own former leases, outlast its hold: its log tells it at that moment that it has lost
-  the disk, and it drops both.
+* Reservations are not taken. Safety then depends on slots and log areas, as on a disk without reservations.
+* The owner does not check for disk elections. No node starts one until the owner's slot has stopped changing, and by
+  then its disk lease has expired.
+* The owner's grants, or its own earlier leases, outlast its disk lease. Its log reports the loss of the disk at that
+  moment, and it drops both.
 """
 
 from __future__ import annotations
@@ -35,13 +36,13 @@ from tests.simulation.run import Scenario
 LEASES = "disk-leases"
 _DISK = dict.fromkeys(DISK_KINDS, 2.0) | {"administration": 3.0}
 _NETWORK = {"isolation": 2.0, "partition": 2.0, "cut links": 1.0, "one-way cut": 1.0, "administration": 2.0}
-_POWER = {"crash": 2.0, "crash of a service": 1.0, "stopped service": 2.0, "suspended machine": 1.0}
+_POWER = {"crash": 2.0, "service crash": 1.0, "frozen service": 2.0, "suspended machine": 1.0}
 _ALL = _DISK | _NETWORK | _POWER
 _OWNERSHIP_RULES = frozenset({"R1", "R2", "R3", "one owner"})
 _LOG_RULES = frozenset({"one log", "acknowledged", "equal state", "applied once"})
 
 DISK_COPIES = "disk-copies"
-"""Stands for the stories of :mod:`tests.simulation.faults.cloned_disks`."""
+"""The ``--log`` value for the scenarios of :mod:`tests.simulation.faults.cloned_disks`."""
 
 SCRIPTED_KINDS.update(cloned_disks.KINDS | late_writes.KINDS)
 
@@ -51,13 +52,13 @@ def _scripted(kind: str, nodes: int = 2) -> ScenarioFactory:
 
 
 def draw_disk_copies(seed: int, *, nodes: int | None = None) -> Scenario:
-    """A story in which the quorum disk is restored, copied or split."""
+    """Generate a scenario in which the quorum disk is restored, cloned or split."""
     rng = random.Random(f"disk copies of {seed}")
     return _scripted(rng.choice(list(cloned_disks.KINDS)), nodes or rng.choice([2, 2, 3, 4]))(seed)
 
 
 def _ignore(*_: object) -> None:
-    """Stands in for a check that was removed."""
+    """Do nothing, in place of a removed check."""
 
 
 _take_lease = HeartbeatTable._extend_lease
@@ -67,10 +68,10 @@ def _lease_from_any_sender(table: HeartbeatTable, peer: _Peer, heard: ReceivedHe
     _take_lease(table, peer, replace(heard, heartbeat=replace(heard.heartbeat, grants=True)))
 
 
-def _extended_disk_lease(hold: DiskOwnership, table: HeartbeatTable) -> int:
-    if hold._yields_to is not None:
+def _extended_disk_lease(ownership: DiskOwnership, table: HeartbeatTable) -> int:
+    if ownership._yields_to is not None:
         return -1
-    return hold._lease.until_ms + 1_500 if hold._lease is not None else table.granted_until_ms()
+    return ownership._lease.until_ms + 1_500 if ownership._lease is not None else table.granted_until_ms()
 
 
 def _read_nothing(reader: LogReader, place: LogLocation) -> Generator[Any, bytes, None]:
@@ -87,19 +88,19 @@ def _one_copy(slots: SlotAccess) -> int:
 
 DISK_MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
-        name="half a hold is waited for",
-        breaks="one owner of the disk",
-        description="A node takes the disk when its owner's slot has stood still for half a hold.",
-        caught_as=frozenset({"one owner of the disk", *_OWNERSHIP_RULES}),
+        name="takeover after half a lease",
+        breaks="one disk owner",
+        description="A node takes the disk when the owner's slot has not changed for half a disk lease.",
+        caught_as=frozenset({"one disk owner", *_OWNERSHIP_RULES}),
         broken=broken_by((OwnerWatch, "lease_wait_ms", property(lambda watch: watch.own_hold_ms // 2))),
         scenario=focused(_ALL, log=LEASES, for_ms=(50, 1_500)),
         seeds_max=20,
     ),
     Mutation(
-        name="choices are not kept to",
-        breaks="one owner of the disk",
-        description="Whoever contests proposes itself, though another node may have been chosen.",
-        caught_as=frozenset({"one owner of the disk", *_OWNERSHIP_RULES, *_LOG_RULES}),
+        name="earlier choice ignored",
+        breaks="one disk owner",
+        description="Every candidate proposes itself, although another node may already have been chosen.",
+        caught_as=frozenset({"one disk owner", *_OWNERSHIP_RULES, *_LOG_RULES}),
         broken=broken_by(
             (arbitration, "choice_of", lambda slots, me, epoch, ballot=0: me),
             (arbitration, "claimed_twice", lambda slots, me, epoch: False),
@@ -110,18 +111,18 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
         seeds_max=40,
     ),
     Mutation(
-        name="leases of anybody",
+        name="lease from a non-owner",
         breaks="R2",
-        description="A heartbeat gives a lease though its sender does not own the disk.",
+        description="A heartbeat grants a lease although its sender does not own the disk.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((HeartbeatTable, "_extend_lease", _lease_from_any_sender)),
         scenario=focused(_ALL, log=LEASES),
         seeds_max=20,
     ),
     Mutation(
-        name="hold goes on",
+        name="expired disk lease used",
         breaks="R2",
-        description="An owner acts on when its hold is over.",
+        description="An owner keeps acting after its disk lease has expired.",
         caught_as=_OWNERSHIP_RULES,
         broken=broken_by((DiskOwnership, "until_ms", _extended_disk_lease)),
         scenario=focused(_ALL, log=LEASES),
@@ -130,26 +131,26 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="log not read",
         breaks="log",
-        description="A new owner does not read the log that the one before has left.",
+        description="A new owner does not read the previous owner's log.",
         caught_as=_LOG_RULES,
         broken=broken_by((LogReader, "_replay", _read_nothing)),
         scenario=focused(_ALL, log=LEASES),
         seeds_max=20,
     ),
     Mutation(
-        name="always the same areas",
+        name="log areas reused",
         breaks="log",
-        description="Every owner writes into the same areas, so that late writes of one before meet what is in use.",
+        description="Every owner uses the same log areas, so late writes of an earlier owner hit the current log.",
         caught_as=_LOG_RULES,
         broken=broken_by((arbitration, "pair_for", lambda slots: 0)),
         scenario=_scripted("late log write"),
         seeds_max=10,
     ),
     Mutation(
-        name="slot without memory",
-        breaks="one owner of the disk",
-        description="A node that was started anew forgets what it has said on the disk.",
-        caught_as=frozenset({"one owner of the disk", *_OWNERSHIP_RULES, *_LOG_RULES}),
+        name="slot forgotten at restart",
+        breaks="one disk owner",
+        description="A restarted node forgets what it has written to its slot.",
+        caught_as=frozenset({"one disk owner", *_OWNERSHIP_RULES, *_LOG_RULES}),
         broken=broken_by((SlotAccess, "_begin", _begin_without_memory)),
         scenario=focused(_ALL, log=LEASES),
         seeds_max=40,
@@ -157,43 +158,43 @@ DISK_MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
         name="slots with one copy",
         breaks="log",
-        description="A slot is written over its own newest words, and an old word may come back.",
-        caught_as=frozenset({"one owner of the disk", *_OWNERSHIP_RULES, *_LOG_RULES}),
+        description="A slot write overwrites the newest copy, so a late write can restore an old value.",
+        caught_as=frozenset({"one disk owner", *_OWNERSHIP_RULES, *_LOG_RULES}),
         broken=broken_by((SlotAccess, "_usable_copy", _one_copy)),
         scenario=_scripted("late slot write"),
         seeds_max=10,
     ),
     Mutation(
-        name="jury of nobody's past",
+        name="earlier grants ignored",
         breaks="R3",
-        description="A new owner declares others down without waiting for what the one before has granted.",
+        description="A new owner declares nodes down without waiting for the previous owner's grants to expire.",
         caught_as=_OWNERSHIP_RULES,
-        broken=broken_by((FailureQuorum, "not_before_ms", lambda jury, node, *, silence_ms, lease_ms: 0)),
-        scenario=focused(_NETWORK | {"owner in trouble": 6.0}, log=LEASES, nodes=4),
+        broken=broken_by((FailureQuorum, "not_before_ms", lambda failure_quorum, node, *, silence_ms, lease_ms: 0)),
+        scenario=focused(_NETWORK | {"disk owner fault": 6.0}, log=LEASES, nodes=4),
         seeds_max=60,
     ),
     Mutation(
-        name="restored disk not noticed",
+        name="restored disk not detected",
         breaks="log",
-        description="The owner goes on writing to a disk that was restored from a copy, and leaves a gap in its log.",
+        description="The owner keeps writing to a disk that was restored from a copy, and leaves a gap in its log.",
         caught_as=_LOG_RULES,
         broken=broken_by((DiskOwner, "_replaced", _ignore)),
         scenario=_scripted("restored quorum disk"),
         seeds_max=10,
     ),
     Mutation(
-        name="a copy is taken over",
-        breaks="one owner of the disk",
-        description="A standby takes over a copy of the disk, on which the owner's slot never moves.",
-        caught_as=frozenset({"one owner of the disk", *_OWNERSHIP_RULES}),
+        name="cloned disk taken over",
+        breaks="one disk owner",
+        description="A standby takes over a copy of the disk, on which the owner's slot never changes.",
+        caught_as=frozenset({"one disk owner", *_OWNERSHIP_RULES}),
         broken=broken_by((election, "is_stale", lambda slots, owner, counter: False)),
         scenario=_scripted("standby sees a copy"),
         seeds_max=10,
     ),
     Mutation(
-        name="a rival owner is followed",
+        name="rival owner followed",
         breaks="log",
-        description="An owner that meets another one follows it, and applies its entries to a diverged history.",
+        description="An owner that meets another follows it, and applies its entries to a diverged history.",
         caught_as=frozenset({"equal state"}),
         broken=broken_by((QuorumDiskLog, "_check_rival", _ignore), (AppliedLog, "check_mark", _ignore)),
         scenario=_scripted("two owners"),

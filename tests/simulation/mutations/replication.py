@@ -1,4 +1,4 @@
-"""Mutations of what keeps the commits of a database with copies; see :mod:`tests.simulation.mutations.catalog`."""
+"""Mutations of the synchronous set of a replicated database; see :mod:`tests.simulation.mutations.catalog`."""
 
 from __future__ import annotations
 
@@ -44,23 +44,23 @@ def _mutation(name, description, *changes):
 
 REPLICA_MUTATIONS = (
     _mutation(
-        "in step too early",
-        "A copy may lead before it has caught up.",
+        "promotable too early",
+        "A replica may be promoted before it has caught up.",
         (sync_set, "next_step", _promotable_before_caught_up),
     ),
     _mutation(
-        "in step, not waited for",
-        "A copy may lead before commits wait for it.",
+        "promotable but not required",
+        "A replica may be promoted before commits wait for it.",
         (sync_set, "next_step", _promotable_before_required),
     ),
     _mutation(
-        "given up, still in step",
-        "Commits cease to wait for a copy that may still lead.",
+        "dropped but still promotable",
+        "Commits stop waiting for a replica that may still be promoted.",
         (sync_set, "next_step", _unrequired_while_promotable),
     ),
     _mutation(
-        "any copy may lead",
-        "Neither the planner nor the log looks at who is in step.",
+        "any replica promotable",
+        "Neither the planner nor apply checks which replicas are in sync.",
         *((module, "out_of_sync_reason", lambda *_: None) for module in (placement, eligibility)),
     ),
 )

@@ -1,4 +1,4 @@
-"""The table of mutations: each is hunted until it is caught, and the story that caught it is told again unbroken."""
+"""Mutation runner: finds a scenario that detects each mutation, then repeats it without the mutation as a control."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.simulation.run import run_scenario
 
 
 def report(*, jobs: int) -> int:
-    """Print a line for each mutation; 1 if one was not caught, or if its story fails with the product as it is."""
+    """Print one line for each mutation. Return 1 if any was not caught or its control run failed."""
     failed = 0
     print(f"{'mutation':<32} {'breaks':<14} {'seed':>4} {'of':>4} {'cpu s':>6}  caught by")
     context = multiprocessing.get_context("fork")
@@ -21,7 +21,7 @@ def report(*, jobs: int) -> int:
             if not caught.seed:
                 verdict = "NOT CAUGHT"
             elif control:
-                verdict = f"NOTHING PROVED: the same story breaks {control!r} without the mutation"
+                verdict = f"NOTHING PROVED: the same scenario violates {control!r} without the mutation"
             else:
                 verdict = f"{caught.rule}: {caught.description}"
             failed += not caught.seed or bool(control)
@@ -35,7 +35,7 @@ def report(*, jobs: int) -> int:
 
 
 def _detect_with_control(name: str) -> tuple[Detection, str]:
-    """The mutation's end, and the rule that its story breaks without it (none, it is to be hoped)."""
+    """Return the outcome for the mutation, and the rule that the control run violates (normally none)."""
     logging.disable(logging.CRITICAL)
     caught = detect(name)
     return caught, run_scenario(mutation_named(name).scenario(caught.seed)).rule if caught.seed else ""

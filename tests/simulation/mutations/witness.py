@@ -1,4 +1,4 @@
-"""Mutations of clusters with a witness, or with dynamic votes; see :mod:`tests.simulation.mutations.catalog`."""
+"""Mutations of the witness and of dynamic votes; see :mod:`tests.simulation.mutations.catalog`."""
 
 from __future__ import annotations
 
@@ -39,27 +39,27 @@ def _match_without_majority(leadership: RaftLeader, synced: int) -> int:
 
 WITNESS_MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
-        name="everybody's own decision",
+        name="witness answer ignored",
         breaks="R2",
-        description="A node that asks the witness believes what it wished, whatever was decided before.",
+        description="A node uses the decision that it requested from the witness, even if another was made earlier.",
         caught_as=_OWNERSHIP_RULES | _LOG_RULES,
         broken=broken_by((WitnessClient, "record_answer", _use_requested_decision)),
         scenario=focused(_ALL, log="witness", nodes=2, for_ms=(300, 4_000)),
         seeds_max=20,
     ),
     Mutation(
-        name="a decision for ever",
+        name="witness decision never expires",
         breaks="R2",
-        description="What the witness has decided for one version of the voters counts for later ones.",
+        description="The witness's decision for one voters version also counts for later versions.",
         caught_as=_OWNERSHIP_RULES | _LOG_RULES,
         broken=broken_by((WitnessClient, "dropped", _decision_never_expires)),
         scenario=focused(_ALL, log="witness", nodes=2, for_ms=(300, 4_000)),
         seeds_max=20,
     ),
     Mutation(
-        name="a stand-in that is never asked",
-        breaks="the log",
-        description="The stand-in confirms whatever the leader has, though no majority of an electorate has it.",
+        name="virtual voter confirms all",
+        breaks="log",
+        description="The virtual voter confirms all the leader's entries, even if no electorate's majority has them.",
         caught_as=_LOG_RULES | _OWNERSHIP_RULES,
         broken=broken_by((RaftLeader, "_matched_by_a_majority", _match_without_majority)),
         scenario=focused(_ALL, log="witness", nodes=4, for_ms=(300, 4_000)),
