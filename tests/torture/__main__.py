@@ -84,7 +84,7 @@ def torture(arguments: argparse.Namespace, directory: Path, console: Console) ->
         # An interrupted run has no result, so its files are kept only on request.
         worth_keeping = arguments.keep_histories is not None
         try:
-            with Lab(folder=directory, nodes=plan.nodes) as lab:
+            with Lab(directory=directory, nodes=plan.nodes) as lab:
                 try:
                     result = Run(plan, lab, disks, log).execute()
                 except Exception:

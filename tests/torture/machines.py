@@ -179,6 +179,6 @@ class Supervisor:
         return True
 
 
-def _service_wrapper(node: Node) -> Started | None:
+def _service_wrapper(node: Node) -> StartedProcess | None:
     """Return the nsenter(1) process that waits for the machine's newest service."""
     return node._services[-1] if node._services else None

@@ -68,8 +68,8 @@ class Run:
         self._supervisor = Supervisor(lab, disks, random.Random(self._rng.random()))
         self._data = [f"DATA{number}" for number in range(1, GROUPS + 1)]
         self._recorders = [f"RECORDER{number}" for number in range(1, RECORDERS_PER_NODE * plan.nodes + 1)]
-        self.recorder_file = lab.folder / "recorder.txt"
-        self.history_file = lab.folder / "history.jsonl"
+        self.recorder_file = lab.directory / "recorder.txt"
+        self.history_file = lab.directory / "history.jsonl"
         self._findings: list[str] = []
         self._stop = threading.Event()
         self._clients: list[ClientThread] = []
@@ -114,7 +114,7 @@ class Run:
             missing = self._observer.missing(self._recorders)
             return not missing
 
-        eventually(recovered, "the cluster is healthy before the first fault", timeout_s=STEP_LIMIT_S)
+        eventually(recovered, "the cluster is healthy before the first fault", timeout_s=STEP_TIMEOUT_S)
 
     def _make_recorder(self, cluster: Cluster, group: str, home: Node) -> None:
         """Create a group with one recorder resource and practically unlimited failovers and restarts."""

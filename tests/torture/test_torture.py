@@ -68,7 +68,7 @@ def test_all_faults_are_enabled_by_default() -> None:
 
 
 @pytest.mark.parametrize(
-    "words",
+    "args",
     [
         ["--faults", "kill,earthquake"],
         ["--nodes", "2"],

@@ -421,8 +421,8 @@ class ScenarioRunner:
         segment.run(1_500 * MS)
         kinds: tuple[Callable[[], None], ...] = (
             self.crash, self.crash, self.restart, self.restart, self.pause, self.cut, self.cut_one_way, self.separate,
-            self.heal, self.heal, self.change_weight, self.change_rules, self.control, self.control, self.control_rule, self.unplug,
-            self.forge,
+            self.heal, self.heal, self.change_weight, self.change_rules, self.control, self.control, self.control_rule,
+            self.unplug, self.forge,
         )  # fmt: skip
         for _ in range(scenario.steps):
             self.connect()
