@@ -109,7 +109,7 @@ def starts_from_shell(agent: str, values: dict[str, str]) -> bool:
 
 def expand_placeholders(text: Any, directory: Path) -> str:
     """Expand the placeholders of a setting. ``str.format`` cannot be used, because settings contain other braces."""
-    return str(text).replace("{folder}", str(directory)).replace("{postgresql}", str(POSTGRESQL))
+    return str(text).replace("{directory}", str(directory)).replace("{postgresql}", str(POSTGRESQL))
 
 
 def main() -> None:

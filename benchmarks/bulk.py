@@ -296,7 +296,7 @@ def main() -> int:
     machine = {"kernel": platform.release(), "python": platform.python_version(), "cpus": os.cpu_count()}
     options = {key: getattr(arguments, key) for key in ("nodes", "resources", "groups", "profile")}
     path.write_text(json.dumps({**options, "machine": machine, "load": os.getloadavg(), **result}, indent=2) + "\n")
-    print(f"\nEverything: {path}")
+    print(f"\nResults saved to {path}")
     return 0
 
 

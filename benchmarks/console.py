@@ -115,14 +115,14 @@ def main() -> None:
     objects = make_handlers(access, Caller(who="ann", role=Role.OPERATOR))
     with tempfile.TemporaryDirectory() as name:
         store = long_history(Path(name), access)
-        for what, ask in {
+        for what, call in {
             "the page Now": lambda: objects["Cluster"].next_page(-1, False),
             "whether any node may fail": lambda: objects["Cluster"].any_node_may_fail(),
             "the last outage": lambda: objects["Insight"].explain("Group 7", "outage"),
             "one of the first outages": lambda: objects["Insight"].explain("Group 7", "", 15_000),
         }.items():
             start_s = time.monotonic()
-            assert "ok" in ask()
+            assert "ok" in call()
             print(f"64 nodes, 1,000 groups, 100,000 events: {what} in {time.monotonic() - start_s:.3f} s")
         store.close()
 

@@ -450,7 +450,7 @@ def main() -> int:
     RESULTS.mkdir(exist_ok=True)
     file = RESULTS / f"filter-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}.json"
     file.write_text(json.dumps(results, indent=1))
-    print(f"Written: {file}")
+    print(f"Results saved to {file}")
     return 0
 
 

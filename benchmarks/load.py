@@ -104,7 +104,7 @@ def main() -> int:
     path = arguments.output or RESULTS / f"load-{arguments.profile}-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps(result, indent=2) + "\n")
-    print(f"Everything: {path}")
+    print(f"Results saved to {path}")
     return 0
 
 

@@ -78,12 +78,12 @@ def one_round(farm: Farm, fault: str, chance: random.Random) -> dict[str, Any]:
     """Inject one fault and return the results. Times are in seconds."""
     seen: dict[str, list[Attempt]] = {}
 
-    def ask(sort: str, count: int, first: int, limit_ms: int) -> None:
-        seen[sort] = [tuple(one) for one in farm.clients("steady", count, ROUND_S, limit_ms, first)]
+    def run_clients(kind: str, count: int, first: int, limit_ms: int) -> None:
+        seen[kind] = [tuple(one) for one in farm.clients("steady", count, ROUND_S, limit_ms, first)]
 
     threads = [
-        threading.Thread(target=ask, args=("impatient", IMPATIENT, 0, 50)),
-        threading.Thread(target=ask, args=("patient", PATIENT, 100, 1000)),
+        threading.Thread(target=run_clients, args=("impatient", IMPATIENT, 0, 50)),
+        threading.Thread(target=run_clients, args=("patient", PATIENT, 100, 1000)),
     ]
     for thread in threads:
         thread.start()

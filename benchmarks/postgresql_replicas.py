@@ -1,12 +1,12 @@
-"""How long clients of a replicated database cannot commit, whether what was acknowledged stays, and what that costs.
+"""Replicated PostgreSQL benchmark: commit outage, loss of acknowledged commits, and throughput cost.
 
-``python -m benchmarks.postgresql_replicas [--contenders lan,fast,patroni,patroni-tuned] [--faults crash,move]`` runs
-three copies on machines made of namespaces, under pgbench and a client that commits a hundred numbers a second. The
-outage is the longest time between two acknowledgements. Before each fault (``tests.lab.replicated_database.FAULTS``)
-all copies are in step, and a random delay passes; after each, every acknowledged number is looked for.
+``python -m benchmarks.postgresql_replicas [--contenders lan,fast,patroni,patroni-tuned] [--faults crash,move]`` runs a
+primary and two replicas in the lab, under pgbench and a client that commits a hundred numbers a second. The outage is
+the longest gap between two acknowledgements. Before each fault (``tests.lab.replicated_database.FAULTS``), all replicas
+are in sync and a random delay passes. Afterwards every acknowledged number is verified.
 
-``--cost --rounds 60`` runs pgbench as fast as it can, and stops the resource monitors, which keep the copies in step,
-in every other second; what is left then is PostgreSQL's own synchronous replication to the same two copies.
+``--cost --rounds 60`` runs pgbench at full speed and pauses the resource monitors, which manage the synchronous set,
+every other second. During the pauses, only PostgreSQL's own synchronous replication to the same two replicas runs.
 
 Needs root, and for Patroni the packages patroni, etcd-server and python3-etcd.
 """
@@ -59,7 +59,7 @@ def running(contender: str, *, small_disks: bool = False) -> Iterator[Database]:
 
 
 def outages(contender: str, faults: list[str], rounds: int, rng: random.Random) -> Iterator[dict[str, Any]]:
-    """All rounds, the faults taking turns."""
+    """Run all rounds, alternating between the faults."""
     with running(contender, small_disks="full" in faults) as database:
         load = PgbenchLoad(database.lab, database.address, rate_hz=RATE_HZ)
         try:
@@ -73,7 +73,7 @@ def outages(contender: str, faults: list[str], rounds: int, rng: random.Random) 
         finally:
             load.stop()
         stored = int(database.query(database.primary, "select count(*) from pgbench_history"))
-        print(f"{contender}: pgbench has counted {load.counted()} transactions, and {stored} are there")
+        print(f"{contender}: pgbench counted {load.counted()} transactions, and {stored} are stored")
 
 
 def cost(profile: str, pairs: int) -> None:
@@ -117,7 +117,7 @@ def main() -> int:
     found = [one for each in arguments.contenders for one in outages(each, arguments.faults, arguments.rounds, rng)]
     print(table(found))
     RESULTS.mkdir(exist_ok=True)
-    path = RESULTS / f"copies-{time.strftime('%Y%m%dT%H%M%S')}.json"
+    path = RESULTS / f"replicas-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.write_text(json.dumps({"machine": machine(), "rounds": found}, indent=1))
     return any(one["lost"] for one in found if not one["contender"].startswith("patroni"))
 

@@ -135,7 +135,7 @@ def main() -> int:
                 mine = [one["outage_s"] for one in results["rounds"] if (one["fault"], one["owns"]) == (fault, owns)]
                 what = f"{disk} {fault} {'of the owner' if owns else 'of the other node'}"
                 print(f"{what}: {min(mine):.3f} / {statistics.median(mine):.3f} / {max(mine):.3f} s")
-    print(f"\nResults saved to {path}")
+    print(f"Results saved to {path}")
     return 0
 
 

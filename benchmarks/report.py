@@ -225,21 +225,21 @@ def bulk(found: dict[str, Any]) -> str:
 def quorum_disk(found: dict[str, Any]) -> str:
     """Render the quorum disk results: outages, and update latency compared with raw writes."""
     outages_of, updates_of = [], []
-    for disk, told in found["disks"].items():
-        for fault, owns in dict.fromkeys((one["fault"], one["owns"]) for one in told["rounds"]):
-            mine = [one["outage_s"] for one in told["rounds"] if (one["fault"], one["owns"]) == (fault, owns)]
+    for disk, results in found["disks"].items():
+        for fault, owns in dict.fromkeys((one["fault"], one["owns"]) for one in results["rounds"]):
+            mine = [one["outage_s"] for one in results["rounds"] if (one["fault"], one["owns"]) == (fault, owns)]
             whose = "which owns the disk" if owns else "which does not own the disk"
             figures = [f"{value:.3f}" for value in (min(mine), statistics.median(mine), max(mine))]
             outages_of.append([disk, f"{FAULT_LABELS[fault]}, {whose}", str(len(mine)), *figures])
         updates_of.append(
             [
                 disk,
-                str(told["log"]["write"]["median_ms"]),
-                str(told["log"]["entry"]["median_ms"]),
-                f"{told['log']['ratio']:.2f}",
-                str(told["log"]["entries_per_s"]),
-                str(told["updates_on_owner"]["median_ms"]),
-                str(told["updates_on_other"]["median_ms"]),
+                str(results["log"]["write"]["median_ms"]),
+                str(results["log"]["entry"]["median_ms"]),
+                f"{results['log']['ratio']:.2f}",
+                str(results["log"]["entries_per_s"]),
+                str(results["updates_on_owner"]["median_ms"]),
+                str(results["updates_on_other"]["median_ms"]),
             ]
         )
     about = found["machine"]
@@ -271,7 +271,7 @@ def database(found: dict[str, Any]) -> str:
 def load(kind: str) -> Callable[[], str]:
     """Return the renderer for the full-load results of one timing profile."""
 
-    def told() -> str:
+    def render() -> str:
         found = newest(f"load-{kind}")
         if found is None:
             return ""
@@ -282,7 +282,7 @@ def load(kind: str) -> Callable[[], str]:
             f" {found['longest_gap_s']} s."
         )
 
-    return told
+    return render
 
 
 def packet_filter(found: dict[str, Any]) -> str:
@@ -325,12 +325,12 @@ def packet_filter(found: dict[str, Any]) -> str:
     )
 
 
-def part_of(kind: str, told: Callable[[dict[str, Any]], str]) -> Callable[[], str]:
+def part_of(kind: str, render: Callable[[dict[str, Any]], str]) -> Callable[[], str]:
     """Return a renderer for the newest results of a benchmark. Without results, its part is left unchanged."""
 
     def part() -> str:
         found = newest(kind)
-        return told(found) if found is not None else ""
+        return render(found) if found is not None else ""
 
     return part
 
@@ -420,14 +420,14 @@ def main() -> int:
     parser.parse_args()
     PLOTS.mkdir(exist_ok=True)
     text = DOCUMENT.read_text()
-    for name, told in PARTS.items():
+    for name, render in PARTS.items():
         begin, end = f"<!-- {name} -->\n", f"<!-- end of {name} -->"
         if begin not in text:
             print(f"{DOCUMENT} has no marker for {name}")
             return 1
         before, rest = text.split(begin)
         _, after = rest.split(end)
-        content = told()
+        content = render()
         if content:
             text = f"{before}{begin}{content}\n{end}{after}"
     DOCUMENT.write_text(text)

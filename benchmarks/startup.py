@@ -90,7 +90,7 @@ def main() -> int:
     path = arguments.output or RESULTS / f"startup-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps({"machine": machine(), "programs": found}, indent=2) + "\n")
-    print(f"\nEverything: {path}")
+    print(f"\nResults saved to {path}")
     return 0
 
 

@@ -225,7 +225,7 @@ def main() -> int:
     path.parent.mkdir(parents=True, exist_ok=True)
     said_all = {"machine": machine(), "versions": versions, "sync_ms": synced_ms, "steps": found}
     path.write_text(json.dumps(said_all, indent=2) + "\n")
-    print(f"Everything: {path}")
+    print(f"Results saved to {path}")
     return 0
 
 

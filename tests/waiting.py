@@ -11,13 +11,13 @@ LIMIT_S = 60.0
 """Default timeout. It is generous because the host may be busy, and it only expires in a test that fails anyway."""
 
 
-def wait_until(holds: Callable[[], object], what: str = "it happens", *, limit_s: float = LIMIT_S) -> None:
+def wait_until(holds: Callable[[], object], what: str = "the condition is true", *, limit_s: float = LIMIT_S) -> None:
     """Poll until the condition is true. On timeout, fail with the description ``what``."""
-    deadline_s, asked_s = time.monotonic() + limit_s, time.monotonic()
+    deadline_s, polled_s = time.monotonic() + limit_s, time.monotonic()
     while not holds():
-        assert time.monotonic() < deadline_s, f"waited in vain for {limit_s:g} s: {what}"
-        time.sleep(min(max(0.01, 3 * (time.monotonic() - asked_s)), 0.3))  # Poll costly conditions less often.
-        asked_s = time.monotonic()
+        assert time.monotonic() < deadline_s, f"timed out after {limit_s:g} s waiting until {what}"
+        time.sleep(min(max(0.01, 3 * (time.monotonic() - polled_s)), 0.3))  # Poll costly conditions less often.
+        polled_s = time.monotonic()
 
 
 @contextlib.contextmanager

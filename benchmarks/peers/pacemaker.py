@@ -68,7 +68,7 @@ TIMINGS = """    token: {token_ms}
 """Tuned timings. With only a low token timeout, knet would derive timeouts that declare healthy links down."""
 
 AGENT = """#!/bin/bash
-# The web server for Pacemaker; no library is sourced, and looking whether it runs is one connection.
+# Minimal agent for the web server. It sources no library, and its monitor action is one TCP connection.
 up() {{ (exec 3<>/dev/tcp/127.0.0.1/80) 2>/dev/null; }}
 case $1 in
 meta-data) cat <<X

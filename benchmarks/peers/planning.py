@@ -155,7 +155,7 @@ def main() -> int:
     path = arguments.output or RESULTS / f"planning-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps({"machine": machine(), "resources": RESOURCES, "nodes": NODES, "plans": found}) + "\n")
-    print(f"\nEverything: {path}")
+    print(f"\nResults saved to {path}")
     return 0
 
 

@@ -118,7 +118,7 @@ def pair(directory: Path) -> Iterator[Pair]:
 
 def test_both_directions_pass_through_the_same_firewall(pair: Pair) -> None:
     """Every connection succeeds although each firewall knows only its own, and both firewalls carry some."""
-    eventually(lambda: pair.answers() == {"answered": 100}, "all clients reach the server through the walls")
+    eventually(lambda: pair.answers() == {"answered": 100}, "all clients reach the server through the firewalls")
     assert all(pair.passed(node) > 10 for node in pair.lab.nodes)
 
 
@@ -127,14 +127,17 @@ def test_a_firewall_that_loses_one_side_leaves_both(pair: Pair) -> None:
     first, _ = pair.lab.nodes
     first.cut(1)
     try:
-        eventually(lambda: pair.answers(40) == {"answered": 40}, "the other wall takes all")
+        eventually(lambda: pair.answers(40) == {"answered": 40}, "the other firewall carries all traffic")
         before = pair.passed(first)
         assert pair.answers() == {"answered": 100}
         assert pair.passed(first) == before
     finally:
         first.heal(1)
     passed = pair.passed(first)
-    eventually(lambda: pair.answers() == {"answered": 100} and pair.passed(first) > passed, "both walls share again")
+    eventually(
+        lambda: pair.answers() == {"answered": 100} and pair.passed(first) > passed,
+        "both firewalls carry traffic again",
+    )
 
 
 def test_taking_one_side_offline_stops_the_other(pair: Pair) -> None:
@@ -142,12 +145,13 @@ def test_taking_one_side_offline_stops_the_other(pair: Pair) -> None:
     (inner,) = pair.cluster.query("res", "IN", on=pair.lab[1])
     instance = next(one["name"] for one in inner["instances"] if one["node"] == "NODE2")
     pair.cluster.command("res", instance, "/offline", "/wait:30")
-    eventually(lambda: pair.answers(40) == {"answered": 40}, "the other wall takes all")
+    eventually(lambda: pair.answers(40) == {"answered": 40}, "the other firewall carries all traffic")
     before = pair.passed(pair.lab[2])
     assert pair.answers() == {"answered": 100}
     assert pair.passed(pair.lab[2]) == before
     assert "takes no traffic until all are" in pair.farm.nlb_output("diagnose", "OUT", on=pair.lab[2])
     pair.cluster.command("res", instance, "/online", "/wait:30")
     eventually(
-        lambda: pair.answers() == {"answered": 100} and pair.passed(pair.lab[2]) > before, "both walls share again"
+        lambda: pair.answers() == {"answered": 100} and pair.passed(pair.lab[2]) > before,
+        "both firewalls carry traffic again",
     )

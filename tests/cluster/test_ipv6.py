@@ -48,12 +48,12 @@ def cluster(formed: Cluster) -> Cluster:
 def wait_states(cluster: Cluster, network: str, *expected: str, on: Node) -> None:
     """Wait for the state of a network, followed by the state of its interface on each node."""
 
-    def look() -> tuple[str, ...]:
+    def states() -> tuple[str, ...]:
         shown = cluster.query("net", network, on=on) or [{"state": "no answer"}]
         lines = cluster.query("netint", f"/network:{network}", on=on) or ()
         return (shown[0]["state"], *(line["state"] for line in lines))
 
-    eventually(lambda: look() == expected, f"{network} is {expected}, and not {look()}")
+    eventually(lambda: states() == expected, f"{network} is {expected}, and not {states()}")
 
 
 def everything_works(cluster: Cluster) -> None:
@@ -91,7 +91,7 @@ def test_heartbeats_and_the_raft_log_work_over_ipv6_only(cluster: Cluster) -> No
     for number in range(3):
         cluster.command("group", f"G{number}", "/create", on=third)
         cluster.command("group", f"G{number}", "/delete", on=first)
-    eventually(lambda: heartbeats(second) >= before + 30, "heartbeats come")
+    eventually(lambda: heartbeats(second) >= before + 30, "heartbeats arrive")
     eventually(lambda: heartbeat_increase(second)[0] <= MANY // 3, "multicast replaces unicast")
     assert cluster.node_states(second) == {"NODE1": "Up", "NODE2": "Up", "NODE3": "Up"}
     assert deaths == cluster.command("events", "/limit:200").count("went down")
@@ -105,7 +105,7 @@ def test_loss_of_the_ipv6_network_is_detected(cluster: Cluster) -> None:
     first.mute(SIX)
     wait_states(cluster, HEART, "Up", "Failed", "Up", "Up", on=second)
     why = "NODE1 reaches no other node on Heart"
-    eventually(lambda: why in cluster.command("events", "/limit:50", on=second), f"the history says: {why}")
+    eventually(lambda: why in cluster.command("events", "/limit:50", on=second), f"the event history contains: {why}")
     assert cluster.node_states(second) == {"NODE1": "Up", "NODE2": "Up", "NODE3": "Up"}
     first.heal(SIX)
     everything_works(cluster)
@@ -120,7 +120,7 @@ def test_ping_targets(cluster: Cluster) -> None:
     first.mute(SIX)
     wait_states(cluster, HEART, "Up", "Failed", "Up", "Up", on=second)
     why = f"no ping target replies ({target})"
-    eventually(lambda: why in cluster.command("events", "/limit:50", on=second), f"the history says: {why}")
+    eventually(lambda: why in cluster.command("events", "/limit:50", on=second), f"the event history contains: {why}")
     first.heal(SIX)
     everything_works(cluster)
     refused = first.cluster("net", HEART, "/priv", "PingTargets=10.77.0.1")

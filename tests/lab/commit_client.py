@@ -94,8 +94,8 @@ class PgbenchLoad:
 
     def counted(self) -> int:
         """Return the transactions counted by finished pgbench runs. The current run has not reported yet."""
-        said = re.findall(r"number of transactions actually processed: (\d+)", self._output.read_text())
-        return sum(map(int, said))
+        counts = re.findall(r"number of transactions actually processed: (\d+)", self._output.read_text())
+        return sum(map(int, counts))
 
     def stop(self) -> None:
         os.killpg(self._process.pid, 9)
@@ -131,8 +131,8 @@ class Connection:
         self._socket = socket.create_connection((address, 5432), timeout=CONNECT_TIMEOUT_S)
         self._socket.settimeout(RESPONSE_TIMEOUT_S)
         self._stream = self._socket.makefile("rb")
-        said = b"user\0postgres\0database\0postgres\0\0"
-        self._send(b"", struct.pack("!I", PROTOCOL) + said)
+        parameters = b"user\0postgres\0database\0postgres\0\0"
+        self._send(b"", struct.pack("!I", PROTOCOL) + parameters)
 
     def execute(self, statement: str) -> None:
         """Execute a statement, and return when it is committed."""

@@ -83,7 +83,7 @@ class NameServer:
             ended = self._process.poll() is not None
             if ended or time.monotonic() > deadline_s:
                 self.stop()
-                raise AssertionError(f"the name server does not answer: {(self.directory / 'named.out').read_text()}")
+                raise AssertionError(f"the name server does not respond: {(self.directory / 'named.out').read_text()}")
             time.sleep(0.05)
 
     def stop(self) -> None:

@@ -44,7 +44,7 @@ class IscsiTarget:
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
         )
-        eventually(lambda: not self._admin("--op", "show", "--mode", "system"), "tgtd answers")
+        eventually(lambda: not self._admin("--op", "show", "--mode", "system"), "tgtd responds")
         for args in (
             ("--op", "new", "--mode", "target", "--tid", "1", "-T", TARGET),
             self._unit(1, self._file),

@@ -19,15 +19,15 @@ MOUNT_POINT: Final = "/run/sql"
 """Where each machine mounts its own data disk."""
 SETTLE_TIMEOUT_S: Final = 120.0
 FAULTS: Final = {
-    "crash": "the leader's machine loses its power",
-    "server": "its database server is killed",
+    "crash": "the primary's machine loses power",
+    "server": "the primary's database server is killed",
     "move": "planned move",
-    "cable": "its cable is pulled",
+    "cable": "the primary is unplugged",
     "silence": "silent cut",
-    "service": "its cluster service is killed",
-    "lag": "a copy stands still, and then the leader's machine loses its power",
-    "full": "its disk is full",
-    "blackout": "all machines lose their power",
+    "service": "the primary's cluster service is killed",
+    "lag": "a replica stalls, and then the primary's machine loses power",
+    "full": "the primary's disk is full",
+    "blackout": "all machines lose power",
 }
 SMALL_DISK_SIZE: Final = "4G"
 """Size of a disk that can be filled. Each new primary starts a WAL segment, and a benchmark has a hundred."""
@@ -88,7 +88,7 @@ class Database:
             )
             return bool(found)
 
-        eventually(poll, "a node takes part", timeout_s=SETTLE_TIMEOUT_S)
+        eventually(poll, "a node is an active member", timeout_s=SETTLE_TIMEOUT_S)
         return found[0]
 
     def mount(self, node: Node) -> None:
@@ -123,7 +123,7 @@ class Database:
             ]
             return len(found) == 1
 
-        eventually(poll, "one server leads", timeout_s=SETTLE_TIMEOUT_S)
+        eventually(poll, "exactly one server is primary", timeout_s=SETTLE_TIMEOUT_S)
         return found[0]
 
     def wait_in_sync(self, *nodes: Node) -> None:
@@ -134,7 +134,7 @@ class Database:
             return output[0].get("state") == "Online" and output[0].get("in_step") == [node.name for node in nodes]
 
         try:
-            eventually(matches, f"in step are {[node.name for node in nodes]}", timeout_s=SETTLE_TIMEOUT_S)
+            eventually(matches, f"the nodes in sync are {[node.name for node in nodes]}", timeout_s=SETTLE_TIMEOUT_S)
         except AssertionError as error:
             raise AssertionError("\n".join([str(error), *(node.tail() for node in self.lab.nodes)])) from None
 
@@ -202,7 +202,7 @@ class Database:
                 primary.crash()
             case "full":
                 primary.run("fallocate", "--length", SMALL_DISK_SIZE, f"{MOUNT_POINT}/ballast")
-                eventually(lambda: self.primary is not primary, "another one leads", timeout_s=SETTLE_TIMEOUT_S)
+                eventually(lambda: self.primary is not primary, "another node is primary", timeout_s=SETTLE_TIMEOUT_S)
             case "blackout":
                 for node in self.lab.nodes:
                     node.crash()

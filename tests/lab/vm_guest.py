@@ -28,10 +28,10 @@ class Guest:
     """The guest's disk and its serial output."""
 
     def __init__(self, directory: Path) -> None:
-        self.disk, self._serial_log = directory / "guest.img", directory / "guest.said"
+        self.disk, self._serial_log = directory / "guest.img", directory / "guest.serial"
         self.disk.write_bytes((PROGRAM.ljust(510, b"\0") + b"\x55\xaa").ljust(1 << 20, b"\0"))
         self._serial_log.touch()
-        self.options = f"-chardev file,id=said,path={self._serial_log},append=on -serial chardev:said"
+        self.options = f"-chardev file,id=log,path={self._serial_log},append=on -serial chardev:log"
 
     def lifecycle(self) -> list[str]:
         """Return the guest's boots and shutdowns. Raises AssertionError if a number is duplicated or missing."""

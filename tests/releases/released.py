@@ -39,7 +39,7 @@ def released(commit: str) -> Path:
         ["git", "cat-file", "-e", f"{commit}^{{commit}}"], cwd=REPOSITORY, capture_output=True, check=False
     )
     if known.returncode:
-        pytest.skip(f"this clone lacks the commit {commit}; 'git fetch --unshallow' brings it")
+        pytest.skip(f"this clone does not have commit {commit}; run 'git fetch --unshallow'")
     directory = BUILT / commit
     BUILT.mkdir(parents=True, exist_ok=True)
     with (BUILT / "lock").open("w") as lock:

@@ -44,7 +44,7 @@ def test_install_upgrade_and_purge(machine):
     assert "/1-2/" in sh(f"cat /proc/{before['MainPID']}/cmdline") and sh("pgrep -x sleep") == program
     assert "monitors keep running release 1-1" in sh("cluster node 2>&1")
     sh("systemctl restart clussvc; cluster admincert x /folder:- /wait:50")
-    eventually(lambda: "/resume" in sh("cluster /update"), "it is back")
+    eventually(lambda: "/resume" in sh("cluster /update"), "the service is back")
     assert "All nodes run the newest" in sh("cluster node /resume; cluster /update")
 
     sh("dpkg -i clussvc_1-2_*; test ! -e /usr/lib/clussvc/1-1")

@@ -88,7 +88,7 @@ class FakeSystemd:
     _jobs: itertools.count[int] = field(default_factory=lambda: itertools.count(100))
 
     def install(self, units: dict[str, str]) -> None:
-        """Make units known, each by its name and the text of its file."""
+        """Install units, given as a mapping from name to unit file text."""
         for name, text in units.items():
             pairs = (line.partition("=") for line in text.splitlines())
             self.units[name] = FakeUnit(name, {key.strip(): value.strip() for key, equals, value in pairs if equals})

@@ -37,13 +37,13 @@ def cgroup_root() -> Path | None:
 def missing() -> str:
     """Return why a systemd machine cannot run on this host, or an empty string if it can."""
     if os.geteuid() != 0:
-        return "a machine with systemd needs root"
+        return "a systemd machine needs root"
     if absent := [program for program in PROGRAMS if shutil.which(program) is None]:
         return (
             f"not installed: {', '.join(absent)} (script/setup-system --tests installs the package systemd-container)"
         )
     if cgroup_root() is None:
-        return "no control groups of version 2 are mounted here"
+        return "cgroup v2 is not mounted"
     return ""
 
 
@@ -88,7 +88,7 @@ class Machine:
         assert self._supervisor is not None and self._supervisor.stdin is not None
         self._supervisor.stdin.close()
         self._supervisor.wait(60)
-        assert not self.cgroup.exists(), "processes of the machine are left"
+        assert not self.cgroup.exists(), "processes of the machine remain"
 
     def _booted(self) -> bool:
         assert self._supervisor is not None
@@ -149,7 +149,7 @@ class Machine:
             (group / "memory.limit_in_bytes").write_text(str(MEMORY_LIMIT_BYTES))
             (group / "cgroup.procs").write_text(str(pid))
             yield
-            assert "oom_kill 0" not in (group / "memory.oom_control").read_text(), "the kernel killed nobody"
+            assert "oom_kill 0" not in (group / "memory.oom_control").read_text(), "the kernel killed no process"
         finally:
             for left in (group / "cgroup.procs").read_text().split():
                 (MEMORY / "cgroup.procs").write_text(left)

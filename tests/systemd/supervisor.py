@@ -31,7 +31,7 @@ mount -t tmpfs -o mode=0755 tmpfs $base
 mkdir $base/upper $base/work $base/root
 mount -t overlay -o lowerdir=/,upperdir=$base/upper,workdir=$base/work overlay $base/root
 cd $base/root
-# Nothing of what this machine starts at boot; and a machine of its own.
+# Disable the host's enabled units and mounts, and get a new machine id.
 rm -rf etc/systemd/system/*.wants etc/systemd/system/*.requires etc/systemd/system/*.d
 : >etc/fstab
 : >etc/machine-id

@@ -163,8 +163,10 @@ def test_nothing_waits_for_a_frozen_systemd(machine: Machine, driver: Driver) ->
     (pid,) = machine.processes("steady")
     os.kill(machine.pid, signal.SIGSTOP)
     try:
-        told = driver.wait(ResourceLogged, lambda report: "the service's processes are checked instead" in report.text)
-        assert "systemd did not report the state of steady.service" in told.text
+        warning = driver.wait(
+            ResourceLogged, lambda report: "the service's processes are checked instead" in report.text
+        )
+        assert "systemd did not report the state of steady.service" in warning.text
         assert [pid] == machine.processes("steady")
         driver.send(TerminateResource(resource=steady.resource, epoch=1))
         assert "" == driver.wait_state(steady, ResourceState.OFFLINE, ResourceState.FAILED).detail
@@ -177,7 +179,7 @@ def test_nothing_waits_for_a_frozen_systemd(machine: Machine, driver: Driver) ->
 def test_systemd_does_not_restart_an_oom_killed_unit(machine: Machine, driver: Driver) -> None:
     """The unit has Restart=always, but restarting it is left to the cluster."""
     if not MEMORY.is_dir():
-        pytest.skip("memory can be limited from outside only by control groups of version 1")
+        pytest.skip("limiting memory from outside needs cgroup v1")
     machine.install(
         {
             "greedy.service": f"[Service]\nExecStart={sys.executable} {MEMORY_HOG} {machine.directory}/greed\n"

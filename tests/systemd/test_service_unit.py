@@ -42,9 +42,9 @@ def test_systemd_keeps_restarting_after_repeated_start_failures(installed: Machi
     installed.run("systemctl", "daemon-reload", check=True)
     try:
         installed.run("systemctl", "start", "clussvc")
-        eventually(lambda: starts.exists() and len(starts.read_text()) > 7, "systemd goes on trying")
+        eventually(lambda: starts.exists() and len(starts.read_text()) > 7, "systemd keeps retrying")
         room.touch()
-        eventually(lambda: installed.show("clussvc", "SubState")["SubState"] == "running", "it runs at last")
+        eventually(lambda: installed.show("clussvc", "SubState")["SubState"] == "running", "the service runs")
     finally:
         installed.run("systemctl", "stop", "clussvc")
         Path(f"/proc/{installed.pid}/root{UNIT}.d/refusal.conf").unlink()
@@ -94,12 +94,12 @@ def test_an_oom_kill_is_contained_and_shutdown_follows_dependencies(node: Machin
     if MEMORY.is_dir():
         with node.limit_memory(pid):
             (node.directory / "greed").touch()
-            eventually(lambda: pid not in applications(node), "the kernel ends the application")
+            eventually(lambda: pid not in applications(node), "the kernel kills the application")
             (node.directory / "greed").unlink()
         eventually(lambda: applications(node), "the application is started again")
     assert before == [node.show(unit, "MainPID") for unit in ("clussvc", "db")]
-    told = ("journalctl", "--identifier=ClusSvc", "EVENT_ID=1201", "EVENT_OBJECT=G")
-    eventually(lambda: "Group G is online on NODE1" in node.run(*told).stdout, "the journal has its events")
+    query = ("journalctl", "--identifier=ClusSvc", "EVENT_ID=1201", "EVENT_OBJECT=G")
+    eventually(lambda: "Group G is online on NODE1" in node.run(*query).stdout, "the journal has its events")
     assert "clussvc create --cluster=ONE" in node.run("cat", "/var/log/clussvc-setup.log").stdout
 
     node.run("systemctl", "poweroff")

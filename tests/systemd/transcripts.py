@@ -31,7 +31,7 @@ MASKED = "masked.service"
 GONE = "ActiveState=inactive SubState=dead ControlGroup="
 
 TRANSCRIPTS: dict[str, list[Line]] = {
-    "a service that runs": [
+    "running service": [
         Line("show --property=Id runs", 0, f"Id=runs.service LoadState=loaded {GONE} Job= Type=simple"),
         Line("start runs", 0, "ActiveState=active SubState=running ControlGroup=/system.slice/runs.service"),
         Line("start runs.service", 0, "ActiveState=active SubState=running"),
@@ -45,37 +45,37 @@ TRANSCRIPTS: dict[str, list[Line]] = {
         Line("start runs", 0, "ActiveState=active Result=success"),
         Line("stop runs", 0, GONE),
     ],
-    "an action": [
+    "oneshot unit": [
         Line("start once", 0, GONE),
         Line("start done", 0, "ActiveState=active SubState=exited ControlGroup="),
         Line("kill --signal=SIGKILL done", 0, "ActiveState=active SubState=exited"),
         Line("stop done", 0, GONE),
     ],
-    "a failure": [
+    "failed start": [
         Line("start fails", 1, "ActiveState=failed SubState=failed Result=exit-code"),
         Line("start dies", 0, "ActiveState=failed Result=exit-code"),
     ],
-    "a unit that nobody knows": [
+    "unknown unit": [
         Line("show --property=Id ghost", 0, f"Id=ghost.service LoadState=not-found {GONE}"),
         Line("start ghost", 5, "LoadState=not-found ActiveState=inactive"),
         Line("stop ghost", 5, "LoadState=not-found ActiveState=inactive"),
         Line("kill --signal=SIGKILL ghost", 1, "ActiveState=inactive"),
     ],
-    "a masked unit": [
+    "masked unit": [
         Line("start masked", 1, f"LoadState=masked {GONE}"),
         Line("stop masked", 0, GONE),
     ],
-    "a stubborn service": [
+    "service that ignores stop": [
         Line("start stubborn", 0, "ActiveState=active"),
         Line("stop stubborn", None, "ActiveState=deactivating SubState=stop-sigterm"),
         Line("kill --signal=SIGKILL stubborn", 0, "ActiveState=failed Result=signal ControlGroup="),
     ],
-    "a service that leaves a process behind": [
+    "service with a leftover process": [
         Line("start leaves", 0, "ActiveState=active"),
         Line("stop leaves", 0, "ActiveState=inactive ControlGroup=/system.slice/leaves.service"),
         Line("kill --signal=SIGKILL leaves", 0, GONE),
     ],
-    "a unit of parts": [
+    "unit with parts": [
         Line("start whole", 0, "ActiveState=active SubState=exited ConsistsOf=part.service Wants=part.service"),
         Line("show --property=Id part", 0, "ActiveState=active SubState=running"),
         Line("stop whole", 0, GONE),

@@ -27,10 +27,13 @@ def test_remote_access_to_keys_needs_a_valid_certificate_and_quorum(cluster, tmp
     )
 
     node.mute()
-    eventually(lambda: not cluster.is_active_member(node), "it loses quorum")
+    eventually(lambda: not cluster.is_active_member(node), "the node loses quorum")
     for args in ((f"/backup:{tmp_path}/remote.zip",), ("admincert", "other", f"/folder:{tmp_path}/other")):
         assert "by a node that has quorum" in remotely(tmp_path / "new", *args)
     cluster.command(f"/backup:{tmp_path}/local.zip", on=node)
     assert "audit.backup" in node.log.read_text()
     node.heal()
-    eventually(lambda: "UTC: A backup with all keys" in cluster.command("events", "/limit:30"), "the history gets it")
+    eventually(
+        lambda: "UTC: A backup with all keys" in cluster.command("events", "/limit:30"),
+        "the event history records the backup",
+    )

@@ -180,11 +180,11 @@ def test_authentication_and_roles(cluster, tmp_path):
     try:
         assert "ok" not in post("/enter", {"account": "bob", "password": "right"})
         cluster.command("/priv", "ConsolePort=3345", "ConsolePasswords=1")
-        eventually(lambda: post("/enter", {}).get("passwords"), "it takes passwords")
+        eventually(lambda: post("/enter", {}).get("passwords"), "the console accepts passwords")
         assert post("/enter", {"account": "bob", "password": "right"})["ok"]["role"] == "operator"
         for account, password in (("bob", "wrong"), ("eve", "right"), ("old", "right")):
             assert "Sign-in failed" in post("/enter", {"account": account, "password": password})["error"]
     finally:
         node.run("umount", *(f"/etc/{name}" for name in accounts))
         cluster.command("/priv:ConsolePort,ConsolePasswords", "/usedefault")
-    eventually(lambda: not any(each.runs(main.__name__) for each in node.processes()), "nothing of it is left")
+    eventually(lambda: not any(each.runs(main.__name__) for each in node.processes()), "the console process has exited")

@@ -57,7 +57,7 @@ def test_password_sign_in_and_session_expiry(cluster, etc):
     def works(visit):
         return "ok" in post("/ask", {"ask": ["Node", "status"]}, visit)
 
-    eventually(lambda: post("/enter", {}).get("passwords"), "it takes passwords")
+    eventually(lambda: post("/enter", {}).get("passwords"), "the console accepts passwords")
     refused = [("carol", "whatever"), ("erin", "right"), ("hunter-typed-as-name", "x"), *[("bob", "wrong")] * 3]
     with ThreadPoolExecutor(len(refused)) as pool:
         attempts = [pool.submit(enter, *each) for each in refused]

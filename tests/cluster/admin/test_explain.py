@@ -61,22 +61,28 @@ def test_explain_links_a_failure_to_a_configuration_change(cluster):
         cluster.command("group", "BILLING", "/online", "/wait:60")
         cluster.command("group", "WEB", "/prop", "Description=innocent")
         cluster.command("res", app, "/fail")
-        wait_until(lambda: "BILLING was down for" in cluster.command("explain", "BILLING", "/last"), "it is back")
+        wait_until(
+            lambda: "BILLING was down for" in cluster.command("explain", "BILLING", "/last"), "the service is back"
+        )
         assert "BILLING was not changed" in cluster.command("explain", "BILLING", "/last")
 
         cluster.command("res", app, "/priv", "CommandLine=sleeep 1000", "/reason:CHG-17")
         cluster.command("res", app, "/fail")
-        wait_until(lambda: "there is no program 'sleeep'" in cluster.command("explain", "BILLING"), "it says why")
+        wait_until(
+            lambda: "there is no program 'sleeep'" in cluster.command("explain", "BILLING"), "explain reports the cause"
+        )
         assert "cluster group BILLING /online" in cluster.command("explain", app)
         assert "changed CommandLine of BILLING App" in cluster.command("explain", "BILLING", "/last")
         # Ignore the exit code, which also reflects what other tests did to this cluster.
         diagnose = partial(run_cli, cluster.lab[1].socket, ["diagnose"])
-        wait_until(lambda: "BILLING App fails repeatedly" in diagnose().stdout, "it is a pattern")
+        wait_until(lambda: "BILLING App fails repeatedly" in diagnose().stdout, "diagnose reports repeated failures")
 
         reported = cluster.command("explain", app, "/changes").splitlines()[0]
         assert "from 'sleep 1000' to 'sleeep 1000'" in reported and "CHG-17" in reported
         cluster.command(*shlex.split(reported.partition("Undo: cluster ")[2]))
-        wait_until(lambda: "is online on" in cluster.command("explain", app), "the way back works")
+        wait_until(
+            lambda: "is online on" in cluster.command("explain", app), "the undo command has restored the resource"
+        )
 
 
 def test_explain_covers_placement_failback_and_overall_health(cluster):
@@ -135,7 +141,7 @@ def test_stress_is_traced_and_reported_to_the_notification_hook(cluster):
             events = (each for line in reported.read_text().split("\n")[:-1] for each in json.loads(line)["events"])
             return [each["node"] for each in events if "stress test" in each["message"]]
 
-        eventually(lambda: len(moves()) >= 3, "the hook is told", timeout_s=60)
+        eventually(lambda: len(moves()) >= 3, "the hook is notified", timeout_s=60)
         assert sorted(moves()) == ["NODE1", "NODE2", "NODE3"]
     finally:
         cluster.command("log", "/trace:off")

@@ -16,10 +16,10 @@ def test_a_resource_that_dies_in_maintenance_mode_restarts_when_it_expires(clust
     cluster.command("group", GROUP, "/hold:1h")
     assert "is in maintenance mode until" in cluster.command("explain")
     os.kill(cluster.process(first, WORKER), signal.SIGKILL)
-    eventually(lambda: "ignored in maintenance mode" in first.log.read_text()[known:], "the end is noticed")
+    eventually(lambda: "ignored in maintenance mode" in first.log.read_text()[known:], "the exit is detected")
     assert cluster.process(first, WORKER) is None
     cluster.command("group", GROUP, "/hold:1s")
-    eventually(lambda: cluster.process(first, WORKER), "it runs again")
+    eventually(lambda: cluster.process(first, WORKER), "the application runs again")
 
 
 def test_ten_drain_and_resume_cycles_restore_the_placement(cluster):
@@ -89,7 +89,7 @@ def test_key_rotation_disturbs_no_node_or_resource(cluster):
     assert "node.down" not in second.log.read_text()[known:]
 
     first.kill_service()
-    eventually(lambda: "service of NODE1 ended" in second.log.read_text()[known:], "its last will is understood")
+    eventually(lambda: "service of NODE1 ended" in second.log.read_text()[known:], "the last will is accepted")
     refused = run_cli(second.socket, ["/rotatekeys", "/whatif"])
     assert "5037" in refused.stderr and "NODE1: it " in refused.stderr
 
@@ -103,7 +103,9 @@ def test_an_in_place_restart_keeps_resources_running(cluster):
     assert (cluster.process(first, WORKER), first.monitors()) == before
     assert "loopback" in cluster.command("/prop")
     first.kill_monitor()
-    eventually(lambda: cluster.process(first, WORKER) not in (None, before[0]), "the new service looks after them")
+    eventually(
+        lambda: cluster.process(first, WORKER) not in (None, before[0]), "the new service restarts the resources"
+    )
 
     text = first.config.read_text()
     first.config.write_text(f"{text}\nnonsense")

@@ -7,9 +7,9 @@ import sys
 
 PROGRAM = """
 import sys, Pyro5.api
-folder, address = sys.argv[1:]
-Pyro5.config.SERIALIZER, Pyro5.config.SSL, Pyro5.config.SSL_CACERTS = "json", True, f"{folder}/ca.pem"
-Pyro5.config.SSL_CLIENTCERT, Pyro5.config.SSL_CLIENTKEY = f"{folder}/certificate.pem", f"{folder}/key.pem"
+directory, address = sys.argv[1:]
+Pyro5.config.SERIALIZER, Pyro5.config.SSL, Pyro5.config.SSL_CACERTS = "json", True, f"{directory}/ca.pem"
+Pyro5.config.SSL_CLIENTCERT, Pyro5.config.SSL_CLIENTKEY = f"{directory}/certificate.pem", f"{directory}/key.pem"
 print(len(Pyro5.api.Proxy(f"PYRO:Node@{address}").status()["ok"]))
 """
 

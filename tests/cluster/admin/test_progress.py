@@ -28,7 +28,7 @@ def test_the_state_is_final_when_the_wait_returns(cluster: Cluster) -> None:
         client.change("Node", "pause", first.name)
         assert client.wait_for("node pause", first.name, limit_s=60)["progress"] == "done"
         client.change("Node", "resume", first.name)
-        eventually(lambda: renewed(client), "every node acts by the newest voters, and the log is renewed")
+        eventually(lambda: renewed(client), "every node uses the newest voter set and the log is renewed")
         assert client.wait_for("quorum change", limit_s=60)["progress"] == "done"
 
 

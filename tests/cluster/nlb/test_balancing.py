@@ -92,7 +92,7 @@ def test_clients_are_spread_by_weight(farm: Farm) -> None:
     farm.nlb("weight", FARM, "NODE3", "80", "10")
     eventually(lambda: 0.03 < farm.answers(300)["NODE3"] / 300 < 0.17, "NODE3 has an eleventh")
     farm.nlb("weight", FARM, "NODE3", "80", "0")
-    eventually(lambda: farm.answers()["NODE3"] == 0, "NODE3 has nothing")
+    eventually(lambda: farm.answers()["NODE3"] == 0, "NODE3 gets no clients")
     farm.nlb("weight", FARM, "NODE3", "80", "equal")
     eventually(lambda: farm.answers()["NODE3"] > 30, "NODE3 has its share again")
 
@@ -163,7 +163,7 @@ def test_a_killed_host_is_replaced_by_the_others(farm: Farm) -> None:
     """The other hosts take over its clients, and it converges again when it is brought back online."""
     farm.cluster.command("res", f"{FARM}", "/prop", "RestartAction=0")
     os.kill(farm.host_process(farm.lab[3]), signal.SIGKILL)
-    eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the others take all")
+    eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the other hosts serve all clients")
     farm.cluster.command("res", f"{FARM}", "/prop", "RestartAction=2")
     farm.cluster.command("group", FARM, "/online")
     farm.wait_converged(*HOSTS)
@@ -175,7 +175,7 @@ def test_a_host_with_a_frozen_service_takes_no_traffic(farm: Farm) -> None:
     """
     farm.lab[3].freeze_service()
     try:
-        eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "nobody reaches NODE3")
+        eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "no client reaches NODE3")
         gone = not any(one.runs(HOST_PROCESS) for one in farm.lab[3].processes())
         assert gone
         assert VIP not in farm.lab[3].run("ip", "address", "show", "dev", "lo").stdout
@@ -188,7 +188,7 @@ def test_a_frozen_machine_stops_taking_traffic(farm: Farm) -> None:
     """Its kernel would keep accepting connections, but the lifetime of the virtual address expires."""
     farm.lab[3].freeze()
     try:
-        eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "nobody reaches NODE3")
+        eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "no client reaches NODE3")
     finally:
         farm.lab[3].thaw()
     farm.wait_converged(*HOSTS)
@@ -197,7 +197,7 @@ def test_a_frozen_machine_stops_taking_traffic(farm: Farm) -> None:
 def test_a_machine_dies_and_another_one_joins(farm: Farm) -> None:
     """The others take over the dead host's clients, and one command makes a fourth node a host."""
     farm.lab[3].crash()
-    eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the others take all")
+    eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the other hosts serve all clients")
     farm.nlb("addhost", FARM, "NODE4")
     farm.wait_converged("NODE1", "NODE2", "NODE4")
     assert {"NODE1", "NODE2", "NODE4"} == set(farm.answers())
@@ -268,7 +268,7 @@ def test_an_igmp_snooping_bridge_forwards_only_to_hosts(farm: Farm) -> None:
         # documentation.
         farm.lab.on_switch("bridge", "link", "set", "dev", node.port, "mcast_router", "2")
     # A bridge floods until its first queries have completed.
-    eventually(lambda: farm.foreign_frames("NODE4") == 0, "the bridge sends to members alone", timeout_s=60)
+    eventually(lambda: farm.foreign_frames("NODE4") == 0, "the bridge forwards only to members", timeout_s=60)
 
     assert set(HOSTS) == set(farm.answers())
     assert 0 == farm.foreign_frames("NODE4")

@@ -79,7 +79,9 @@ def test_one_host_serves_while_the_switch_drops_heartbeats(farm: Farm) -> None:
                 break
         (server,) = hosts
         assert {server} == served_by() == set(farm.answers(60))
-        eventually(lambda: "takes no traffic: heartbeats between it" in farm.cluster.command("events"), "an event")
+        eventually(
+            lambda: "takes no traffic: heartbeats between it" in farm.cluster.command("events"), "the event is recorded"
+        )
         assert "EtherType 0x886F" in farm.nlb_output("diagnose", on=farm.lab.named(server))
     finally:
         farm.lab.on_switch("nft", "delete table bridge lossy")
@@ -112,7 +114,10 @@ def test_hosts_work_with_an_mtu_of_1280(farm: Farm) -> None:
         farm.wait_converged("NODE1", "NODE3")
         farm.lab.node_ip(farm.lab[2], "link set eth0 mtu 1279")
         assert "The MTU of eth0 is 1279" in farm.lab[1].cluster("group", FARM, "/online", "/wait:60").stdout
-        eventually(lambda: "The MTU of eth0 is 1279" in farm.nlb_output("diagnose", on=farm.lab[1]), "the cause")
+        eventually(
+            lambda: "The MTU of eth0 is 1279" in farm.nlb_output("diagnose", on=farm.lab[1]),
+            "diagnose reports the cause",
+        )
         farm.lab.node_ip(farm.lab[2], "link set eth0 mtu 1280")
         farm.cluster.command("group", FARM, "/online")
         farm.wait_converged(*HOSTS)
@@ -177,6 +182,6 @@ def test_a_removed_failover_address_is_restored_without_a_restart(farm: Farm) ->
 
     farm.lab.node_ip(owner, f"address delete {address}/24 dev eth0")
 
-    eventually(lambda: f"{address} was removed from eth0" in command("events"), "an event")
+    eventually(lambda: f"{address} was removed from eth0" in command("events"), "the event is recorded")
     assert {owner.name} == set(farm.clients("connect", 5, 0, address=address))
     assert program and program == owner.run("pgrep", "-x", "sleep").stdout

@@ -85,7 +85,7 @@ def test_all_addresses_and_rules_with_960_buckets(farm: Farm) -> None:
         f"HostParameters={','.join(host_text(number) for number in (1, 2, 3))}",
     )
     farm.wait_converged(*HOSTS)
-    eventually(lambda: len(shares(farm)) == RULES_MAX, "the rules are taken over")
+    eventually(lambda: len(shares(farm)) == RULES_MAX, "the rules are applied")
     farm.wait_converged(*HOSTS)
 
     found = shares(farm)
@@ -116,7 +116,7 @@ def test_a_host_dies_and_960_buckets_move_exactly(farm: Farm) -> None:
     return.
     """
     farm.lab[3].crash()
-    eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the others take all")
+    eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the other hosts serve all clients")
     found = shares(farm)
     assert {"NODE1": 480, "NODE2": 480, "NODE3": 0} == found["All 80-80 TCP"]
     assert 960 == max(found[f"{SITES[6]} 80-80 TCP"].values())
@@ -135,7 +135,7 @@ def test_addresses_and_their_rules_are_removed_in_one_change(farm: Farm) -> None
         f"PortRules={few[1]} 80 TCP Multiple,All 80 TCP Multiple None",
         f"HostParameters={','.join(f'NODE{number} priority={number}' for number in (1, 2, 3))}",
     )
-    eventually(lambda: len(shares(farm)) == 2, "the rules are not gone")
+    eventually(lambda: len(shares(farm)) == 2, "the rules are removed")
     farm.wait_converged(*HOSTS)
     assert set(HOSTS) == set(farm.answers(60, address=few[0]))
     assert before == [farm.host_process(node) for node in farm.lab.nodes]
@@ -153,7 +153,7 @@ def test_a_host_that_receives_no_frames_leaves(farm: Farm) -> None:
     before = farm.host_process(farm.lab[3])
     let_through("off")
     try:
-        eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the others take all")
+        eventually(lambda: set(farm.answers(60)) == {"NODE1", "NODE2"}, "the other hosts serve all clients")
         assert {"NODE1", "NODE2"} == set(farm.answers(200))
         (here,) = (host for host in farm.status(farm.lab[3])["hosts"] if host["node"] == "NODE3")
         assert "it may be isolated" in here["because"], here

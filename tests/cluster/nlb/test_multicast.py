@@ -19,7 +19,7 @@ def heartbeats_sent(node: Node) -> tuple[int, int]:
 def heartbeat_increase(node: Node) -> tuple[int, int]:
     """Wait for MANY more multicast heartbeats, and return the increase of the unicast and multicast counters."""
     before = heartbeats_sent(node)
-    eventually(lambda: heartbeats_sent(node)[1] >= before[1] + MANY, "heartbeats go on")
+    eventually(lambda: heartbeats_sent(node)[1] >= before[1] + MANY, "more heartbeats are sent")
     after = heartbeats_sent(node)
     return after[0] - before[0], after[1] - before[1]
 

@@ -21,7 +21,7 @@ from cluster_cli.lab.cluster import GROUP, Cluster, GroupState
 from cluster_cli.lab.lab import Node, eventually
 
 AGENT = r"""#!/bin/sh
-# A fence agent of the tests; plug is the folder of the power strip, and ip the machine.
+# Test fence agent. plug is the power strip's directory, and ip is the machine's name.
 while IFS= read -r line; do
     case "$line" in
         action=*) action=${line#action=};;
@@ -66,10 +66,10 @@ class PowerStrip:
     def _work(self) -> None:
         while not self._over.wait(0.02):
             for node in self._nodes:
-                ask = self.directory / f"{node.name}.ask"
-                if not ask.exists():
+                request = self.directory / f"{node.name}.ask"
+                if not request.exists():
                     continue
-                ask.unlink()
+                request.unlink()
                 if node.up:
                     node.crash()
                     self.switched.append(node.name)
@@ -127,7 +127,9 @@ def test_manual_fencing(cluster: Cluster, strip: PowerStrip) -> None:
     assert strip.switched == [first.name]
     cluster.wait_group(second.name, on=second)
     wanted = [f"STRIP NODE1 {what} node NODE1" for what in ("is about to switch off", "switched off", "switched on")]
-    eventually(lambda: all(each in cluster.command("events", on=second) for each in wanted), "the switches are events")
+    eventually(
+        lambda: all(each in cluster.command("events", on=second) for each in wanted), "each power action is recorded"
+    )
 
 
 def test_a_node_without_quorum_cannot_fence(cluster: Cluster, strip: PowerStrip) -> None:
@@ -211,7 +213,7 @@ def test_a_node_reports_why_it_self_fenced(cluster: Cluster) -> None:
         )
         cluster.command("group", "STUCK", "/on:NODE3", "/wait:60")
         third.mute()
-        eventually(lambda: strip.switched, "it ends itself")
+        eventually(lambda: strip.switched, "the node self-fences")
     finally:
         strip.close()
         third.config.write_text(written)

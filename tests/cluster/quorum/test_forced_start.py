@@ -36,13 +36,13 @@ def test_a_node_that_lost_its_journal_waits_for_a_renewed_log(cluster: Cluster) 
     third.wait_service_exit()
     assert "journal-missing" in third.log.read_text()
     third.start_service("/resetquorumlog")
-    eventually(lambda: "/renewlog" in third.cluster("node").stderr, "it says what it waits for")
+    eventually(lambda: "/renewlog" in third.cluster("node").stderr, "the node suggests /renewlog")
     assert cluster.node_states(first)["NODE3"] == "Down"
     worker = cluster.process(first, WORKER)
     cluster.command("/quorum", "/renewlog", on=second)
     cluster.wait_all_up()
     assert "MEANWHILE" in group_names(cluster, third)
-    assert cluster.process(first, WORKER) == worker, "nobody else has noticed"
+    assert cluster.process(first, WORKER) == worker, "the application was restarted"
     # Its vote counts again.
     second.crash()
     cluster.command("group", "AGAIN", "/create", on=third)
@@ -67,10 +67,10 @@ def test_forced_quorum_uses_the_newest_log_of_the_listed_nodes(cluster: Cluster)
     third.wait_service_exit()
     assert "NODE3 is not on the list" in third.log.read_text()
     second.start_service("/fo:NODE2,NODE3")
-    eventually(lambda: "NODE3 is unreachable" in second.log.read_text(), "it says for whom it waits")
+    eventually(lambda: "NODE3 is unreachable" in second.log.read_text(), "NODE2 reports that it waits for NODE3")
     third.start_service("/forcequorum:node3,node2")
     for node in (second, third):
-        eventually(lambda node=node: cluster.is_active_member(node), f"{node.name} takes part\n{node.tail()}")  # type: ignore[misc]
+        eventually(lambda node=node: cluster.is_active_member(node), f"{node.name} is an active member\n{node.tail()}")  # type: ignore[misc]
     quorum = cluster.query("/quorum", on=second)
     assert (quorum["type"], quorum["voters"]) == ("Majority Node Set", ["NODE2", "NODE3"])
     # NODE1 might be using a slower timing profile, so its group is not started elsewhere until that has elapsed.
@@ -98,7 +98,7 @@ def test_forced_quorum_on_one_node_after_losing_the_quorum_disk(directory: Path)
         cluster.create_web_group(failback=False)
         first, second = lab.nodes
         cluster.command("group", "KNOWN", "/create", on=first)
-        eventually(lambda: "KNOWN" in group_names(cluster, second), "NODE2 has read of it")
+        eventually(lambda: "KNOWN" in group_names(cluster, second), "NODE2 has read the new group")
         # A node stores what it has read within 0.2 s, and immediately on a clean stop. NODE2 then also knows that NODE1
         # has stopped, and need not wait for it to time out.
         for node in (first, second):
@@ -143,7 +143,7 @@ def test_resetquorumlog_rebuilds_the_damaged_log_of_a_single_node(directory: Pat
         for _ in range(2):
             # The second time, the log is intact and is not reset.
             node.start_service("/resetquorumlog")
-            eventually(lambda: cluster.is_active_member(node), f"it takes part\n{node.tail()}")
+            eventually(lambda: cluster.is_active_member(node), f"the node is an active member\n{node.tail()}")
             assert {f"G{number}" for number in range(5)} <= group_names(cluster, node)
             cluster.command("group", "Cluster Group", "/prop", "Description=still works", on=node)
             node.stop_service()

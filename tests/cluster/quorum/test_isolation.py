@@ -70,14 +70,14 @@ def test_without_a_majority_everything_stops_until_two_nodes_reconnect(cluster: 
     first, second, third = cluster.lab.nodes
     for node in (first, second, third):
         node.mute()
-    eventually(lambda: not cluster.group_footprint(first), "the owner lets go")
+    eventually(lambda: not cluster.group_footprint(first), "the owner stops its resources")
     for node in (first, second, third):
         assert [] == cluster.group_footprint(node)
 
     second.heal()
     third.heal()
     # Until the two have reconnected, each still reports the group on NODE1.
-    eventually(lambda: cluster.owner(on=second) is not first, "the group runs on one of the two that met")
+    eventually(lambda: cluster.owner(on=second) is not first, "the group runs on one of the reconnected nodes")
     assert cluster.group_footprint(cluster.owner(on=second))
     assert [] == cluster.group_footprint(first)
 
@@ -103,10 +103,10 @@ def test_a_frozen_machine_loses_its_address_and_stops_its_resources_on_thaw(clus
     first.freeze()
     cluster.wait_group(second.name, on=second)
     assert VIP not in first.addresses()
-    assert cluster.process(first, WORKER) is not None, "a frozen machine cannot have let go yet"
+    assert cluster.process(first, WORKER) is not None, "a frozen machine cannot have stopped its resources yet"
 
     first.thaw()
-    eventually(lambda: not cluster.group_footprint(first), "the machine lets go when it wakes up")
+    eventually(lambda: not cluster.group_footprint(first), "the thawed machine stops its resources")
     cluster.wait_all_up()
     cluster.wait_group(first.name, on=second)
     cluster.skip_worker_history()
@@ -170,7 +170,12 @@ def test_dropped_heartbeats_are_reported_with_the_udp_port(cluster: Cluster) -> 
     """Both sides report that the node is connected but that its heartbeats do not arrive."""
     first, second, _ = cluster.lab.nodes
     with blocked(second, "udp"):
-        eventually(lambda: f"UDP port {PORT}" in command_output(first, "node"), "the others say which port is closed")
-        eventually(lambda: f"UDP port {PORT}" in command_output(second, "/status"), "it says so itself")
-        eventually(lambda: f"UDP port {PORT}" in second.tail(), "so does its own log")
+        eventually(
+            lambda: f"UDP port {PORT}" in command_output(first, "node"), "the other nodes report the blocked port"
+        )
+        eventually(
+            lambda: f"UDP port {PORT}" in command_output(second, "/status"),
+            "the node's status reports the blocked port",
+        )
+        eventually(lambda: f"UDP port {PORT}" in second.tail(), "the node's service log reports the blocked port")
     cluster.wait_all_up()

@@ -41,7 +41,7 @@ def wait_generation(cluster: Cluster, generation: int, *nodes: Node) -> None:
             quorum = cluster.query("/quorum", on=node)
             return bool(quorum) and quorum["generation"] == generation and quorum["coordinator"] is not None
 
-        eventually(there, f"{node.name} acts by quorum {generation}")
+        eventually(there, f"{node.name} uses quorum generation {generation}")
 
 
 def change(cluster: Cluster, *words: str, on: Node) -> None:
@@ -109,9 +109,7 @@ def test_the_quorum_changes_while_a_client_is_served(cluster: Cluster, storage: 
     cluster.wait_all_up()
     assert "MEANWHILE" in {group["name"] for group in cluster.query("group", on=third)}
     cluster.check_worker()
-    eventually(
-        lambda: {path.name for path in first.data.glob("log*")} == {"log-6"}, "nothing is kept of logs that were left"
-    )
+    eventually(lambda: {path.name for path in first.data.glob("log*")} == {"log-6"}, "the old logs are removed")
 
 
 def test_a_lone_node_finds_the_new_quorum_through_the_old_disk(cluster: Cluster) -> None:

@@ -67,7 +67,7 @@ def formed(lab: Lab, storage: IscsiTarget | None) -> Cluster:
 def any_disk(disk: str) -> None:
     """Run the test on the file only, because it does not depend on the kind of disk."""
     if disk != FILE:
-        pytest.skip("it is tried with a file")
+        pytest.skip("tested on the file only")
 
 
 def disk_owner(cluster: Cluster) -> tuple[Node, Node]:
@@ -79,7 +79,7 @@ def disk_owner(cluster: Cluster) -> tuple[Node, Node]:
         found[:] = [cluster.query("/quorum", on=first)["coordinator"]]
         return found[0] is not None
 
-    eventually(known, "somebody owns the quorum disk")
+    eventually(known, "a node owns the quorum disk")
     owner = cluster.lab.named(found[0])
     return owner, second if owner is first else first
 
@@ -104,7 +104,7 @@ def test_the_surviving_node_continues(cluster: Cluster) -> None:
     # A node that has just started delays its first write to the disk, and may lose its lease as a result.
     eventually(
         lambda: cluster.coordinator(second) == second.name and cluster.is_active_member(second),
-        f"{second.name} goes on alone",
+        f"{second.name} continues alone",
     )
     cluster.wait_group(second.name, on=second)
     assert "BEFORE" in {group["name"] for group in cluster.query("group", on=second)}
@@ -161,7 +161,7 @@ def test_the_cluster_recovers_after_all_nodes_lose_power(cluster: Cluster) -> No
     # Until it has read the log, a node reports its old state.
     eventually(
         lambda: "LATEST" in {group["name"] for group in cluster.query("group", on=first) or ()},
-        "NODE1, which was down when it was made, reads of the newest group on the disk",
+        "NODE1 reads from the disk the group that was created while it was down",
     )
     cluster.wait_group(first.name, on=first)
     second.boot()
@@ -172,7 +172,7 @@ def test_the_cluster_recovers_after_all_nodes_lose_power(cluster: Cluster) -> No
 def test_an_owner_that_loses_the_disk_hands_it_over(cluster: Cluster, storage: IscsiTarget | None) -> None:
     """Only the owner loses its path to the storage, and the other node takes over."""
     if storage is None:
-        pytest.skip("a file cannot be kept from one machine here")
+        pytest.skip("a file cannot be blocked for one machine here")
     owner, other = disk_owner(cluster)
     cluster.command("group", "WEB", f"/moveto:{owner.name}", "/wait:60", on=owner)
     storage.block_access(owner)
@@ -189,14 +189,14 @@ def test_an_owner_that_loses_the_disk_hands_it_over(cluster: Cluster, storage: I
 def test_a_stalled_disk_stops_all_nodes_and_loses_nothing(cluster: Cluster, storage: IscsiTarget | None) -> None:
     """The stall outlasts the disk lease and the node lease. No node can prove ownership, so nothing runs meanwhile."""
     if storage is None:
-        pytest.skip("a file does not stand still here")
+        pytest.skip("a file cannot be stalled here")
     owner, other = disk_owner(cluster)
     cluster.command("group", "KEPT", "/create", on=other)
     with storage.stalled():
-        eventually(lambda: not any(map(cluster.is_active_member, (owner, other))), "neither of them may act")
+        eventually(lambda: not any(map(cluster.is_active_member, (owner, other))), "both nodes lose quorum")
         eventually(
             lambda: not cluster.group_footprint(owner) and not cluster.group_footprint(other),
-            "both have let go of the group",
+            "both nodes have stopped the group",
         )
     cluster.wait_all_up()
     cluster.wait_group(cluster.owner(on=owner).name, on=other)
@@ -206,7 +206,7 @@ def test_a_stalled_disk_stops_all_nodes_and_loses_nothing(cluster: Cluster, stor
 def test_the_cluster_recovers_after_all_nodes_lose_the_disk(cluster: Cluster, storage: IscsiTarget | None) -> None:
     """No node continues without the disk. The first node to reach it again continues with every change."""
     if storage is None:
-        pytest.skip("a file cannot be kept from one machine here")
+        pytest.skip("a file cannot be blocked for one machine here")
     owner, other = disk_owner(cluster)
     cluster.command("group", "WEB", f"/moveto:{owner.name}", "/wait:60", on=owner)
     cluster.command("group", "FOUND", "/create", on=other)
@@ -214,11 +214,11 @@ def test_the_cluster_recovers_after_all_nodes_lose_the_disk(cluster: Cluster, st
         storage.block_access(node)
     eventually(
         lambda: not cluster.group_footprint(owner) and not cluster.group_footprint(other),
-        "both have let go of the group",
+        "both nodes have stopped the group",
     )
-    eventually(lambda: "quorum disk" in owner.tail() and "does not respond" in owner.tail(), "its log says why")
+    eventually(lambda: "quorum disk" in owner.tail() and "does not respond" in owner.tail(), "the owner logs the cause")
     storage.restore_access(other)
-    eventually(lambda: cluster.coordinator(other) == other.name, "who reaches the disk owns it")
+    eventually(lambda: cluster.coordinator(other) == other.name, "the node that reaches the disk owns it")
     # The node without the disk is a member again too, and may have taken its group back first.
     assert cluster.owner(on=other)
     assert "FOUND" in {group["name"] for group in cluster.query("group", on=other)}
@@ -270,7 +270,7 @@ def test_a_node_started_with_fixquorum_is_read_only_and_not_a_member(cluster: Cl
     second.stop_service()
     second.wait_service_exit()
     second.start_service("/fixquorum")
-    eventually(lambda: cluster.query("group", on=second) is not None, "it answers")
+    eventually(lambda: cluster.query("group", on=second) is not None, "the node responds")
     assert "WEB" in {group["name"] for group in cluster.query("group", on=second)}
     for args in (("group", "NEVER", "/create"), ("/addnodes:NODE9",), ("group", "WEB", "/online", "/wait:1")):
         assert second.cluster(*args).returncode != 0
@@ -330,14 +330,14 @@ def test_a_damaged_disk_log_stops_all_nodes_until_it_is_reset(cluster: Cluster) 
 
     first.boot()
     first.start_service()
-    eventually(lambda: "cannot be taken over" in first.tail(), f"it says what is wrong\n{first.tail()}")
+    eventually(lambda: "cannot be taken over" in first.tail(), f"the node logs the problem\n{first.tail()}")
     assert "--resetquorumlog" in first.tail()
     assert not cluster.is_active_member(first)
     first.stop_service()
     first.wait_service_exit()
     first.start_service("/nq")
     eventually(
-        lambda: "The log on the quorum disk is damaged" in first.cluster("node").stderr, "it says what is damaged"
+        lambda: "The log on the quorum disk is damaged" in first.cluster("node").stderr, "the node reports the damage"
     )
     reported = first.cluster("node").stderr
     assert "of the log cannot be read" in reported

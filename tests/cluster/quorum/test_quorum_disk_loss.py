@@ -74,7 +74,7 @@ def test_a_standby_without_the_disk_is_reported_everywhere(formed: Cluster, disk
     shell(second, f"umount {disk.parent}")
     eventually(
         lambda: "The cluster tolerates the failure of any one node" in output(first, "simulate", "any", "node", "down"),
-        "it recovers",
+        "the cluster tolerates a failure again",
     )
 
 
@@ -110,7 +110,7 @@ def test_one_of_two_owners_stops_when_they_meet_and_rejoins_with_the_other_histo
     shell(rival, f"mount --bind {copy} {disk}")
     formed.lab.split(rival)
     rival.start_service()
-    eventually(lambda: formed.is_active_member(rival), "it takes the copy over")
+    eventually(lambda: formed.is_active_member(rival), "the isolated node takes over the copy")
     for node in (owner, rival):
         formed.command("group", f"OF-{node.name}", "/create", on=node)
 
@@ -137,7 +137,7 @@ def test_the_documented_steps_replace_a_disk_that_is_gone(formed: Cluster, disk:
 
     new = disk.with_name("new.disk")
     first.start_service("/fixquorum")
-    eventually(lambda: first.cluster("/status").returncode == 0, "it answers")
+    eventually(lambda: first.cluster("/status").returncode == 0, "the node responds")
     for args in (("/quorum", f"/path:{new}"), ("/quorum:local",)):
         assert "'clussvc run /forcequorum:NODE1'" in output(first, *args)
     assert not new.exists()
@@ -145,7 +145,7 @@ def test_the_documented_steps_replace_a_disk_that_is_gone(formed: Cluster, disk:
     first.wait_service_exit()
 
     first.start_service("/forcequorum:NODE1")
-    eventually(lambda: formed.is_active_member(first), "it goes on alone")
+    eventually(lambda: formed.is_active_member(first), "NODE1 continues alone")
     formed.command("node", "NODE2", "/confirmdown", on=first)
     formed.command("/quorum:disk", f"/path:{new}", on=first)
     second.start_service()

@@ -46,7 +46,7 @@ def owner_of(cluster: Cluster) -> tuple[Node, Node]:
         found[:] = [name for name in (cluster.coordinator(first), cluster.coordinator(second)) if name]
         return bool(found)
 
-    eventually(known, "somebody has the quorum")
+    eventually(known, "a node owns the quorum")
     owner = cluster.lab.named(found[0])
     return owner, second if owner is first else first
 
@@ -124,7 +124,7 @@ def test_the_owner_gives_up_a_quorum_that_the_type_reports_lost(cluster: Cluster
     cluster.command("group", "SEEN", "/create", on=other)
     before = len(owner.log.read_text(errors="replace"))
     file.rename(file.with_name("aside"))
-    eventually(lambda: "this node has lost the quorum" in log_since(owner, before), "the type has said so")
+    eventually(lambda: "this node has lost the quorum" in log_since(owner, before), "the type reports the loss")
     file.with_name("aside").rename(file)
     cluster.wait_all_up()
     assert "SEEN" in {group["name"] for group in cluster.query("group", on=other)}
@@ -137,7 +137,10 @@ def test_the_quorum_is_changed_online_and_back(cluster: Cluster, file: Path) -> 
     owner = cluster.owner(on=first)
     worker = cluster.process(owner, WORKER)
     cluster.command("/quorum:majority", on=first)
-    eventually(lambda: cluster.is_active_member(first) and cluster.is_active_member(second), "both act by the majority")
+    eventually(
+        lambda: cluster.is_active_member(first) and cluster.is_active_member(second),
+        "both nodes use the majority quorum",
+    )
     cluster.command("group", "BETWEEN", "/create", on=second)
     change = ["/quorum:disk", f"/path:locked-file://{file}?SizeMB=64"]
     # Refused until every node uses the majority quorum.

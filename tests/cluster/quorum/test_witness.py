@@ -81,7 +81,7 @@ def test_exactly_one_node_continues_after_a_partition(cluster: Cluster) -> None:
             sum(cluster.is_active_member(node) for node in (leader, other)) == 1
             and any(len(cluster.query("/quorum", on=node)["voters"]) == 1 for node in (leader, other))
         ),
-        "exactly one of the two goes on",
+        "exactly one node continues",
     )
     left = leader if cluster.is_active_member(leader) else other
     lost = other if left is leader else leader
@@ -99,14 +99,12 @@ def test_a_lost_witness_matters_only_when_a_node_fails_too(cluster: Cluster, sha
     share.rename(away)
     eventually(
         lambda: "is the share mounted there" in str(cluster.query("/quorum", on=cluster.lab[1])["witness_trouble"]),
-        "the loss of the share is told",
+        "the loss of the share is reported",
     )
     cluster.wait_all_up()
     cluster.lab[2].crash()
-    eventually(
-        lambda: not cluster.is_active_member(cluster.lab[1]), "the one that is left stops, since nobody can decide"
-    )
-    eventually(lambda: not cluster.group_footprint(cluster.lab[1]), "it lets go of the group")
+    eventually(lambda: not cluster.is_active_member(cluster.lab[1]), "the surviving node loses quorum")
+    eventually(lambda: not cluster.group_footprint(cluster.lab[1]), "the surviving node stops the group")
     away.rename(share)
     cluster.wait_group("NODE1", on=cluster.lab[1])
     cluster.lab[2].boot()

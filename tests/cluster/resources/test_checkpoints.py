@@ -49,13 +49,16 @@ def test_files_follow_a_resource(cluster: Cluster) -> None:
     # Removing the checkpoint drops its version, so the unchanged file must be saved again.
     cluster.command("res", "Conf", f"/removecheckpoints:{conf}")
     cluster.command("res", "Conf", f"/addcheckpoints:{conf}")
-    eventually(saved, "it is saved again")
+    eventually(saved, "the checkpoint is saved again")
     write(first, "two")
     cluster.command("group", GROUP, f"/moveto:{second.name}", "/wait:60")
     assert has(second, "two(key)")
 
     write(second, "three")
-    eventually(lambda: cluster.query("res", "Conf", "/checkpoints", on=first)[0]["node"] == second.name, "it is saved")
+    eventually(
+        lambda: cluster.query("res", "Conf", "/checkpoints", on=first)[0]["node"] == second.name,
+        "the checkpoint is saved",
+    )
     second.crash()
     eventually(lambda: any(has(node, "three(key)") for node in lab.nodes if node.up), "another node has what was saved")
     cluster.owner(on=first)
@@ -88,7 +91,9 @@ def test_an_oversized_checkpoint_is_reported_and_blocks_nothing(cluster: Cluster
 
     write("large", 400)
     eventually(lambda: "there is room for 262144" in shown()["problem"], "the checkpoint is too large")
-    eventually(lambda: f"{directory} is not saved" in cluster.command("events"), "the history has it")
+    eventually(
+        lambda: f"{directory} is not saved" in cluster.command("events"), "the event history records the problem"
+    )
     validated = first.cluster("validate", "SHOP")
     assert (validated.returncode != 0, f"{directory} is not saved" in validated.stdout) == (True, True)
     moved = first.cluster("group", "SHOP", f"/moveto:{second.name}", "/wait:60")
@@ -120,12 +125,12 @@ def test_a_path_that_is_added_during_the_start_is_saved(cluster: Cluster) -> Non
         "res", "Slow", "/create", "/group:SLOW", "/type:Generic Script", "/priv", f"ScriptFilepath={script}"
     )
     first.cluster("group", "SLOW", f"/online:{first.name}", "/wait:0")  # Its status reports the pending start.
-    eventually(lambda: "Online Pending" in cluster.command("res", "Slow"), "it is starting")
+    eventually(lambda: "Online Pending" in cluster.command("res", "Slow"), "the resource is starting")
 
     assert first.cluster("res", "Slow", "/addcheckpoints:/run/slow.conf").returncode == 0
     assert first.run("touch", "/run/slow.conf").returncode == 0
 
-    eventually(lambda: cluster.query("res", "Slow", "/checkpoints", on=first)[0]["bytes"], "it is saved")
+    eventually(lambda: cluster.query("res", "Slow", "/checkpoints", on=first)[0]["bytes"], "the checkpoint is saved")
     cluster.command("group", "SLOW", "/offline", "/wait:60")
     cluster.command("res", "Slow", "/delete")
     cluster.command("group", "SLOW", "/delete")

@@ -71,9 +71,14 @@ def test_validate_runs_the_checker_on_stored_values(cluster, server):
 
 def test_a_failed_reload_keeps_the_last_good_values_through_a_move(cluster, server):
     cluster.command("res", "SRV", "/priv", "Mode=bad")
-    eventually(lambda: "could not reload Mode on NODE2" in run(cluster, "res", "SRV").stderr, "status shows it")
+    eventually(
+        lambda: "could not reload Mode on NODE2" in run(cluster, "res", "SRV").stderr, "status shows the failed reload"
+    )
     eventually(lambda: (server / "NODE2").read_text() == "good", "the old value is written again")
-    eventually(lambda: "the server refuses this mode" in cluster.command("events", "/object:SRV"), "it is an event")
+    eventually(
+        lambda: "the server refuses this mode" in cluster.command("events", "/object:SRV"),
+        "the failure is recorded as an event",
+    )
     completed = run(cluster, "validate", "CHECKED")
     assert completed.returncode
     assert "could not reload Mode" in completed.stdout
@@ -98,6 +103,8 @@ def test_a_new_resource_that_cannot_start_leaves_its_running_group_alone(cluster
     cluster.command("res", "NEW", "/create", *made)
     epoch = cluster.query("group", "CHECKED", on=cluster.lab[1])[0]["epoch"]
     run(cluster, "res", "NEW", "/online")
-    eventually(lambda: "so the running group is not moved" in run(cluster, "res", "NEW").stderr, "it fails alone")
+    eventually(
+        lambda: "so the running group is not moved" in run(cluster, "res", "NEW").stderr, "only the new resource fails"
+    )
     assert cluster.query("group", "CHECKED", on=cluster.lab[1])[0]["epoch"] == epoch
     assert cluster.resource_states(on=cluster.lab[1])["SRV"] == "Online"

@@ -44,9 +44,9 @@ def grown(directory):
         database.command("res", "SQL Copy", "/priv", f"KeepMB={KEEP_MB}")
         for node, token in zip(lab.nodes[1:], database.cluster.tokens(), strict=True):
             database.cluster.join(node, token)
-            wait_until(lambda node=node: database.cluster.is_active_member(node), f"{node.name} takes part")
+            wait_until(lambda node=node: database.cluster.is_active_member(node), f"{node.name} is an active member")
         wait_for_log(lab[3], "are another database")
-        assert not lab[3].run("mv", DATA, f"{MOUNT_POINT}/kept").returncode, "what is no copy of the leader is kept"
+        assert not lab[3].run("mv", DATA, f"{MOUNT_POINT}/kept").returncode, "foreign data must be kept"
         yield database
 
 
@@ -62,7 +62,7 @@ def wait_for_log(node, words):
 
 def wait_for_status(database, words):
     wait_until(
-        lambda: words in run_cli(database.lab[1].socket, ("res", "SQL Leader")).stderr, f"the status says {words!r}"
+        lambda: words in run_cli(database.lab[1].socket, ("res", "SQL Leader")).stderr, f"the status shows {words!r}"
     )
 
 
@@ -132,7 +132,7 @@ def test_a_replica_that_was_written_to_is_kept_and_loses_its_readers(database):
     database.query(replica, "select pg_promote()")
     database.query(replica, 'set synchronous_commit = local; update old set "?column?" = 8')
     wait_for_log(replica, "was promoted outside the cluster")
-    wait_until(lambda: client(database, READERS, "table old") == "7", "another copy serves the readers")
+    wait_until(lambda: client(database, READERS, "table old") == "7", "another replica serves the readers")
     database.command("group", "SQL Read", "/offline", "/wait:60")
 
     database.query(primary, "alter role clussvc password 'wrong'")
@@ -156,7 +156,10 @@ def test_readers_are_spread_by_load_balancing(database):
     assert not made.returncode, made.stderr
     database.command("group", "ALL", "/online", "/wait:60")
     unseen = {f"clussvc_node{number}" for number in (1, 2, 3)}
-    wait_until(lambda: unseen.discard(client(database, address, "show primary_slot_name")) or not unseen, "all serve")
+    wait_until(
+        lambda: unseen.discard(client(database, address, "show primary_slot_name")) or not unseen,
+        "all nodes serve readers",
+    )
     database.command("group", "ALL", "/offline", "/wait:60")
 
 
@@ -179,7 +182,7 @@ def test_asynchronous_commits_do_not_wait_for_replicas(database):
     )
     database.command("res", "SQL Leader", "/priv", "Asynchronous=0")
     database.settle()
-    assert database.run_fault("move").lost == 0, "a planned move loses nothing all the same"
+    assert database.run_fault("move").lost == 0, "a planned move must lose nothing"
 
 
 def test_the_group_waits_when_no_replica_is_in_sync(database):
@@ -192,7 +195,7 @@ def test_the_group_waits_when_no_replica_is_in_sync(database):
     database.query(primary, "create table late as select 1")
     wait_for_status(database, " bytes and ")
     primary.crash()
-    wait_until(lambda: database.cluster.node_states(other)[primary.name] == "Down", "its death is known")
+    wait_until(lambda: database.cluster.node_states(other)[primary.name] == "Down", "the primary is declared down")
     database.command("group", "SQL Copies", "/online", "/wait:60")
     assert "may lack commits" in database.command("group", "SQL", "/explain")
 
@@ -268,7 +271,7 @@ def test_a_node_whose_disk_was_reverted_is_not_promoted(database):
     written = int(database.query(primary, "select pg_current_wal_flush_lsn() - '0/0'"))
     wait_until(
         lambda: database.cluster.query("res", "SQL Leader", on=primary)[0]["position"]["offset"] >= written,
-        "it is recorded",
+        "the WAL position is recorded",
     )
 
     for node in (primary, stale):

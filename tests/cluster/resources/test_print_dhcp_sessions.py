@@ -51,7 +51,7 @@ def test_print_jobs_leases_and_sessions_survive_a_failover(cluster):
     second.crash()
     eventually(
         lambda: (now := cluster.group("OFFICE", on=first)).node != second.name and now.state == "Online",
-        "another node has it",
+        "the group is online on another node",
         timeout_s=60,
     )
     assert "hall-1" in client("lpstat", "-h", ADDRESS, "-o")

@@ -89,7 +89,7 @@ def test_exactly_one_primary_through_a_move_and_a_crash(cluster, service):
             node.name for node in alive if service.write(node, written[-1])
         ]
         for node in alive:
-            wait_until(lambda node=node: service.read(node) == written, f"{node.name} follows")
+            wait_until(lambda node=node: service.read(node) == written, f"{node.name} has replicated the writes")
 
     for node in nodes:
         service.prepare(node)

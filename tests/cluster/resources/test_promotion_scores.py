@@ -72,7 +72,7 @@ def test_stale_data_waits_for_an_administrator(cluster, agent):
         assert "replica" == role(second)
 
         cluster.command("res", "Lead", f"/forceleader:{second.name}", "/yes", on=second)
-        wait_until(lambda: cluster.group("LEAD", on=second).state == "Online", "the forced promotion")
+        wait_until(lambda: cluster.group("LEAD", on=second).state == "Online", "the forced promotion completes")
         assert "primary" == role(second)
     finally:
         for group, resource in (("LEAD", "Lead"), ("COPIES", "Store")):

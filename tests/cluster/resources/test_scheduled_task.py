@@ -15,9 +15,9 @@ def test_a_task_follows_its_group(cluster):
     cluster.command("group", "TASKS", "/create")
     cluster.command("res", "Task", "/create", "/group:TASKS", "/type:Scheduled Task", "/priv", *values)
     cluster.command("group", "TASKS", f"/online:{second.name}", "/wait:60")
-    wait_until(lambda: second.name in runs.read_text(), "it runs")
+    wait_until(lambda: second.name in runs.read_text(), "the task runs")
     second.crash()
-    wait_until(lambda: len(set(runs.read_text().split())) == 2, "it runs elsewhere")
+    wait_until(lambda: len(set(runs.read_text().split())) == 2, "the task runs on another node")
     cluster.command("group", "TASKS", "/offline", "/wait:60")
 
     events = cluster.query("events", "/object:Task", "/limit:500", on=first)["events"]

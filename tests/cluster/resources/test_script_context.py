@@ -32,7 +32,10 @@ def test_a_script_sees_its_provider_node_and_reason(cluster: Cluster) -> None:
     )
 
     def wait_for_lines(*lines: str) -> None:
-        eventually(lambda: diary.exists() and lines == tuple(diary.read_text().splitlines()), f"the diary says {lines}")
+        eventually(
+            lambda: diary.exists() and lines == tuple(diary.read_text().splitlines()),
+            f"the script has recorded {lines}",
+        )
 
     cluster.command("res", "Diary", "/create", f"/group:{GROUP}", "/type:Generic Script")
     cluster.command("res", "Diary", "/priv", f"ScriptFilepath={script}", "Size=1:dword")

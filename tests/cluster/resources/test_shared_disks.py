@@ -21,14 +21,14 @@ pytestmark = pytest.mark.skipif(
 
 GROWING = """
 import os, sys
-file, told = open(sys.argv[1], "a+"), open(sys.argv[2], "a")
+file, acks = open(sys.argv[1], "a+"), open(sys.argv[2], "a")
 file.seek(0)
 number = len(file.readlines())
 while True:
     number += 1
     print(number, file=file, flush=True)
     os.fsync(file.fileno())
-    print(number, file=told, flush=True)
+    print(number, file=acks, flush=True)
 """
 """Program that appends numbers to a file on the disk, and records each synced number in a file outside it."""
 
@@ -39,7 +39,7 @@ class Data:
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         directory = cluster.lab.directory
-        self.disk, self.point, self.acks = directory / "shared.img", directory / "shared", directory / "told"
+        self.disk, self.point, self.acks = directory / "shared.img", directory / "shared", directory / "acks"
         self.acks.write_text("")
         program = directory / "growing.py"
         program.write_text(GROWING)

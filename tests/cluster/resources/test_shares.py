@@ -39,7 +39,7 @@ address, *words = sys.argv[1:]
 while True:
     begun_s, read = time.monotonic(), False
     try:
-        # A lost packet is not waited for.
+        # Do not wait for the retransmission of a lost packet.
         socket.create_connection((address, 445), timeout=0.1).close()
         read = not subprocess.run(words, capture_output=True, stdin=subprocess.DEVNULL, timeout=5).returncode
     except (OSError, subprocess.TimeoutExpired):
@@ -72,7 +72,7 @@ class Reader:
         it ended.
         """
         # A read that was in progress at that moment may still have succeeded.
-        eventually(lambda: len([at for at in self.reads() if at > since_s]) > 5, "the client reads on", timeout_s=60)
+        eventually(lambda: len([at for at in self.reads() if at > since_s]) > 5, "the client reads again", timeout_s=60)
         reads = self.reads()
         gaps = [(after - before, after) for before, after in itertools.pairwise(reads) if after > since_s]
         return max(gaps)

@@ -27,7 +27,8 @@ def test_live_migration_and_restart_after_a_crash(cluster):
 
     second.crash()
     eventually(
-        lambda: cluster.resource_states(first)["VM Machine"] == "Online" and guest.lifecycle()[1:], "it boots again"
+        lambda: cluster.resource_states(first)["VM Machine"] == "Online" and guest.lifecycle()[1:],
+        "the guest boots again",
     )
     cluster.command("group", "VM", "/offline", "/wait:60")
     assert (guest.lifecycle(), cards()) == (["booted", "booted", "shut down"], [])
