@@ -13,6 +13,8 @@ Only this machine is changed. Leftover resources are terminated first, as at a s
   ======================== ===========================================================================================
 
 Every step can be repeated, so an interrupted cleanup is finished by the next one.
+
+It is also the step that removes a node's state before an uninstall.
 """
 
 from __future__ import annotations

@@ -3,6 +3,8 @@
 Every node checks a change against the type's declaration when it applies it. Checks that need the type's code cannot
 run there, so they run here, on the node that receives the command, and again before the resource comes online. The
 server's own configuration checker runs last, on a node that runs the resource or could run it.
+
+Together with :mod:`.property_mistakes`, this is the config validation that runs on every property change.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 The event history has the old and the new value of every change. Changes are numbered, and the configuration holds the
 last number. If a change is missing, because it is too old or this node was down, the restore is impossible.
+
+The config history is not stored separately; the events hold the old values.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Configuration manager of a replica: keeps the server on valid settings and access rules, and reports invalid ones."""
+"""Configuration manager of a replica: keeps the server on valid settings and access rules, and reports invalid ones.
+
+A change causes a hot reload, or a restart of the replica if a setting requires one.
+"""
 
 from __future__ import annotations
 
