@@ -34,9 +34,15 @@ def pytest_configure(config: pytest.Config) -> None:
         Node.starter = preloaded.Started
 
 
+def pytest_collection() -> None:
+    """Pause garbage collection, because collecting the tests creates many objects and almost no garbage."""
+    gc.disable()
+
+
 def pytest_collection_finish() -> None:
     """Exclude the collected tests from garbage collection, which would otherwise slow down every simulation."""
     gc.freeze()
+    gc.enable()
 
 
 @pytest.fixture(scope="session", autouse=True)
