@@ -15,6 +15,7 @@ import sys
 from collections.abc import Callable, Sequence
 from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -104,9 +105,7 @@ class Cluster:
         """Wait until all nodes are Up, as seen from ``on`` or by default from every node."""
         for node in [on] if on else self.lab.nodes:
             # A service that has just started still reports the state from before it stopped.
-            self._wait(
-                lambda node=node: self.is_active_member(node), True, f"active membership of {node.name} is", timeout_s
-            )  # type: ignore[misc]
+            self._wait(partial(self.is_active_member, node), True, f"active membership of {node.name} is", timeout_s)
             self.wait_nodes({one.name: "Up" for one in self.lab.nodes}, on=node, timeout_s=timeout_s)
 
     def wait_group(self, node: str, state: str = "Online", *, on: Node, timeout_s: float = STEP_TIMEOUT_S) -> None:
