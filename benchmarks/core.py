@@ -144,7 +144,7 @@ def measure(groups: int, resources: int) -> tuple[int, float]:
 def created(groups: int, resources: int) -> Bench:
     """Return a one-node cluster that owns these groups, all offline."""
     bench = Bench()
-    bench.events += [Tick(), LeadershipChanged(leader=NODE, leads=True, members=frozenset({NODE}))]
+    bench.events += [Tick(), LeadershipChanged(leader=NODE, is_leader=True, members=frozenset({NODE}))]
     bench.run()
     bench.tick(20)
     ids = [GroupId(f"g{number}") for number in range(groups)]

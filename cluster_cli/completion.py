@@ -11,7 +11,7 @@ from typing import Final
 
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.model.errors import ClusterError
-from cluster_cli.grammar.objects import OBJECT_WORDS, OBJECTS
+from cluster_cli.grammar.objects import OBJECT_KEYWORDS, OBJECTS
 from cluster_cli.grammar.objects.cluster import CLUSTER
 
 NAMED: Final = {"node": "Node", "group": "Group", "resource": "Resource", "network": "Network", "fence": "Fence"}
@@ -21,13 +21,13 @@ GROUP_COMMANDS: Final = ("explain", "validate", "stress")
 def candidates(words: Sequence[str], socket_path: str | None) -> list[str]:
     """Return the completions of the last word. Object names come from the local service, if it answers promptly."""
     *before, prefix = [word.replace("\\", "").replace('"', "").replace("'", "") for word in words] or [""]
-    spec = next((OBJECT_WORDS[word.casefold()] for word in before[:2] if word.casefold() in OBJECT_WORDS), None)
+    spec = next((OBJECT_KEYWORDS[word.casefold()] for word in before[:2] if word.casefold() in OBJECT_KEYWORDS), None)
     head, colon, _ = prefix.partition(":")
     if prefix.startswith("/") and colon:
         option = (spec or CLUSTER).option(head[1:])
         kind = option.argument_help.strip("[:").partition("[")[0].rstrip("]").casefold() if option else ""
         found = [f"{head}:{name}" for name in _names(kind, socket_path)]
-    elif prefix.startswith("/") or (spec is not None and before[-1].casefold() not in OBJECT_WORDS):
+    elif prefix.startswith("/") or (spec is not None and before[-1].casefold() not in OBJECT_KEYWORDS):
         found = [f"/{each.name}" for each in (spec or CLUSTER).options if not each.windows_only]
     else:
         found = _names("group" if spec.name in GROUP_COMMANDS else spec.name, socket_path) if spec else list(OBJECTS)

@@ -16,7 +16,7 @@ import yaml
 
 from clussvc.linux.files import replace_file
 from clussvc.model.user_input.text import read_text
-from cluster_cli.session import Failed
+from cluster_cli.session import CommandFailed
 
 BYTES_MAX: Final = 512 * 1024 * 1024
 """Twice the largest configuration that a cluster can hold."""
@@ -58,9 +58,9 @@ def read(name: str) -> dict[str, Any]:
             raise ValueError(f"it is larger than {BYTES_MAX // 1024 // 1024} MiB")
         return parse_yaml(read_text(data))
     except OSError as problem:
-        raise Failed(2, f"{name} cannot be read: {problem.strerror or problem}.", "no-file") from problem
+        raise CommandFailed(2, f"{name} cannot be read: {problem.strerror or problem}.", "no-file") from problem
     except ValueError as problem:
-        raise Failed(13, f"{name} cannot be used: {problem}.", "bad-document") from problem
+        raise CommandFailed(13, f"{name} cannot be used: {problem}.", "bad-document") from problem
 
 
 def _content(path: Path) -> bytes:
@@ -74,7 +74,7 @@ def write(name: str, text: str) -> None:
     try:
         replace_file(path, text.encode(), temporary=path.with_name(f".{path.name}.{os.getpid()}"))
     except OSError as problem:
-        raise Failed(5, f"{name} cannot be written: {problem.strerror or problem}.", "no-file") from problem
+        raise CommandFailed(5, f"{name} cannot be written: {problem.strerror or problem}.", "no-file") from problem
 
 
 def parse_yaml(text: str) -> dict[str, Any]:

@@ -19,10 +19,10 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from clussvc.model.security.secrets import masked_text
 from cluster_cli import render, secret_options, streams
-from cluster_cli.grammar.objects import OBJECT_WORDS
+from cluster_cli.grammar.objects import OBJECT_KEYWORDS
 from cluster_cli.grammar.syntax import Invocation, SyntaxProblem, parse, split_list, suggestion, usage
 from cluster_cli.grammar.windows import without_windows_options
-from cluster_cli.session import Failed, Session, WhatIfStop, report_of_error
+from cluster_cli.session import CommandFailed, Session, WhatIfStop, report_of_error
 
 _MODULES: Final = {
     "cluster": "cluster",
@@ -110,7 +110,7 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
         return _show(
             _run_on_several(invocation, sessions) if sessions[1:] else _outcome(invocation, *sessions), formatter
         )
-    except Failed as failed:
+    except CommandFailed as failed:
         return _show(failed.report, formatter)
     except BrokenPipeError:
         # The reader (head, less) closed the pipe. That is not a failure, but nothing more can be written.
@@ -144,7 +144,7 @@ def _outcome(invocation: Invocation, session: Session) -> render.Screen | Report
     try:
         left = without_windows_options(invocation, session.note)
         return run_command(left, session) if left else render.Screen(text="", data={"changed": False})
-    except (CommandRefused, Failed) as refused:
+    except (CommandRefused, CommandFailed) as refused:
         report = refused.report
     except ClusterError as error:
         report = report_of_error(error)
@@ -152,7 +152,7 @@ def _outcome(invocation: Invocation, session: Session) -> render.Screen | Report
         return replace(
             report, message=f"{report.message}\nCheck the outcome on any node with: cluster /outcome:{session.request}"
         )
-    if report.code == "unknown-cluster" and (near := suggestion(session.target or "", OBJECT_WORDS)):
+    if report.code == "unknown-cluster" and (near := suggestion(session.target or "", OBJECT_KEYWORDS)):
         return replace(report, message=f"{report.message}\nOr {near}")
     return report
 
@@ -164,7 +164,7 @@ def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> rend
     data, status = {}, 0
     for session in sessions:
         if not session.json:
-            session.say(f"=== {session.target} ===")
+            session.print_progress(f"=== {session.target} ===")
         found = _outcome(replace(invocation, cluster=session.target), session)
         if not session.json:
             _show(found, None)
@@ -176,7 +176,7 @@ def run_command(invocation: Invocation, session: Session) -> render.Screen:
     """Run a parsed command, or with /whatif show what it would do."""
     if session.whatif and (invocation.object, invocation.action.name) in _WITHOUT_WHAT_IF:
         message = f"/{invocation.action.name} does not support /whatif; nothing was done."
-        raise Failed(BAD_SYNTAX, message, "cannot-suppose")
+        raise CommandFailed(BAD_SYNTAX, message, "cannot-suppose")
     commands = cast(_Commands, importlib.import_module(f"cluster_cli.commands.{_MODULES[invocation.object]}"))
     try:
         screen = commands.run(secret_options.with_marks(invocation, session), session)

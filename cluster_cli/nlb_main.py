@@ -18,7 +18,7 @@ from cluster_cli import render, streams
 from cluster_cli.execution import BAD_SYNTAX, exit_code
 from cluster_cli.grammar.syntax import SyntaxProblem
 from cluster_cli.nlb.syntax import parse, usage
-from cluster_cli.session import Failed, Session, report_of_error
+from cluster_cli.session import CommandFailed, Session, report_of_error
 
 BANNER = "NLB Cluster Control Utility of clussvc"
 
@@ -61,7 +61,7 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
         return exit_code(screen.status)
     except CommandRefused as refused:
         return _fail(refused.report, json=json)
-    except Failed as failed:
+    except CommandFailed as failed:
         return _fail(failed.report, json=json)
     except ClusterError as error:
         return _fail(report_of_error(error), json=json)

@@ -31,7 +31,7 @@ class Column(NamedTuple):
 
     header: str
     width: int
-    right: bool = False
+    align_right: bool = False
 
 
 class Table(NamedTuple):
@@ -48,7 +48,7 @@ class Table(NamedTuple):
 
     def _line(self, cells: Sequence[str], *, header: bool = False) -> str:
         padded = [
-            _padded(cell, column.width, right=column.right and not header)
+            _padded(cell, column.width, right=column.align_right and not header)
             for cell, column in zip(cells, self.columns, strict=True)
         ]
         return " ".join(padded).rstrip()
@@ -66,7 +66,7 @@ def _table(*columns: tuple[str, int]) -> Table:
 NODES: Final = Table(
     columns=(
         Column(header="Node", width=14),
-        Column(header="Node ID", width=7, right=True),
+        Column(header="Node ID", width=7, align_right=True),
         Column(header="Status", width=21),
     )
 )

@@ -11,7 +11,7 @@ from typing import Any, Final
 from clussvc.model.security.secrets import SECRET_PROPERTIES, looks_secret
 from clussvc.model.settings import PROPERTY_BYTES_MAX
 from cluster_cli.grammar.syntax import Assignment, Invocation, Option, split_list
-from cluster_cli.session import Failed, Session
+from cluster_cli.session import CommandFailed, Session
 
 MARKS_LEVEL: Final = 2
 _PRIVATE: Final = "privproperties"
@@ -61,7 +61,7 @@ def _read(name: str, source: str) -> str:
             text = content.decode("utf-8-sig").removesuffix("\n").removesuffix("\r")
         except (OSError, RuntimeError) as error:
             why = getattr(error, "strerror", "no such home directory")
-            raise Failed(
+            raise CommandFailed(
                 2, f"The file for {name} cannot be read: {why}. Write /secretfile:{name}=FILE.", "no-file"
             ) from None
         except UnicodeDecodeError:
@@ -147,5 +147,5 @@ def _with_option(invocation: Invocation, option: Option) -> Invocation:
     return replace(invocation, options=(*(each for each in invocation.options if each.name != option.name), option))
 
 
-def _bad(message: str) -> Failed:
-    return Failed(87, message, "bad-argument")
+def _bad(message: str) -> CommandFailed:
+    return CommandFailed(87, message, "bad-argument")

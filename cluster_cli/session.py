@@ -33,7 +33,7 @@ class WhatIfStop(Exception):
     """Ends a ``/whatif`` command at the point where it would read the results of its changes."""
 
 
-class Failed(Exception):
+class CommandFailed(Exception):
     """A command failed for a reason that the client detected itself."""
 
     def __init__(self, status: int, message: str, code: str = "failed") -> None:
@@ -65,7 +65,7 @@ class Session:
     """Changes are only collected, not made."""
     collected: list[Sequence[Any]] = field(default_factory=list)
     """The collected changes, for ``Configuration.suppose``."""
-    say: Callable[[str], None] = streams.print_progress
+    print_progress: Callable[[str], None] = streams.print_progress
     """Prints a progress line. It is not used with JSON output."""
     _client: ClusterClient | None = field(default=None)
     _notes: list[str] = field(default_factory=list)
@@ -86,7 +86,7 @@ class Session:
 
     def _require(self, object_: str) -> None:
         if object_ in ("Insight", "Upkeep") and not self.has_insight:
-            raise Failed(
+            raise CommandFailed(
                 50, "The answering node runs an earlier release, which does not support this command.", "not-supported"
             )
 
@@ -132,7 +132,7 @@ class Session:
     def progress(self, line: str) -> None:
         """Print a progress line, except with JSON output or /whatif."""
         if not self.json and not self.whatif:
-            self.say(line)
+            self.print_progress(line)
 
     def note(self, sentence: str) -> None:
         """Add a note to the text output. With JSON output, the information is in the data."""
@@ -177,7 +177,7 @@ def wait_limit(argument: str | None, *, given: bool, default_s: float | None) ->
     if not argument:
         return None
     if not argument.isdecimal() or int(argument) > 86_400:
-        raise Failed(87, f"/wait:{argument} is not a number of seconds (0 to 86400).", "bad-argument")
+        raise CommandFailed(87, f"/wait:{argument} is not a number of seconds (0 to 86400).", "bad-argument")
     return float(argument)
 
 

@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
-from cluster_cli.session import Failed
+from cluster_cli.session import CommandFailed
 
 SSH: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
 TIMEOUT_S: Final = 300.0
@@ -56,7 +56,7 @@ def open_survey(host: str) -> Iterator[SurveyQuery]:
 @contextlib.contextmanager
 def _started(host: str, words: tuple[str, ...]) -> Iterator[subprocess.Popen[str]]:
     if host.startswith("-"):
-        raise Failed(87, f"{host!r} is not a valid host name.", "bad-argument")
+        raise CommandFailed(87, f"{host!r} is not a valid host name.", "bad-argument")
     try:
         process = subprocess.Popen(
             [*shlex.split(os.environ.get("CLUSSVC_SSH") or SSH), host, shlex.join(words)],
@@ -77,5 +77,5 @@ def _started(host: str, words: tuple[str, ...]) -> Iterator[subprocess.Popen[str
         limit.cancel()
 
 
-def _failed(host: str, output: str) -> Failed:
-    return Failed(1722, f"{host}: {' '.join(output.split())[-600:] or 'it does not answer'}", "machine-failed")
+def _failed(host: str, output: str) -> CommandFailed:
+    return CommandFailed(1722, f"{host}: {' '.join(output.split())[-600:] or 'it does not answer'}", "machine-failed")

@@ -16,7 +16,7 @@ from clussvc.model.settings import find_profile
 from clussvc.setup.node_config import DEFAULT_PORT
 from cluster_cli import ssh
 from cluster_cli.grammar.syntax import Invocation, split_list
-from cluster_cli.session import Failed
+from cluster_cli.session import CommandFailed
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,7 @@ def survey(invocation: Invocation, cluster: str = "", subnets: tuple[str, ...] =
     hosts = list(filter(None, split_list(invocation.argument("nodes") or "")))
     port, token = invocation.argument("port") or str(DEFAULT_PORT), secrets.token_hex(16)
     if not 0 < len(hosts) <= NODES_MAX or not port.isdecimal() or not 0 < int(port) < 65_536:
-        raise Failed(87, f"Name 1 to {NODES_MAX} machines, and a port from 1 to 65535.", "bad-argument")
+        raise CommandFailed(87, f"Name 1 to {NODES_MAX} machines, and a port from 1 to 65535.", "bad-argument")
     with ThreadPoolExecutor(len(hosts)) as pool, contextlib.ExitStack() as stack:
         channels = [stack.enter_context(ssh.open_survey(host)) for host in hosts]
         replies = list(
@@ -52,7 +52,9 @@ def survey(invocation: Invocation, cluster: str = "", subnets: tuple[str, ...] =
         )
         if len({each["name"].casefold() for each in replies}) < len(hosts):
             names = ", ".join(each["name"] for each in replies)
-            raise Failed(87, f"The machines have the host names {names}; each needs a distinct name.", "bad-argument")
+            raise CommandFailed(
+                87, f"The machines have the host names {names}; each needs a distinct name.", "bad-argument"
+            )
         facts = {each["name"]: each for each in replies}
         queries, networks = dict(zip(facts, channels, strict=True)), candidates.common_networks(facts, subnets)
         listen = {"topic": "listen", "word": token, "port": int(port)}

@@ -52,7 +52,7 @@ def canonical_parameters(
     for typed, value in given.items():
         name = typed if typed in known.parameters else names.get(_normalized(typed), typed)
         if name not in known.parameters and name not in RESERVED:
-            return bad_property(owner, typed[:255], _why_unknown(known, agent, node, typed, value))
+            return bad_property(owner, typed[:255], _unknown_reason(known, agent, node, typed, value))
         if isinstance(value, tuple) or any(mark in str(value) for mark in "\n\r\0"):
             # The agent would read a second parameter.
             return bad_property(owner, typed[:255], "an agent parameter must be a single line")
@@ -68,7 +68,7 @@ def _normalized(name: str) -> str:
     return name.casefold().replace("-", "_")
 
 
-def _why_unknown(known: AgentParameters, agent: str, node: str, name: str, value: PropertyValue | None) -> str:
+def _unknown_reason(known: AgentParameters, agent: str, node: str, name: str, value: PropertyValue | None) -> str:
     if not name.casefold().startswith("pcmk_"):
         listed = ", ".join(sorted(known.parameters - set(known.former) - set(RESERVED)))
         return f"{agent} has no such parameter; it has {listed}"

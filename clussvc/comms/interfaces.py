@@ -170,7 +170,7 @@ class InterfaceWatcher:
         trouble = "" if link is not None and link.works else f"the link {name} is down or has no carrier"
         if found.duplicate and not trouble:
             trouble = f"another host on the network has the address {address}"
-        return LinkStatus(prefix=found.prefix, adapter=name, trouble=trouble)
+        return LinkStatus(prefix=found.prefix, adapter=name, problem=trouble)
 
     def _missing_address_status(
         self, position: int, address: str, wanted: IPv4Address | IPv6Address, links: Mapping[int, Link]
@@ -178,9 +178,9 @@ class InterfaceWatcher:
         """Return the status of an address that no NIC has."""
         before, nic_index, now_s = self._links.get(position), self._nic_indexes.pop(position, None), time.monotonic()
         if before is not None:
-            if nic_index is None and before.trouble:
+            if nic_index is None and before.problem:
                 return before
-            if not before.trouble and any(link.name == before.adapter and link.works for link in links.values()):
+            if not before.problem and any(link.name == before.adapter and link.works for link in links.values()):
                 if nic_index is not None:
                     began_s = self._graces[position][0] if self._in_grace(position, now_s) else now_s
                     self._graces[position] = began_s, min(now_s + REMOVAL_GRACE_S, began_s + REMOVALS_GRACE_S)
@@ -196,7 +196,7 @@ class InterfaceWatcher:
             trouble = f"the machine does not have the address {address}"
         log.warning("address.missing", because=trouble)
         return LinkStatus(
-            prefix=before.prefix if before else 0, adapter=before.adapter if before else "", trouble=trouble
+            prefix=before.prefix if before else 0, adapter=before.adapter if before else "", problem=trouble
         )
 
     def _in_grace(self, position: int, now_s: float) -> bool:
@@ -212,7 +212,7 @@ class InterfaceWatcher:
         found = {}
         for position, targets in self._targets.items():
             link = self._links.get(position)
-            if targets and position < len(self._addresses) and not (link is not None and link.trouble):
+            if targets and position < len(self._addresses) and not (link is not None and link.problem):
                 found[position] = (self._addresses[position], link.adapter if link is not None else "", targets)
         return found
 
@@ -220,9 +220,9 @@ class InterfaceWatcher:
         links = dict(self._links)
         for position, targets in self._pinger.silent(now_s).items():
             link = links.get(position, LinkStatus())
-            if not link.trouble:
+            if not link.problem:
                 trouble = f"no ping target replies ({', '.join(targets)})"
-                links[position] = LinkStatus(prefix=link.prefix, adapter=link.adapter, trouble=trouble)
+                links[position] = LinkStatus(prefix=link.prefix, adapter=link.adapter, problem=trouble)
         heard = frozenset(
             (NodeId(node), position)
             for node, ages in self._ages().items()
@@ -231,8 +231,8 @@ class InterfaceWatcher:
         )
         if self._last is not None:
             # No heartbeats arrive while the address is missing, which would also make the interface count as failed.
-            heard |= {each for each in self._last.heard if self._in_grace(each[1], now_s)}
-        status = InterfacesChanged(links=links, heard=heard)
+            heard |= {each for each in self._last.reachable if self._in_grace(each[1], now_s)}
+        status = InterfacesChanged(links=links, reachable=heard)
         if status != self._last:
             self._last = status
             self._notify(status)

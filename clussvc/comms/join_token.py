@@ -26,7 +26,7 @@ TOKEN_LENGTH_MAX = 4_096
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class JoinToken:
+class ParsedJoinToken:
     """A parsed join token. ``contacts`` are the addresses and ports of members."""
 
     cluster: str
@@ -50,7 +50,7 @@ def secret_sha256(secret: str) -> str:
     return hashlib.sha256(secret.encode()).hexdigest()
 
 
-def make_token(token: JoinToken) -> str:
+def make_token(token: ParsedJoinToken) -> str:
     """Encode a token as a string without spaces."""
     content = json.dumps(
         [token.cluster, token.contacts, token.authority_sha256, token.id, token.secret, token.expires_ms],
@@ -60,7 +60,7 @@ def make_token(token: JoinToken) -> str:
     return PREFIX + base64.urlsafe_b64encode(checked).decode().rstrip("=")
 
 
-def parse_token(text: str) -> JoinToken:
+def parse_token(text: str) -> ParsedJoinToken:
     """Parse a token. Raises ClusterError(``bad-token``) if it was truncated or altered."""
     # Remove line breaks added by terminals or mail, and surrounding punctuation. A token contains neither.
     text = "".join(text.split()).strip(".,;:'\"<>()“”")
@@ -73,7 +73,7 @@ def parse_token(text: str) -> JoinToken:
         if len(checked) < 4 or zlib.crc32(checked[4:]) != int.from_bytes(checked[:4], "big"):
             raise ValueError("checksum")
         cluster, contacts, authority, token_id, secret, expires_ms = json.loads(checked[4:])
-        token = JoinToken(
+        token = ParsedJoinToken(
             cluster=str(cluster),
             contacts=tuple((str(address), int(port)) for address, port in contacts),
             authority_sha256=str(authority),

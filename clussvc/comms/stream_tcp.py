@@ -92,7 +92,7 @@ class StreamStatistics:
     counts: Mapping[str, int]
     connected: tuple[int, ...]
     """The peers that are currently connected."""
-    troubles: Mapping[int, str]
+    last_errors: Mapping[int, str]
     """The error of the last connection attempt to each of the other peers."""
 
 
@@ -262,7 +262,7 @@ class StreamTransport:
         with self._lock:
             connected = tuple(sorted(peer.node_id for peer in self._peers.values() if peer.connected))
             troubles = {peer.node_id: peer.last_error for peer in self._peers.values() if not peer.connected}
-            return StreamStatistics(counts=dict(self._counts), connected=connected, troubles=troubles)
+            return StreamStatistics(counts=dict(self._counts), connected=connected, last_errors=troubles)
 
     def unreachable(self) -> Mapping[int, str]:
         """Return the peers that have been unreachable for some time, each with the reason."""

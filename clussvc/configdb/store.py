@@ -454,7 +454,7 @@ class _Head:
     row: Row
     later: Row
     """The cluster's later fields."""
-    made_from: Mapping[str, Any]
+    sources: Mapping[str, Any]
     digest: bytes
 
 
@@ -464,8 +464,8 @@ def _head_of(config: Config, row: Row, before: _Head | None = None) -> _Head:
     """
     values = later_values(config)
     values.pop("checkpoints", None)
-    same = before is not None and before.row == row and before.made_from.keys() == values.keys()
-    if before is not None and same and all(value is before.made_from[name] for name, value in values.items()):
+    same = before is not None and before.row == row and before.sources.keys() == values.keys()
+    if before is not None and same and all(value is before.sources[name] for name, value in values.items()):
         return before
     later = later_row(config)
     return _Head(row, later, values, codec.digest_of(sorted({**row, **later}.items())))

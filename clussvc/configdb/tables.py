@@ -62,13 +62,13 @@ class EnumText(TypeDecorator[Enum]):
 
     def __init__(self, words: type[Enum]) -> None:
         super().__init__()
-        self.words = words
+        self.enum_type = words
 
     def process_bind_param(self, value: Enum | None, dialect: Dialect) -> str | None:
         return None if value is None else str(value.value)
 
     def process_result_value(self, value: str | None, dialect: Dialect) -> Enum | None:
-        return None if value is None else self.words(value)
+        return None if value is None else self.enum_type(value)
 
 
 class JsonList(TypeDecorator[tuple[Any, ...]]):
@@ -84,7 +84,7 @@ class JsonList(TypeDecorator[tuple[Any, ...]]):
         return None if value is None else tuple(value)
 
 
-class Properties(TypeDecorator[Mapping[str, PropertyValue]]):
+class PropertiesJson(TypeDecorator[Mapping[str, PropertyValue]]):
     """Private properties stored as a JSON object of numbers, strings and lists of strings."""
 
     impl = JSON
@@ -160,7 +160,7 @@ cluster = Table(
     _text("cluster"),
     _text("name"),
     _text("description"),
-    Column("private", Properties, nullable=False),
+    Column("private", PropertiesJson, nullable=False),
     _number("utc_offset_min"),
     _text("default_group", optional=True),
     _number("next_node_id"),
@@ -217,7 +217,7 @@ nodes = Table(
     _flag("stopping"),
     _text("down_because"),
     _text("description"),
-    Column("private", Properties, nullable=False),
+    Column("private", PropertiesJson, nullable=False),
     Column("losses", JsonList, nullable=False),
     _number("quarantined_until_ms"),
     _text("fence_failure"),
@@ -239,7 +239,7 @@ groups = Table(
     _number("failback_window_start_h"),
     _number("failback_window_end_h"),
     Column("anti_affinity", JsonList, nullable=False),
-    Column("private", Properties, nullable=False),
+    Column("private", PropertiesJson, nullable=False),
     _number("owner", optional=True),
     _number("epoch"),
     _flag("released"),
@@ -285,7 +285,7 @@ resources = Table(
     _number("retry_period_on_failure_ms", optional=True),
     _number("pending_timeout_ms"),
     _flag("any_owner"),
-    Column("private", Properties, nullable=False),
+    Column("private", PropertiesJson, nullable=False),
     Column("state", EnumText(ResourceState), nullable=False),
     _text("detail"),
     _number("online_ticket"),
@@ -320,7 +320,7 @@ fence_devices = Table(
     _number("timeout_ms"),
     _flag("verify"),
     _text("description"),
-    Column("private", Properties, nullable=False),
+    Column("private", PropertiesJson, nullable=False),
 )
 
 networks = Table(
@@ -336,7 +336,7 @@ networks = Table(
     _number("priority"),
     _text("address"),
     _number("prefix"),
-    Column("private", Properties, nullable=False),
+    Column("private", PropertiesJson, nullable=False),
 )
 """``place`` stores ``Network.position``, the index in the nodes' address lists."""
 

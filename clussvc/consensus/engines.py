@@ -74,7 +74,7 @@ class LogEngine(Protocol):
         """The number of applied entries."""
 
     @property
-    def trouble(self) -> str:
+    def problem(self) -> str:
         """A sentence on why the log is not working; empty if it is."""
 
 
@@ -85,9 +85,9 @@ class NoEngine:
 
     def __init__(self, applied_index: int, switch: str, diagnosis: str = "") -> None:
         self.applied_index = applied_index
-        self.trouble = f"the service was started with {switch}, so it does not take part in the cluster"
+        self.problem = f"the service was started with {switch}, so it does not take part in the cluster"
         if diagnosis:
-            self.trouble += f". {diagnosis} This node has stored entry {applied_index}"
+            self.problem += f". {diagnosis} This node has stored entry {applied_index}"
 
     def start(self) -> None:
         """Do nothing."""
@@ -118,10 +118,10 @@ class NoEngine:
         """Do nothing."""
 
     def propose(self, command: bytes, timeout_s: float, done: Done) -> None:
-        done(Outcome(kind=OutcomeKind.REFUSED, detail=self.trouble))
+        done(Outcome(kind=OutcomeKind.REFUSED, detail=self.problem))
 
     def change_members(self, action: AddLogMember | RemoveLogMember, done: Done) -> None:
-        done(Outcome(kind=OutcomeKind.REFUSED, detail=self.trouble))
+        done(Outcome(kind=OutcomeKind.REFUSED, detail=self.problem))
 
     def contest(self, *, wanted: bool, client_networks: int) -> None:
         """Do nothing."""
@@ -134,7 +134,7 @@ class LostLogEngine(NoEngine):
 
     def __init__(self, applied_index: int, why: str) -> None:
         super().__init__(applied_index, "resetquorumlog")
-        self.trouble = (
+        self.problem = (
             f"this node has lost its Raft log ({why}) and is waiting for a new one: run 'cluster /quorum /renewlog' "
             "on another node"
         )
@@ -185,7 +185,7 @@ class RaftEngine:
         return self._raft.applied_index
 
     @property
-    def trouble(self) -> str:
+    def problem(self) -> str:
         why = self._revert_reason()
         return f"this node has no vote until a majority that does not include it has admitted it: {why}" if why else ""
 
@@ -234,5 +234,5 @@ class DiskEngine:
         return self._disk.applied_index
 
     @property
-    def trouble(self) -> str:
-        return self._disk.trouble
+    def problem(self) -> str:
+        return self._disk.problem

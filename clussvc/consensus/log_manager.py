@@ -383,7 +383,7 @@ class LogManager:
         return engine.applied_index if engine is not None else 0
 
     @property
-    def trouble(self) -> str:
+    def problem(self) -> str:
         """A sentence on why the log is not working; empty if it is."""
         engine = self._engine
-        return engine.trouble if engine is not None else OPENING
+        return engine.problem if engine is not None else OPENING

@@ -167,7 +167,7 @@ class LogRecord:
 class FenceSelf:
     """Self-fence by every configured method: a resource may still be running after the release budget has expired."""
 
-    why: str
+    reason: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -181,7 +181,7 @@ class FenceNode:
 class StopService:
     """Exit the service process. All resources have been handed over or terminated."""
 
-    why: str
+    reason: str
 
 
 Action = (

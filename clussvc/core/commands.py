@@ -7,12 +7,12 @@ from clussvc.core.health import HealthSupervisor
 from clussvc.core.heartbeats import HeartbeatControl
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ConfirmNodeDown, MoveGroup, SetLevel, SetQuorum, Update
-from clussvc.membership.regroup import why_level_cannot_rise
+from clussvc.membership.regroup import level_blocker
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.reports import Report
-from clussvc.quorum.switch import why_log_cannot_switch
+from clussvc.quorum.switch import log_switch_blocker
 
 
 class CommandChecks:
@@ -49,7 +49,7 @@ class CommandChecks:
     def _switches_log_too_early(self, config: Config, update: Update) -> Report | None:
         if not isinstance(update, SetQuorum) or update.quorum is None:
             return None
-        why = why_log_cannot_switch(
+        why = log_switch_blocker(
             config,
             self._context.table,
             node=self._context.node,
@@ -66,7 +66,7 @@ class CommandChecks:
         if not isinstance(update, SetLevel):
             return None
         context = self._context
-        why = why_level_cannot_rise(config, context.table, update.level, node=context.node, now_ms=context.now_ms)
+        why = level_blocker(config, context.table, update.level, node=context.node, now_ms=context.now_ms)
         return reports.cannot_raise_level(why) if why else None
 
     def _moves_to_unhealthy_node(self, config: Config, update: Update) -> Report | None:

@@ -9,7 +9,7 @@ from enum import Enum, unique
 from clussvc.global_update.updates import Proposal, Update
 from clussvc.membership.connectivity import LinkStatus
 from clussvc.membership.heartbeat import ReceivedHeartbeat
-from clussvc.membership.node_health import HealthProbe
+from clussvc.membership.node_health import NodeProbeResult
 from clussvc.membership.peer_addresses import Endpoint
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
@@ -32,7 +32,7 @@ class HeartbeatsReceived:
     They may have been queued for some time. Each carries its arrival time, which is never in the future.
     """
 
-    heard: tuple[ReceivedHeartbeat, ...]
+    heartbeats: tuple[ReceivedHeartbeat, ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -82,7 +82,7 @@ class LeadershipChanged:
     """
 
     leader: NodeId | None
-    leads: bool
+    is_leader: bool
     members: frozenset[NodeId]
     """The members of the replicated log, which vote in it."""
 
@@ -156,7 +156,7 @@ class InterfacesChanged:
 
     links: Mapping[int, LinkStatus]
     """Link status by address position. A missing position is unknown and assumed to work."""
-    heard: frozenset[tuple[NodeId, int]]
+    reachable: frozenset[tuple[NodeId, int]]
     """Pairs of peer and local address position at which that peer's heartbeats arrived recently."""
 
 
@@ -164,7 +164,7 @@ class InterfacesChanged:
 class HealthProbed:
     """The result of probing this node's data directory and peer connections has changed."""
 
-    probe: HealthProbe
+    probe: NodeProbeResult
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -179,7 +179,7 @@ class PeerMoved:
 class WitnessChecked:
     """Result of checking the witness from this node. ``trouble`` is empty if the witness is reachable."""
 
-    trouble: str
+    problem: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -13,7 +13,7 @@ from clussvc.core.quorum import QuorumState
 from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import NodeDown, ReportNodeFault
 from clussvc.membership.link_diagnosis import LinkDiagnosis, LogLag, NodeLabel, diagnose_self, unhealthy_nodes
-from clussvc.membership.node_health import HealthProbe, LogContact, NodeHealth, SurvivorQuorum
+from clussvc.membership.node_health import LogContact, NodeHealth, NodeProbeResult, SurvivorQuorum
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Severity
@@ -24,13 +24,13 @@ class HealthSupervisor:
     """Tracks the health of this node and its view of the other nodes' health."""
 
     def __init__(
-        self, context: NodeContext, quorum: QuorumState, network: PeerNetwork, probe: HealthProbe | None
+        self, context: NodeContext, quorum: QuorumState, network: PeerNetwork, probe: NodeProbeResult | None
     ) -> None:
         self._context, self._quorum, self._network = context, quorum, network
         self.own = NodeHealth(context.node, probe)
         self.diagnosis = LinkDiagnosis()
         self.lag = LogLag()
-        self._contact = LogContact(leader=None, leads=False, index=context.index)
+        self._contact = LogContact(leader=None, is_leader=False, index=context.index)
 
     # --- this node --------------------------------------------------------------------------------------------------
 
@@ -64,8 +64,8 @@ class HealthSupervisor:
         """Update this node's health. Return the reason if it must release its resources, otherwise an empty string."""
         context, own, contact = self._context, self.own, self._contact
         leader, leads = context.coordinator, context.leader.here
-        if (contact.leader, contact.leads, contact.index) != (leader, leads, context.index):
-            contact = self._contact = LogContact(leader=leader, leads=leads, index=context.index)
+        if (contact.leader, contact.is_leader, contact.index) != (leader, leads, context.index):
+            contact = self._contact = LogContact(leader=leader, is_leader=leads, index=context.index)
         own.evaluate(contact, context.table, self._survivor_quorum, context.timing, context.now_ms)
         if own.withdrawn or not own.must_withdraw(context.timing, context.now_ms):
             return ""

@@ -66,10 +66,10 @@ from clussvc.core.shutdown import StopSequence
 from clussvc.global_update.format_versions import author_at_level
 from clussvc.global_update.proposals import Decided, Dropped, ProposalResult
 from clussvc.global_update.updates import CreateCluster
-from clussvc.groups.owner.restart_state import LEASE_LEFT_MS, RestartState, why_unsupported
+from clussvc.groups.owner.restart_state import LEASE_LEFT_MS, RestartState, unsupported_reason
 from clussvc.membership.heartbeat_sender import short_lease_ms
 from clussvc.membership.log_leader import LogLeader
-from clussvc.membership.node_health import HealthProbe
+from clussvc.membership.node_health import NodeProbeResult
 from clussvc.membership.peer_addresses import Endpoint
 from clussvc.model import reports
 from clussvc.model.config import Config
@@ -80,7 +80,7 @@ from clussvc.model.settings import Timing
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView, PeerView
 from clussvc.quorum.disk.messages import DiskChecked, DiskLeaseRenewed, DiskLost, DiskRewritten, YieldDisk
-from clussvc.quorum.switch import why_log_cannot_switch
+from clussvc.quorum.switch import log_switch_blocker
 from clussvc.quorum.witness import WitnessAnswered
 from clussvc.resources.monitor_pool import DEFAULT_MONITOR
 
@@ -110,7 +110,7 @@ class NodeCore:
         quorum: Quorum | None = None,
         found: tuple[RequestId, CreateCluster] | None = None,
         leftovers: Collection[str] = (DEFAULT_MONITOR,),
-        probe: HealthProbe | None = None,
+        probe: NodeProbeResult | None = None,
         endpoint: Endpoint | None = None,
     ) -> None:
         context = self._context = NodeContext(
@@ -222,13 +222,13 @@ class NodeCore:
                 peer: PeerView(
                     silent_ms=context.table.silent_ms(peer, now_ms),
                     lease_ms=max(0, quorum.lease_from_ms(peer) - now_ms),
-                    trouble=self._health.diagnosis.problems.get(peer, ""),
+                    problem=self._health.diagnosis.problems.get(peer, ""),
                 )
                 for peer in self._network.peers
             },
             resources=self._resources.groups.views(now_ms),
-            witness_trouble=quorum.witness_trouble,
-            disk_trouble=quorum.access.disk_trouble,
+            witness_problem=quorum.witness_problem,
+            disk_problem=quorum.access.disk_problem,
             trials=self._coordinator.uptime.uptimes(config, now_ms) if config is not None else {},
             note=self._describe_phase(),
         )
@@ -239,7 +239,7 @@ class NodeCore:
         missing = "a majority" if self._quorum.disk is None else "the quorum disk or its owner"
         missing = missing if context.config is not None else "the configuration of the cluster"
         problems = self._health.diagnosis.summary() if context.phase is not NodePhase.MEMBER else ""
-        if context.phase is NodePhase.ASKING and access.disk_trouble:
+        if context.phase is NodePhase.ASKING and access.disk_problem:
             problems = "; ".join(filter(None, (problems, access.disk_advice(context.name))))
         return context.admission.describe(self._resources.monitors.unready(context.config), missing, problems)
 
@@ -256,10 +256,10 @@ class NodeCore:
         if config is None or context.phase is not NodePhase.MEMBER or context.admission.stop_wanted:
             return "it is not a member, or is stopping"
         version = self._heartbeats.announced_version
-        unsettled = why_log_cannot_switch(
+        unsettled = log_switch_blocker(
             config, context.table, node=context.node, announced_version=version, to_majority=False, now_ms=now_ms
         )
-        if why := why_unsupported(config) or unsettled or self._health.diagnosis.summary():
+        if why := unsupported_reason(config) or unsettled or self._health.diagnosis.summary():
             return why
         # Whatever resources report is proposed while handling the same event, so these conditions cover it too.
         if groups is None or not resources.monitors.clean or not context.proposals.idle or resources.report_due:
@@ -305,7 +305,7 @@ class NodeCore:
                     self._dispatch(event.event)
             case LeadershipChanged():
                 leader = self._context.leader
-                leader.node, leader.here, leader.members = event.leader, event.leads, event.members
+                leader.node, leader.here, leader.members = event.leader, event.is_leader, event.members
                 self._coordinator.replan()
             case ProposalFailed():
                 self._proposal_failed(event)
@@ -327,7 +327,7 @@ class NodeCore:
             case WitnessAnswered():
                 self._quorum.witness_answered(event)
             case WitnessChecked():
-                self._quorum.witness_checked(event.trouble)
+                self._quorum.witness_checked(event.problem)
             case StopRequested():
                 if why := self._stop.request():
                     self._release(why)
@@ -341,7 +341,7 @@ class NodeCore:
     def _receive_heartbeats(self, event: HeartbeatsReceived) -> None:
         """Apply each heartbeat as of its arrival time, since it may have been queued."""
         context, disk = self._context, self._quorum.disk
-        for received in event.heard:
+        for received in event.heartbeats:
             assert received.received_ms <= context.now_ms, (received, context.now_ms)
             self._check_lease(received.received_ms)
             silent_ms = context.table.silent_ms(received.heartbeat.sender, received.received_ms)
@@ -451,7 +451,7 @@ class NodeCore:
         context = self._context
         refusal = self._checks.refusal(event.update)
         if refusal is None and not context.admission.active:
-            refusal = reports.no_quorum(context.name, f"{self._describe_phase()}; {self._why_inactive()}")
+            refusal = reports.no_quorum(context.name, f"{self._describe_phase()}; {self._inactive_reason()}")
         if refusal is not None:
             context.actions.append(Reply(request=event.request, refusal=refusal))
             return
@@ -462,7 +462,7 @@ class NodeCore:
             )
         )
 
-    def _why_inactive(self) -> str:
+    def _inactive_reason(self) -> str:
         held, needed = self._quorum.votes_held(self._context.now_ms), self._quorum.votes_needed
         if held >= needed:
             return "it is not admitted yet"
@@ -477,13 +477,13 @@ class NodeCore:
         if self._quorum.until_ms(at_ms) > at_ms:
             return
         if self._context.admission.active:
-            self._release(self._quorum.why_lost())
+            self._release(self._quorum.loss_reason())
         else:
             # An admission request made before the gap must not be granted after it.
             self._context.admission.cancel_request()
 
     def _check_deadmen(self) -> None:
-        if self._context.admission.active and (why := self._resources.why_deadman_expired()):
+        if self._context.admission.active and (why := self._resources.deadman_expiry_reason()):
             self._release(why)
 
     def _check_membership(self) -> None:
@@ -491,7 +491,7 @@ class NodeCore:
         context, member = self._context, self._context.member
         if context.config is None:
             return
-        if why := context.admission.why_membership_ended(member):
+        if why := context.admission.membership_end_reason(member):
             self._release(why)
         elif (
             member is not None and self._resources.monitors.clean and context.admission.is_granted(member, context.boot)
@@ -526,7 +526,7 @@ class NodeCore:
         clean = monitors.clean
         if not clean and (overdue := admission.overdue(context.now_ms)) and monitors.may_run:
             # A monitor that is still starting runs nothing, however long that takes, so it is no reason to self-fence.
-            context.actions.append(FenceSelf(why=overdue))
+            context.actions.append(FenceSelf(reason=overdue))
         if clean and admission.cleaning_up:
             if admission.stop_wanted:
                 self._stop.finish("all resources are terminated")

@@ -128,7 +128,7 @@ class PeerNetwork:
 
     def interfaces_changed(self, event: InterfacesChanged) -> None:
         """Record a new observation of this node's interfaces."""
-        self._interfaces.update(dict(event.links), event.heard)
+        self._interfaces.update(dict(event.links), event.reachable)
 
     def admitted(self) -> None:
         """Start the interface reports of a new incarnation."""

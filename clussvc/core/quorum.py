@@ -49,7 +49,7 @@ class QuorumState:
         self.access = QuorumAccess(context.node)
         self.witness = WitnessClient(context.node, context.now_ms)
         self._watched_witness: Witness | None = None
-        self.witness_trouble: str | None = None
+        self.witness_problem: str | None = None
         """Why this node cannot use the witness; empty if it can; None if that has not been checked."""
 
     # --- the lease (rule R2) ----------------------------------------------------------------------------------------
@@ -87,7 +87,7 @@ class QuorumState:
         quorum = self.lease.failure_quorum(voters)
         return quorum if self.disk is not None or remaining == voters else replace(quorum, reduced_voters=remaining)
 
-    def why_lost(self) -> str:
+    def loss_reason(self) -> str:
         """Return the reason for quorum loss."""
         disk, config = self.disk, self._context.config
         if disk is None:
@@ -117,7 +117,7 @@ class QuorumState:
             first=context.leader.here,
         )
         self._seeking = _NOT_SEEKING
-        self.access.disk_trouble = None
+        self.access.disk_problem = None
 
     def apply_settings(self, quorum: Quorum) -> None:
         """Adopt changed settings of the current quorum."""
@@ -168,7 +168,7 @@ class QuorumState:
         """Log the result of a disk check, or that a replaced disk was rewritten."""
         context = self._context
         if isinstance(event, DiskChecked):
-            if change := self.access.record_disk_check(event.trouble, context.name):
+            if change := self.access.record_disk_check(event.problem, context.name):
                 context.log(*change)
             return
         text = f"The quorum disk was replaced or restored while {context.name} owned it, and has been rewritten"
@@ -208,7 +208,7 @@ class QuorumState:
         in_use = config is not None and config.witness.configured and context.node in config.nodes
         witness = config.witness if config is not None and in_use else None
         if (witness and (witness.path, witness.token)) != (watched and (watched.path, watched.token)):
-            self._watched_witness, self.witness_trouble = witness, None
+            self._watched_witness, self.witness_problem = witness, None
             context.actions.append(WatchWitness(witness=witness))
         query = self.witness.next_query(
             config if witness is not None else None,
@@ -228,10 +228,10 @@ class QuorumState:
 
     def witness_checked(self, trouble: str) -> None:
         """Log that the witness has become unreachable or reachable again."""
-        if trouble == self.witness_trouble or self._watched_witness is None:
+        if trouble == self.witness_problem or self._watched_witness is None:
             return
         context, path = self._context, self._watched_witness.path
-        before, self.witness_trouble = self.witness_trouble, trouble
+        before, self.witness_problem = self.witness_problem, trouble
         if trouble:
             message = f"{context.name} cannot use the witness {path}: {trouble}."
             context.log("witness.lost", message, 1562, Severity.WARNING)
@@ -242,6 +242,6 @@ class QuorumState:
         """Propose a change in this node's access to the quorum disk or the witness."""
         context = self._context
         if not context.proposals.is_busy("quorum access"):
-            update = self.access.to_report(config, self.witness_trouble, context.now_ms)
+            update = self.access.to_report(config, self.witness_problem, context.now_ms)
             if update is not None:
                 context.propose("quorum access", update)

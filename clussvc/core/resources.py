@@ -17,11 +17,11 @@ from clussvc.model.config import Config
 from clussvc.model.ids import RequestId
 from clussvc.model.monitor_messages import (
     BringOnline,
-    CommandRefused,
     CrashCleanupFinished,
     DeadmanFired,
     EventReported,
     EverythingTerminated,
+    MonitorCommandRefused,
     MonitorDied,
     MonitorStarted,
     PropertyChanged,
@@ -117,7 +117,7 @@ class LocalResources:
             if self._context.phase is NodePhase.MEMBER:
                 self._context.actions += self.monitors.notify_network_healed()
 
-    def why_deadman_expired(self) -> str:
+    def deadman_expiry_reason(self) -> str:
         """Return the reason to release if the core was too late to renew a monitor's deadman, else an empty string.
 
         That monitor has terminated everything. Its report may still be queued, so the core must not wait for it.
@@ -148,13 +148,13 @@ class LocalResources:
                 self._monitor_died(name, report)
             case DeadmanFired():
                 return self._deadman_fired(name)
-            case CommandRefused(ending=True) if context.admission.active:
+            case MonitorCommandRefused(ending=True) if context.admission.active:
                 # The deadman's own report follows only after everything is terminated.
                 return self._deadman_fired(name)
             case ResourceReported():
                 self.groups.handle_report(report, context.now_ms)
                 self.report_due = True
-            case CommandRefused():
+            case MonitorCommandRefused():
                 self.groups.handle_refusal(report, context.now_ms)
                 self.report_due = True
             case PropertyChanged():
@@ -186,7 +186,7 @@ class LocalResources:
             return
         if report.left:
             left = ", ".join(map(str, report.left))
-            context.actions.append(FenceSelf(why=f"these resources could not be terminated: {left}"))
+            context.actions.append(FenceSelf(reason=f"these resources could not be terminated: {left}"))
             # Termination is retried. Until it succeeds, none of this monitor's resources counts as stopped (rule R1).
             return
         if self.monitors.take_crash_flag(name) and context.admission.active:
@@ -205,9 +205,9 @@ class LocalResources:
         if death is None:
             return
         if context.admission.active:
-            self.groups.monitor_died(name, death.why, context.now_ms)
+            self.groups.monitor_died(name, death.reason, context.now_ms)
             self.report_due = True
-        message = f"{death.why[0].upper()}{death.why[1:]}; starting a new one."
+        message = f"{death.reason[0].upper()}{death.reason[1:]}; starting a new one."
         context.log("monitor.died", message, 1146, Severity.ERROR)
         harm = (
             "blocked all other resources in the default one"
@@ -253,8 +253,8 @@ class LocalResources:
             self.report_due = True
             started = (each.resource for each in wanted.commands if isinstance(each, BringOnline))
             self._notices.starting(started, config)
-        if wanted.proven:
-            self._notices.proven(wanted.proven)
+        if wanted.stable:
+            self._notices.report_stable(wanted.stable)
         for failover in wanted.failovers:
             context.propose(
                 f"failover {failover.group} {failover.epoch} {failover.resource}",

@@ -53,7 +53,7 @@ class StopSequence:
             self._leave_cluster()
         elif context.now_ms >= (admission.until_ms or 0):
             if monitors.may_run:
-                context.actions.append(FenceSelf(why="resources were not terminated while the service stopped"))
+                context.actions.append(FenceSelf(reason="resources were not terminated while the service stopped"))
             self.finish("some resources could not be terminated")
 
     def finish(self, why: str) -> None:
@@ -62,7 +62,7 @@ class StopSequence:
         disk = self._quorum.disk
         if disk is not None and disk.owns and self._resources.holds_nothing:
             self._quorum.release_disk()
-        self._context.actions.append(StopService(why=why))
+        self._context.actions.append(StopService(reason=why))
 
     def _hand_over(self, member: Node) -> None:
         context = self._context

@@ -16,7 +16,7 @@ from clussvc.global_update.updates import (
     ReportNodeFault,
     ReportReloadFailure,
     ReportResourceEvent,
-    ResourcesProven,
+    ResourcesStable,
     SetResourceWarning,
 )
 from clussvc.model.config import Config
@@ -33,11 +33,11 @@ from clussvc.model.security.redaction import without_secrets
 
 QUEUE_MAX: Final = 1_000
 """Further notices are dropped; the service log has their text."""
-PROVEN_PER_ENTRY_MAX: Final = 500
+STABLE_PER_ENTRY_MAX: Final = 500
 VALUES_LENGTH_MAX: Final = 100_000
 """The combined length of rejected and last good values that is certain to fit into one log entry."""
 
-NoticeUpdate = SetResourceWarning | ReportResourceEvent | ReportReloadFailure | ResourcesProven
+NoticeUpdate = SetResourceWarning | ReportResourceEvent | ReportReloadFailure | ResourcesStable
 
 
 class NoticeQueue:
@@ -93,13 +93,13 @@ class NoticeQueue:
                 self._warned.discard(each)
                 self._waiting.append(SetResourceWarning(resource=each, node=self._node, key="", text=""))
 
-    def proven(self, changes: Mapping[ResourceId, int]) -> None:
+    def report_stable(self, changes: Mapping[ResourceId, int]) -> None:
         """Queue a report that resources have run with new values, merging reports into as few entries as possible."""
         last = self._waiting[-1] if len(self._waiting) > 1 else None
-        if isinstance(last, ResourcesProven) and len(last.changes) < PROVEN_PER_ENTRY_MAX:
-            self._waiting[-1] = ResourcesProven(changes={**last.changes, **changes})
+        if isinstance(last, ResourcesStable) and len(last.changes) < STABLE_PER_ENTRY_MAX:
+            self._waiting[-1] = ResourcesStable(changes={**last.changes, **changes})
         else:
-            self._waiting.append(ResourcesProven(changes=changes))
+            self._waiting.append(ResourcesStable(changes=changes))
 
     def settled(self, request: RequestId) -> None:
         """Handle the acceptance or refusal of a request."""

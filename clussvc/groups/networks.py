@@ -11,11 +11,11 @@ import ipaddress
 from collections.abc import Iterable
 
 from clussvc.membership.connectivity import (
+    failure_reason,
     interface_states,
     no_problems_reported,
     reported_interface,
     subnets,
-    why_failed,
 )
 from clussvc.model.config import Config, Network, Resource
 from clussvc.model.ids import NodeId
@@ -84,7 +84,7 @@ def failed_network_nodes(config: Config, resources: Iterable[Resource]) -> dict[
     for network in _needed(config, resources):
         for node, state in interface_states(config, network).items():
             if state is InterfaceState.FAILED:
-                why = why_failed(config, network, node)
+                why = failure_reason(config, network, node)
                 found.setdefault(node, f"{config.node_name(node)} has lost {network.name} ({why})")
     return found
 

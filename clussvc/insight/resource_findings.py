@@ -21,7 +21,7 @@ def property_findings(config: Config, groups: Collection[GroupId] = ()) -> Itera
         owners += [config, *config.nodes.values(), *config.all_networks]
     for owner in owners:
         for mistake in mistakes_of(config, owner):
-            text = f"Property {mistake.name} of {kind_of(owner)} {owner.name}: {mistake.why}."
+            text = f"Property {mistake.name} of {kind_of(owner)} {owner.name}: {mistake.reason}."
             whose = "" if owner is config else f' {kind_of(owner)} "{owner.name}"'
             remedy = f"Correct it, or remove it: cluster{whose} /priv:{mistake.name} /usedefault"
             private = mistake.name.casefold() in map(str.casefold, owner.private)

@@ -175,7 +175,7 @@ class Admission:
 
     # --- releasing resources (rules R2 to R4) -------------------------------------------------------------------------
 
-    def why_membership_ended(self, member: Node | None) -> str:
+    def membership_end_reason(self, member: Node | None) -> str:
         """Return why the configuration ends this node's membership, or an empty string if it does not."""
         if self.phase is not NodePhase.MEMBER:
             return ""

@@ -50,7 +50,7 @@ class LinkStatus:
     prefix: int = 0
     """Prefix length of the subnet; 0 if unknown."""
     adapter: str = ""
-    trouble: str = ""
+    problem: str = ""
 
 
 def interface_states(config: Config, network: Network) -> dict[NodeId, InterfaceState]:
@@ -103,7 +103,7 @@ def no_problems_reported(config: Config) -> bool:
     return not any(each.trouble or each.silent for node in config.nodes.values() for each in node.interfaces)
 
 
-def why_failed(config: Config, network: Network, node: NodeId) -> str:
+def failure_reason(config: Config, network: Network, node: NodeId) -> str:
     """Return why an interface has failed, as a clause."""
     member = config.nodes[node]
     trouble = reported_interface(member, network.position).trouble
@@ -183,8 +183,8 @@ def own_view(
                 address=address,
                 prefix=link.prefix,
                 adapter=link.adapter,
-                trouble=link.trouble,
-                silent=tuple(silent) if position in internal and not link.trouble else (),
+                trouble=link.problem,
+                silent=tuple(silent) if position in internal and not link.problem else (),
             )
         )
     return tuple(view)
@@ -204,7 +204,7 @@ def working_client_networks(config: Config, node: NodeId, links: Mapping[int, Li
     count = 0
     for network in config.all_networks:
         if network.client and network.position < len(member.addresses):
-            trouble = links[network.position].trouble if network.position in links else ""
+            trouble = links[network.position].problem if network.position in links else ""
             failed = not trouble and interface_states(config, network)[node] is InterfaceState.FAILED
             count += not trouble and not (failed and not reported_interface(member, network.position).trouble)
     return count

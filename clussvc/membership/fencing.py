@@ -32,7 +32,7 @@ from dataclasses import dataclass, field
 from clussvc.global_update.updates import FencingFailed, NodeDown, NodeFenced
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.regroup import RESTART_GRACE_MS, proven_silence_ms, requests_readmission, waiting_ms
+from clussvc.membership.regroup import RESTART_GRACE_MS, requests_readmission, required_silence_ms, waiting_ms
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.states import NodePhase
@@ -54,7 +54,7 @@ LEVEL_RUNS_MAX = RUNS_MAX + 2
 IN_FLIGHT_MS = 200
 """How long after a power-off a heartbeat that was already in flight may still arrive."""
 
-WHY_LENGTH_MAX = 1_000
+REASON_LENGTH_MAX = 1_000
 """Maximum length of a reason in the replicated log."""
 
 
@@ -64,7 +64,7 @@ class FenceOrder:
 
     ticket: int
     devices: tuple[FenceDevice, ...]
-    why: str
+    reason: str
 
 
 def fence_levels(config: Config, node: NodeId) -> list[tuple[FenceDevice, ...]]:
@@ -82,7 +82,7 @@ class _Attempt:
     """Progress of fencing one incarnation of a node."""
 
     incarnation: int
-    why: str
+    reason: str
     tried: list[FenceDeviceId] = field(default_factory=list)
     ticket: int | None = None
     """Ticket of the order in progress."""
@@ -135,10 +135,10 @@ class FenceCoordinator:
             self._track_releasing(member, table, now_ms)
             attempt = self._attempts.get(member.id)
             if attempt is None:
-                why = self._why_fence(config, table, member, now_ms, silence=node == coordinator)
+                why = self._fence_reason(config, table, member, now_ms, silence=node == coordinator)
                 if not why or not config.fence_devices_of(member.id):
                     continue
-                attempt = self._attempts[member.id] = _Attempt(incarnation=member.incarnation, why=why)
+                attempt = self._attempts[member.id] = _Attempt(incarnation=member.incarnation, reason=why)
             order = self._next_order(config, table, member, attempt, now_ms)
             if order is not None:
                 orders.append(order)
@@ -179,7 +179,7 @@ class FenceCoordinator:
             if member is None:
                 continue
             if attempt.off_ms is not None and self._silent(table, member, config.timing.lease_ms, now_ms):
-                because = f"fence device {attempt.device} powered it off because {attempt.why}"
+                because = f"fence device {attempt.device} powered it off because {attempt.reason}"
                 found.append(NodeFenced(node=node, incarnation=attempt.incarnation, because=because))
             if attempt.reported_failure and attempt.reported_failure != member.fence_failure:
                 found.append(
@@ -203,13 +203,13 @@ class FenceCoordinator:
         if self._releasing.get(member.id, (None, 0))[0] != run:
             self._releasing[member.id] = run, now_ms
 
-    def _why_fence(
+    def _fence_reason(
         self, config: Config, table: HeartbeatTable, member: Node, now_ms: int, *, silence: bool = True
     ) -> str:
         """Return why the node should be fenced, or an empty string. ``silence`` allows silence as a reason."""
         timing = config.timing
         limit_ms = timing.lease_ms + 1 + timing.lease_ms * timing.drift_ppm // 1_000_000
-        silence_ms = proven_silence_ms(config, table, member, self._failure_quorum, now_ms)
+        silence_ms = required_silence_ms(config, table, member, self._failure_quorum, now_ms)
         if silence and silence_ms >= limit_ms:
             who = "the owner of the quorum disk" if config.quorum.on_disk else "a majority of the voters"
             return f"{who} had received no heartbeat from it for {silence_ms} ms"
@@ -229,7 +229,7 @@ class FenceCoordinator:
         self, config: Config, table: HeartbeatTable, member: Node, attempt: _Attempt, now_ms: int
     ) -> FenceOrder | None:
         """Return the order for the next level, if one is due."""
-        if attempt.off_ms is not None and self._heard_after(table, member, attempt.off_ms):
+        if attempt.off_ms is not None and self._heartbeat_after(table, member, attempt.off_ms):
             # The device reports false results, or powers off another machine.
             attempt.failures.append(
                 f"{attempt.device}: it reported {member.name} as off, but {member.name} is still sending heartbeats"
@@ -240,18 +240,18 @@ class FenceCoordinator:
         if attempt.retry_ms is not None:
             if now_ms < attempt.retry_ms:
                 return None
-            if not (why := self._why_fence(config, table, member, now_ms)):
+            if not (why := self._fence_reason(config, table, member, now_ms)):
                 # The node has recovered on its own.
                 del self._attempts[member.id]
                 return None
-            attempt.retry_ms, attempt.why = None, why
+            attempt.retry_ms, attempt.reason = None, why
             attempt.tried.clear()
             attempt.failures.clear()
         levels = fence_levels(config, member.id)
         left = [level for level in levels if any(device.id not in attempt.tried for device in level)]
         if not left:
             failures = "; ".join(attempt.failures) or "it no longer has a fence device"
-            attempt.reported_failure = failures[:WHY_LENGTH_MAX]
+            attempt.reported_failure = failures[:REASON_LENGTH_MAX]
             attempt.retry_ms = now_ms + RETRY_MS
             return None
         self._ticket += 1
@@ -261,10 +261,10 @@ class FenceCoordinator:
         slowest = max(level, key=lambda device: device.timeout_ms)
         limit_ms = (RUNS_MAX if len(level) == 1 else LEVEL_RUNS_MAX) * slowest.timeout_ms
         self._in_progress[self._ticket] = slowest, now_ms + limit_ms, config.timing.lease_ms
-        return FenceOrder(ticket=self._ticket, devices=level, why=attempt.why)
+        return FenceOrder(ticket=self._ticket, devices=level, reason=attempt.reason)
 
     @staticmethod
-    def _heard_after(table: HeartbeatTable, member: Node, off_ms: int) -> bool:
+    def _heartbeat_after(table: HeartbeatTable, member: Node, off_ms: int) -> bool:
         """Return whether a heartbeat of this boot arrived well after the node was reported off."""
         heartbeat, quiet_from_ms = table.last(member.id), table.quiet_from_ms(member.id)
         if heartbeat is None or quiet_from_ms is None or heartbeat.boot > member.boot:

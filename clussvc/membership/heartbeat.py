@@ -115,7 +115,7 @@ class _Peer:
     """State of one peer. ``quiet_from_ms`` is the start of its current silence."""
 
     quiet_from_ms: int
-    ever_heard: bool = False
+    ever_received: bool = False
     boot: int = 0
     boot_from_ms: int = 0
     """When the first heartbeat of this boot arrived."""
@@ -185,7 +185,7 @@ class HeartbeatTable:
         if heartbeat.boot != peer.boot:
             peer.boot_from_ms = heard.received_ms
         peer.boot, peer.seq = heartbeat.boot, heartbeat.seq
-        peer.ever_heard = True
+        peer.ever_received = True
         peer.quiet_from_ms = max(peer.quiet_from_ms, heard.received_ms)
         peer.last = heartbeat
         self._extend_lease(peer, heard)
@@ -234,19 +234,19 @@ class HeartbeatTable:
     def silent_ms(self, node: NodeId, now_ms: int) -> int | None:
         """Return how long a peer has been silent, or None if this process has never received its heartbeat."""
         peer = self._peers.get(node)
-        return now_ms - peer.quiet_from_ms if peer and peer.ever_heard else None
+        return now_ms - peer.quiet_from_ms if peer and peer.ever_received else None
 
     def quiet_from_ms(self, node: NodeId) -> int | None:
         """Return when a peer's current silence began, or None if this process has never received its heartbeat."""
         peer = self._peers.get(node)
-        return peer.quiet_from_ms if peer and peer.ever_heard else None
+        return peer.quiet_from_ms if peer and peer.ever_received else None
 
-    def boot_heard_ms(self, node: NodeId, now_ms: int) -> int | None:
+    def boot_received_ms(self, node: NodeId, now_ms: int) -> int | None:
         """Return the time since the first heartbeat of a peer's current boot, or None if there has been no
         heartbeat.
         """
         peer = self._peers.get(node)
-        return now_ms - peer.boot_from_ms if peer and peer.ever_heard else None
+        return now_ms - peer.boot_from_ms if peer and peer.ever_received else None
 
     def lease_until_ms(self, node: NodeId) -> int:
         """Return the expiry of the lease from a peer, or -1 if there never was one."""
@@ -337,7 +337,7 @@ class HeartbeatTable:
             if voter == self._node:
                 peer = self._peers.get(node)
                 if peer is not None:
-                    yield peer.quiet_from_ms + (0 if peer.ever_heard else newborn_grace_ms), now_ms
+                    yield peer.quiet_from_ms + (0 if peer.ever_received else newborn_grace_ms), now_ms
                 continue
             reporter = self._peers.get(voter)
             if reporter and reporter.silences and node in reporter.silences:

@@ -30,7 +30,7 @@ class InterfaceReporter:
     def __init__(self, node: NodeId) -> None:
         self._node = node
         self._links: dict[int, LinkStatus] = {}
-        self._heard: Collection[tuple[NodeId, int]] = frozenset()
+        self._reachable: Collection[tuple[NodeId, int]] = frozenset()
         self._watched = False
         """False until the first observation. Nothing is reported before then."""
         self._since_ms: int | None = None
@@ -39,7 +39,7 @@ class InterfaceReporter:
 
     def update(self, links: dict[int, LinkStatus], heard: Collection[tuple[NodeId, int]]) -> None:
         """Record the link states and whose heartbeats recently arrived at which address."""
-        self._links, self._heard, self._watched = links, heard, True
+        self._links, self._reachable, self._watched = links, heard, True
         self._next_ms = 0
 
     def pending_report(
@@ -50,7 +50,7 @@ class InterfaceReporter:
             return None
         self._next_ms = now_ms + CHECK_INTERVAL_MS
         reported = config.nodes[self._node].interfaces
-        view = own_view(config, self._node, links=self._links, heard=self._heard, recently_heard=lately())
+        view = own_view(config, self._node, links=self._links, heard=self._reachable, recently_heard=lately())
         if view == reported:
             self._since_ms = None
             return None

@@ -17,7 +17,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from clussvc.membership.heartbeat import Heartbeat, HeartbeatTable
-from clussvc.membership.node_health import HealthProbe
+from clussvc.membership.node_health import NodeProbeResult
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import Timing
@@ -63,7 +63,7 @@ def diagnose_peer(
     me: NodeId,
     my_name: str,
     table: HeartbeatTable,
-    probe: HealthProbe,
+    probe: NodeProbeResult,
     timing: Timing,
     now_ms: int,
 ) -> LinkProblem | None:
@@ -129,7 +129,9 @@ def _receives_from(heartbeat: Heartbeat, node: NodeId, timing: Timing) -> bool:
     return all(each.node != node or each.silent_ms <= timeout_ms for each in heartbeat.reports)
 
 
-def diagnose_self(me: NodeLabel, fault: HealthFault, probe: HealthProbe, leader: NodeId | None) -> LinkProblem | None:
+def diagnose_self(
+    me: NodeLabel, fault: HealthFault, probe: NodeProbeResult, leader: NodeId | None
+) -> LinkProblem | None:
     """Describe this node's own fault, with the remedy if one is known."""
     if fault is HealthFault.NONE:
         return None
@@ -163,7 +165,7 @@ class LinkDiagnosis:
         me: NodeId,
         own: LinkProblem | None,
         table: HeartbeatTable,
-        probe: HealthProbe,
+        probe: NodeProbeResult,
         timing: Timing,
         now_ms: int,
     ) -> None:
@@ -222,7 +224,13 @@ class LogLag:
 
 
 def unhealthy_nodes(
-    config: Config, node: NodeId, table: HeartbeatTable, probe: HealthProbe, lag: LogLag, own: HealthFault, now_ms: int
+    config: Config,
+    node: NodeId,
+    table: HeartbeatTable,
+    probe: NodeProbeResult,
+    lag: LogLag,
+    own: HealthFault,
+    now_ms: int,
 ) -> Mapping[NodeId, str]:
     """Return the nodes that the coordinator, ``node``, sees as unable to take groups, each with the reason.
 

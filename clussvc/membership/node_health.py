@@ -72,7 +72,7 @@ def withdraw_after_ms(timing: Timing) -> int:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class HealthProbe:
+class NodeProbeResult:
     """Result of probing this node's data directory and its connections to peers."""
 
     unwritable: str = ""
@@ -88,7 +88,7 @@ class LogContact:
     """The current state of this node's replicated log."""
 
     leader: NodeId | None
-    leads: bool
+    is_leader: bool
     index: int
     """The newest entry that this node has applied."""
 
@@ -108,9 +108,9 @@ class SurvivorQuorum:
 class NodeHealth:
     """Health state of one node. Times are on the node's own clock."""
 
-    def __init__(self, node: NodeId, probe: HealthProbe | None = None) -> None:
+    def __init__(self, node: NodeId, probe: NodeProbeResult | None = None) -> None:
         self._node = node
-        self.probe = probe or HealthProbe()
+        self.probe = probe or NodeProbeResult()
         self._fault = HealthFault.NONE
         self._faulty_from_ms: int | None = None
         self._withdrawn_from_ms: int | None = None
@@ -154,7 +154,7 @@ class NodeHealth:
         self._set_fault(fault, now_ms)
 
     def _track_leader(self, contact: LogContact, table: HeartbeatTable, now_ms: int) -> None:
-        leader = self._node if contact.leads else contact.leader
+        leader = self._node if contact.is_leader else contact.leader
         heartbeat = table.last(leader) if leader is not None else None
         known = heartbeat.index if heartbeat is not None else 0
         if leader != self._leader:
@@ -165,7 +165,7 @@ class NodeHealth:
     def _diagnose(self, contact: LogContact, now_ms: int) -> HealthFault:
         if self.probe.unwritable:
             return HealthFault.STUCK if self.probe.stuck else HealthFault.UNWRITABLE
-        if contact.leads or contact.leader is None:
+        if contact.is_leader or contact.leader is None:
             return HealthFault.NONE
         if contact.leader in self.probe.unreachable:
             return HealthFault.MUTE

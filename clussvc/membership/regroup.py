@@ -41,7 +41,7 @@ def declare_down(
     """
     found = []
     for member in config.nodes.values():
-        if member.up and member.id != node and (because := _why_down(config, table, member, failure_quorum, now_ms)):
+        if member.up and member.id != node and (because := _down_reason(config, table, member, failure_quorum, now_ms)):
             found.append(
                 NodeDown(
                     node=member.id,
@@ -53,14 +53,16 @@ def declare_down(
     return tuple(found)
 
 
-def _why_down(config: Config, table: HeartbeatTable, member: Node, failure_quorum: FailureQuorum, now_ms: int) -> str:
+def _down_reason(
+    config: Config, table: HeartbeatTable, member: Node, failure_quorum: FailureQuorum, now_ms: int
+) -> str:
     """Return the proof that the node's incarnation has ended and runs nothing, or an empty string."""
     if last_will_received(table, member):
         return f"the service on {member.name} exited, and its resource monitors have terminated all resources"
     if withdrawal_received(table, member):
         return "it has stopped all its resources"
     needed_ms = silence_needed_ms(config, table, member) + SELF_FENCE_MS
-    silence_ms = proven_silence_ms(config, table, member, failure_quorum, now_ms)
+    silence_ms = required_silence_ms(config, table, member, failure_quorum, now_ms)
     released_ms = failure_quorum.not_before_ms(member.id, silence_ms=needed_ms, lease_ms=config.timing.lease_ms)
     proven = silence_ms >= needed_ms and now_ms >= released_ms
     if proven and not (config.fencing_required and config.fence_devices_of(member.id)):
@@ -74,7 +76,7 @@ def _why_down(config: Config, table: HeartbeatTable, member: Node, failure_quoru
     return ""
 
 
-def proven_silence_ms(
+def required_silence_ms(
     config: Config, table: HeartbeatTable, member: Node, failure_quorum: FailureQuorum, now_ms: int
 ) -> int:
     """Return how long the node has been silent at the failure quorum.
@@ -117,7 +119,7 @@ def settled(config: Config, table: HeartbeatTable, *, node: NodeId, announced_ve
     return tuple(found)
 
 
-def why_level_cannot_rise(config: Config, table: HeartbeatTable, level: int, *, node: NodeId, now_ms: int) -> str:
+def level_blocker(config: Config, table: HeartbeatTable, level: int, *, node: NodeId, now_ms: int) -> str:
     """Return why the functional level cannot be raised to ``level`` now, or an empty string.
 
     Every node must be reachable and support the level. A node that cannot read a log entry cannot continue, and the
@@ -197,7 +199,7 @@ def _stuck_ms(config: Config, table: HeartbeatTable, member: Node, now_ms: int) 
 
 def waiting_ms(table: HeartbeatTable, member: Node, now_ms: int) -> int:
     """Return how long a restarted service has sent heartbeats without requesting admission, or 0."""
-    heartbeat, heard_ms = table.last(member.id), table.boot_heard_ms(member.id, now_ms)
+    heartbeat, heard_ms = table.last(member.id), table.boot_received_ms(member.id, now_ms)
     if heartbeat is None or heard_ms is None or heartbeat.boot <= member.boot:
         return 0
     waits = heartbeat.phase in (NodePhase.STARTING, NodePhase.ASKING) and heartbeat.attempt == 0

@@ -23,7 +23,7 @@ class RoundTrips:
     def __init__(self, node: NodeId) -> None:
         self._node = node
         self._samples: dict[NodeId, deque[int]] = {}
-        self._heard_ms: dict[NodeId, int] = {}
+        self._received_ms: dict[NodeId, int] = {}
 
     def record(self, heard: ReceivedHeartbeat) -> None:
         """Take a sample from a heartbeat's acknowledgement, minus the time for which the sender held it."""
@@ -33,10 +33,10 @@ class RoundTrips:
         sender = heard.heartbeat.sender
         samples = self._samples.setdefault(sender, deque(maxlen=SAMPLES))
         samples.append(max(0, heard.received_ms - heard.acknowledged_ms - held_ms))
-        self._heard_ms[sender] = heard.received_ms
+        self._received_ms[sender] = heard.received_ms
 
     def medians_ms(self, now_ms: int) -> dict[NodeId, int]:
         """Return the median round-trip time to each recently reachable node."""
-        recent = [node for node, heard_ms in self._heard_ms.copy().items() if now_ms - heard_ms <= VALID_MS]
+        recent = [node for node, heard_ms in self._received_ms.copy().items() if now_ms - heard_ms <= VALID_MS]
         ordered = {node: sorted(self._samples[node].copy()) for node in recent}
         return {node: samples[len(samples) // 2] for node, samples in ordered.items()}

@@ -79,7 +79,7 @@ def _own(data: MetricsInput) -> Iterator[Metric]:
     yield build.gauge(
         "quorum_lease_seconds", "How long the node may keep acting without further heartbeats.", "", [(lease_s,)]
     )
-    problem = view.disk_trouble if data.config.quorum.on_disk else view.witness_trouble
+    problem = view.disk_problem if data.config.quorum.on_disk else view.witness_problem
     usable = [] if problem is None else [(not problem,)]
     yield build.gauge("quorum_device_usable", "Whether the node can use the quorum disk or the witness.", "", usable)
     yield build.gauge(

@@ -272,7 +272,7 @@ class ResourceReported:
 
 @tagged("CommandRefused")
 @dataclass(frozen=True, slots=True, kw_only=True)
-class CommandRefused:
+class MonitorCommandRefused:
     """A command had an outdated epoch, named a resource that is not open, or came too late.
 
     ``ending`` means that the monitor has terminated everything by itself or is about to. DeadmanFired follows.
@@ -430,7 +430,7 @@ class MonitorDied:
 MonitorReport = (
     MonitorStarted
     | ResourceReported
-    | CommandRefused
+    | MonitorCommandRefused
     | EverythingTerminated
     | CrashCleanupFinished
     | DeadmanFired

@@ -77,7 +77,7 @@ class PropertyDef:
 class BadValue:
     """Why a value is invalid, as a clause that ends a sentence."""
 
-    why: str
+    reason: str
 
 
 def _flag(
@@ -452,21 +452,21 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
         if values == "":
             return ()
         if not isinstance(values, tuple) or not all(isinstance(item, str) for item in values):
-            return BadValue(why=f"{value!r} is not a list of texts")
+            return BadValue(reason=f"{value!r} is not a list of texts")
         return values if _bytes_of(values) <= PROPERTY_BYTES_MAX else _too_long()
     if not isinstance(value, str):
-        return BadValue(why=f"{value!r} is not a text")
+        return BadValue(reason=f"{value!r} is not a text")
     if _bytes_of(value) > PROPERTY_BYTES_MAX:
         return _too_long()
     if definition.form == "profile":
         timing = PROFILES.get(value.lower())
-        return timing if timing else BadValue(why=f"{value!r} is none of {', '.join(PROFILES)}")
+        return timing if timing else BadValue(reason=f"{value!r} is none of {', '.join(PROFILES)}")
     if definition.choices:
         chosen = value.strip().lower()
         return (
             chosen
             if chosen in definition.choices
-            else BadValue(why=f"{value!r} is none of {', '.join(definition.choices)}")
+            else BadValue(reason=f"{value!r} is none of {', '.join(definition.choices)}")
         )
     return value
 
@@ -474,19 +474,19 @@ def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadV
 def _convert_number(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadValue:
     number = as_number(value)
     if number is None:
-        return BadValue(why=f"{value!r} is not a number such as 10 or 0xa")
+        return BadValue(reason=f"{value!r} is not a number such as 10 or 0xa")
     if not -(2**31) <= number <= DWORD_MAX:
-        return BadValue(why=f"{number} does not fit into 32 bits")
+        return BadValue(reason=f"{number} does not fit into 32 bits")
     if definition.form == "signed":
         number = number - 2**32 if number >= 2**31 else number
     elif number < -1:
-        return BadValue(why=f"{number} is outside {_range_of(definition)}")
+        return BadValue(reason=f"{number} is outside {_range_of(definition)}")
     else:
         number %= 2**32
     if definition.form == "optional" and number == DWORD_MAX:
         return None
     if not definition.minimum <= number <= definition.maximum and number not in definition.also:
-        return BadValue(why=f"{number} is outside {_range_of(definition)}")
+        return BadValue(reason=f"{number} is outside {_range_of(definition)}")
     return bool(number) if definition.form == "flag" else number
 
 
@@ -507,7 +507,7 @@ def _range_of(definition: PropertyDef) -> str:
 
 
 def _too_long() -> BadValue:
-    return BadValue(why=f"the value is longer than {PROPERTY_BYTES_MAX} bytes")
+    return BadValue(reason=f"the value is longer than {PROPERTY_BYTES_MAX} bytes")
 
 
 def _bytes_of(value: PropertyValue) -> int:
@@ -568,7 +568,7 @@ def common_changes(
             return read_only_property(owner, known.name)
         stored = convert(known, known.default if value is None else value)
         if isinstance(stored, BadValue):
-            return bad_property(owner, known.name, stored.why)
+            return bad_property(owner, known.name, stored.reason)
         changes[known.attribute] = stored
     return changes
 
@@ -603,7 +603,7 @@ def _private_problem(name: str, value: PropertyValue) -> str | None:
     if isinstance(value, int) and not -(2**31) <= value <= ULONG_MAX:
         return f"{value} does not fit into 64 bits"
     if _bytes_of(value) > PROPERTY_BYTES_MAX:
-        return _too_long().why
+        return _too_long().reason
     return None
 
 

@@ -17,7 +17,7 @@ class PeerView:
     """The time since its last heartbeat arrived; None if none has arrived since this service started."""
     lease_ms: int
     """The remaining time of the lease that it granted to this node; 0 if there is none."""
-    trouble: str = ""
+    problem: str = ""
     """A sentence on why the peer cannot act or is unreachable, as far as this node can tell."""
 
 
@@ -57,11 +57,11 @@ class LiveView:
     index: int
     peers: Mapping[NodeId, PeerView] = field(default_factory=dict)
     resources: Mapping[ResourceId, LocalResourceView] = field(default_factory=dict)
-    witness_trouble: str | None = None
+    witness_problem: str | None = None
     """Why this node cannot reach the witness. Empty if it can; None if there is no witness or it was not
     checked yet.
     """
-    disk_trouble: str | None = None
+    disk_problem: str | None = None
     """Like ``witness_trouble``, for the quorum disk."""
     trials: Mapping[NodeId, NodeUptime] = field(default_factory=dict)
     """The uptime of each up node."""

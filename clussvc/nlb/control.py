@@ -57,7 +57,7 @@ class ControlStatus(Enum):
 
 
 @unique
-class HostWish(Enum):
+class HostAdminState(Enum):
     """The desired state of a host. The values are the keywords of ``HostStates``."""
 
     STARTED = "start"
@@ -69,7 +69,7 @@ class HostWish(Enum):
 
 
 @unique
-class RuleWish(Enum):
+class RuleAdminState(Enum):
     """The desired state of a port rule on a host."""
 
     ENABLED = "enable"
@@ -82,43 +82,43 @@ RULE_COMMANDS = ("enable", "disable", "drain")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Wishes:
+class AdminState:
     """The desired state of one host and its port rules."""
 
-    host: HostWish = HostWish.STARTED
-    rules: Mapping[str, RuleWish] = field(default_factory=dict)
+    host: HostAdminState = HostAdminState.STARTED
+    rules: Mapping[str, RuleAdminState] = field(default_factory=dict)
     """Rule states by rule title. Enabled rules are left out."""
 
-    def of(self, rule: PortRule) -> RuleWish:
+    def of(self, rule: PortRule) -> RuleAdminState:
         """Return the desired state of one rule."""
-        return self.rules.get(rule.title, RuleWish.ENABLED)
+        return self.rules.get(rule.title, RuleAdminState.ENABLED)
 
 
-WISHES_LINES_MAX = 32 * 34
+HOST_STATES_LINES_MAX = 32 * 34
 """Room for one line for each host and each of its rules, and for lines about names that no longer exist."""
 
 
-def parse_wishes(texts: Iterable[str]) -> tuple[dict[str, Wishes], tuple[str, ...]]:
+def parse_admin_states(texts: Iterable[str]) -> tuple[dict[str, AdminState], tuple[str, ...]]:
     """Parse ``HostStates``. Return the desired states by node name (case preserved), and all problems found."""
-    wishes: dict[str, Wishes] = {}
+    wishes: dict[str, AdminState] = {}
     problems = []
     for number, text in enumerate(texts):
-        if number >= WISHES_LINES_MAX:
-            problems.append(f"There are more than {WISHES_LINES_MAX} lines in HostStates; remove some.")
+        if number >= HOST_STATES_LINES_MAX:
+            problems.append(f"There are more than {HOST_STATES_LINES_MAX} lines in HostStates; remove some.")
             break
         try:
             words = shlex.split(text)
         except ValueError:
             words = []
-        host = _word(HostWish, words[1]) if len(words) == 2 else None
-        rule = _word(RuleWish, words[1]) if len(words) == 3 else None
+        host = _parse_keyword(HostAdminState, words[1]) if len(words) == 2 else None
+        rule = _parse_keyword(RuleAdminState, words[1]) if len(words) == 3 else None
         if host is None and rule is None:
             problems.append(
                 f"{text!r} is not the state of a host; write 'NODE {{start|stop|drainstop|suspend}}' or"
                 " 'NODE {enable|disable|drain} \"RULE\"', such as 'NODE1 drain \"All 80-80 TCP\"'."
             )
             continue
-        former = wishes.get(words[0], Wishes())
+        former = wishes.get(words[0], AdminState())
         if host is not None:
             wishes[words[0]] = replace(former, host=host)
         elif rule is not None:
@@ -126,7 +126,7 @@ def parse_wishes(texts: Iterable[str]) -> tuple[dict[str, Wishes], tuple[str, ..
     return wishes, tuple(problems)
 
 
-def wishes_texts(wishes: Mapping[str, Wishes]) -> tuple[str, ...]:
+def format_admin_states(wishes: Mapping[str, AdminState]) -> tuple[str, ...]:
     """Format desired states as ``HostStates`` strings, in a fixed order. This is the inverse of
     :func:`parse_wishes`.
     """
@@ -138,58 +138,58 @@ def wishes_texts(wishes: Mapping[str, Wishes]) -> tuple[str, ...]:
     return tuple(lines)
 
 
-def command_host(wishes: Wishes, command: str) -> tuple[Wishes, ControlStatus]:
+def command_host(wishes: AdminState, command: str) -> tuple[AdminState, ControlStatus]:
     """Apply one of HOST_COMMANDS to the desired state of one host."""
     now = wishes.host
     match command:
         case "resume":
-            if now is not HostWish.SUSPENDED:
+            if now is not HostAdminState.SUSPENDED:
                 return wishes, ControlStatus.ALREADY
-            return replace(wishes, host=HostWish.STOPPED), ControlStatus.OK
+            return replace(wishes, host=HostAdminState.STOPPED), ControlStatus.OK
         case "suspend":
-            if now is HostWish.SUSPENDED:
+            if now is HostAdminState.SUSPENDED:
                 return wishes, ControlStatus.ALREADY
-            ended = ControlStatus.DRAIN_STOP if now is HostWish.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostWish.SUSPENDED), ended
-    if now is HostWish.SUSPENDED:
+            ended = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
+            return replace(wishes, host=HostAdminState.SUSPENDED), ended
+    if now is HostAdminState.SUSPENDED:
         return wishes, ControlStatus.SUSPENDED
     match command:
         case "start":
-            if now is HostWish.STARTED:
+            if now is HostAdminState.STARTED:
                 return wishes, ControlStatus.ALREADY
-            ended = ControlStatus.DRAIN_STOP if now is HostWish.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostWish.STARTED), ended
+            ended = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
+            return replace(wishes, host=HostAdminState.STARTED), ended
         case "stop":
-            if now is HostWish.STOPPED:
+            if now is HostAdminState.STOPPED:
                 return wishes, ControlStatus.ALREADY
-            ended = ControlStatus.DRAIN_STOP if now is HostWish.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostWish.STOPPED), ended
+            ended = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
+            return replace(wishes, host=HostAdminState.STOPPED), ended
         case "drainstop":
-            if now is HostWish.STOPPED:
+            if now is HostAdminState.STOPPED:
                 return wishes, ControlStatus.STOPPED
-            if now is HostWish.DRAINING:
+            if now is HostAdminState.DRAINING:
                 return wishes, ControlStatus.ALREADY
-            return replace(wishes, host=HostWish.DRAINING), ControlStatus.OK
+            return replace(wishes, host=HostAdminState.DRAINING), ControlStatus.OK
     raise AssertionError(f"{command} is not a command for a host")
 
 
 def command_rules(
-    wishes: Wishes, command: str, rules: Sequence[PortRule], scope: RuleScope
-) -> tuple[Wishes, ControlStatus]:
+    wishes: AdminState, command: str, rules: Sequence[PortRule], scope: RuleScope
+) -> tuple[AdminState, ControlStatus]:
     """Apply one of RULE_COMMANDS to the desired state of one host. Each matching rule is changed as a whole."""
     match wishes.host:
-        case HostWish.SUSPENDED:
+        case HostAdminState.SUSPENDED:
             return wishes, ControlStatus.SUSPENDED
-        case HostWish.STOPPED:
+        case HostAdminState.STOPPED:
             return wishes, ControlStatus.STOPPED
-        case HostWish.DRAINING:
+        case HostAdminState.DRAINING:
             return wishes, ControlStatus.DRAINING
-        case HostWish.STARTED:
+        case HostAdminState.STARTED:
             pass
     meant = [rule for rule in rules if scope.matches(rule)]
     if not meant:
         return wishes, ControlStatus.NOT_FOUND
-    wanted = RuleWish(command)
+    wanted = RuleAdminState(command)
     if all(wishes.of(rule) is wanted for rule in meant):
         return wishes, ControlStatus.ALREADY
     changed = wishes.rules
@@ -198,13 +198,13 @@ def command_rules(
     return replace(wishes, rules=changed), ControlStatus.OK
 
 
-_Wish = TypeVar("_Wish", HostWish, RuleWish)
+_State = TypeVar("_State", HostAdminState, RuleAdminState)
 
 
-def _with(rules: Mapping[str, RuleWish], title: str, wish: RuleWish) -> dict[str, RuleWish]:
+def _with(rules: Mapping[str, RuleAdminState], title: str, wish: RuleAdminState) -> dict[str, RuleAdminState]:
     others = {known: its for known, its in rules.items() if known != title}
-    return others if wish is RuleWish.ENABLED else others | {title: wish}
+    return others if wish is RuleAdminState.ENABLED else others | {title: wish}
 
 
-def _word(kind: type[_Wish], text: str) -> _Wish | None:
+def _parse_keyword(kind: type[_State], text: str) -> _State | None:
     return next((wish for wish in kind if wish.value == text.lower()), None)

@@ -28,7 +28,7 @@ class HealthChange:
 
     title: str
     answering: bool
-    why: str
+    reason: str
     """The failure, or an empty string."""
 
 
@@ -40,11 +40,11 @@ class _Watched:
     next_ms: int
     fresh: bool
     """Whether the rule has never been served, as far as is known."""
-    begun_ms: int | None = None
+    started_ms: int | None = None
     """The start time of the probe in flight, or None."""
     in_a_row: int = 0
     """The number of consecutive results that contradict ``answering``."""
-    why: str = ""
+    reason: str = ""
     """The failure of the last probe."""
 
 
@@ -75,7 +75,7 @@ class ProbeHealth:
             )
         self._served = frozenset(rule.title for rule in known)
         return tuple(
-            title for title, was in former.items() if was.begun_ms is not None and self._watched.get(title) is not was
+            title for title, was in former.items() if was.started_ms is not None and self._watched.get(title) is not was
         )
 
     @property
@@ -88,14 +88,14 @@ class ProbeHealth:
         each = self._watched.get(title)
         if each is None or each.answering:
             return ""
-        return each.why or "no probe has finished yet"
+        return each.reason or "no probe has finished yet"
 
     @property
     def deadline_ms(self) -> int | None:
         """The next time at which :meth:`expire` or :meth:`begin` has work, or None if there are no probes."""
         return min(
             (
-                each.next_ms if each.begun_ms is None else each.begun_ms + each.probe.limit_ms
+                each.next_ms if each.started_ms is None else each.started_ms + each.probe.limit_ms
                 for each in self._watched.values()
             ),
             default=None,
@@ -103,9 +103,9 @@ class ProbeHealth:
 
     def begin(self, now_ms: int) -> tuple[PortRule, ...]:
         """Mark the due probes as started, and return their rules."""
-        due = [each for each in self._watched.values() if each.begun_ms is None and now_ms >= each.next_ms]
+        due = [each for each in self._watched.values() if each.started_ms is None and now_ms >= each.next_ms]
         for each in due:
-            each.begun_ms, each.next_ms = now_ms, now_ms + each.probe.interval_ms
+            each.started_ms, each.next_ms = now_ms, now_ms + each.probe.interval_ms
         return tuple(each.rule for each in due)
 
     def expire(self, now_ms: int) -> tuple[tuple[str, ...], tuple[HealthChange, ...]]:
@@ -113,7 +113,7 @@ class ProbeHealth:
         late = [
             title
             for title, each in self._watched.items()
-            if each.begun_ms is not None and now_ms >= each.begun_ms + each.probe.limit_ms
+            if each.started_ms is not None and now_ms >= each.started_ms + each.probe.limit_ms
         ]
         changes = [self.finish(title, f"no answer within {self._watched[title].probe.limit_ms} ms") for title in late]
         return tuple(late), tuple(change for change in changes if change is not None)
@@ -124,10 +124,10 @@ class ProbeHealth:
         Does nothing if the rule has no probe in flight.
         """
         each = self._watched.get(title)
-        if each is None or each.begun_ms is None:
+        if each is None or each.started_ms is None:
             return None
-        each.begun_ms = None
-        each.why = why
+        each.started_ms = None
+        each.reason = why
         success = not why
         first, each.fresh = success and each.fresh, each.fresh and not success
         if success is each.answering:
@@ -138,4 +138,4 @@ class ProbeHealth:
         if each.in_a_row < enough and not first:
             return None
         each.answering, each.in_a_row = success, 0
-        return HealthChange(title=title, answering=success, why=why)
+        return HealthChange(title=title, answering=success, reason=why)

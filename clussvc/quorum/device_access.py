@@ -12,7 +12,7 @@ from clussvc.model.reports import Severity
 
 REPORT_PAUSE_MS: Final = 10_000
 """Minimum time between two reports of a problem, so that an unreliable device does not flood the event history."""
-TROUBLE_LENGTH_MAX: Final = 1_000
+PROBLEM_LENGTH_MAX: Final = 1_000
 
 LogEvent = tuple[str, str, int, Severity]
 """Name, message, number and severity of an event for this node's service log."""
@@ -23,14 +23,14 @@ class QuorumAccess:
 
     def __init__(self, node: NodeId) -> None:
         self._node = node
-        self.disk_trouble: str | None = None
+        self.disk_problem: str | None = None
         """Why this node cannot use the quorum disk; empty if it can; None if that has not been checked."""
         self._next_report_ms = 0
         self._reported = ""
 
     def record_disk_check(self, trouble: str, name: str) -> LogEvent | None:
         """Record the result of a check by the node called ``name``, and return the event for a change."""
-        before, self.disk_trouble = self.disk_trouble, trouble
+        before, self.disk_problem = self.disk_problem, trouble
         if trouble and not before:
             return "quorum.disk-lost", f"{self.disk_advice(name)}.", 1034, Severity.ERROR
         if before and not trouble:
@@ -39,7 +39,7 @@ class QuorumAccess:
 
     def disk_advice(self, name: str) -> str:
         """Describe the disk problem and its remedy, without a final period."""
-        problem = f"{name} cannot use the quorum disk: {self.disk_trouble}"
+        problem = f"{name} cannot use the quorum disk: {self.disk_problem}"
         if "/forcequorum" in problem:
             return problem
         return (
@@ -52,7 +52,7 @@ class QuorumAccess:
     ) -> ReportQuorumAccess | ReportNodeFault | None:
         """Return the update that reports a change, if one is due. Below functional level 2 it only records an event."""
         me = config.nodes.get(self._node)
-        trouble = ((self.disk_trouble if config.quorum.on_disk else witness_trouble) or "")[:TROUBLE_LENGTH_MAX]
+        trouble = ((self.disk_problem if config.quorum.on_disk else witness_trouble) or "")[:PROBLEM_LENGTH_MAX]
         stored = config.level >= 2
         if me is None or trouble == (me.quorum_trouble if stored else self._reported):
             return None

@@ -9,7 +9,7 @@ from clussvc.model.ids import NodeId
 from clussvc.quorum.majority import is_majority
 
 
-def why_log_cannot_switch(
+def log_switch_blocker(
     config: Config, table: HeartbeatTable, *, node: NodeId, announced_version: int, to_majority: bool, now_ms: int
 ) -> str:
     """Return why the quorum cannot switch to another replicated log now, or an empty string.

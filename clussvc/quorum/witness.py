@@ -62,7 +62,7 @@ class WitnessAnswered:
     version: int
     decision: WitnessDecision | None
     """None if there is no decision or the query failed."""
-    trouble: str = ""
+    problem: str = ""
     """Why the query failed; empty if the witness was reached."""
 
 

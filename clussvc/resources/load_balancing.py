@@ -9,7 +9,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.states import ResourceState
 from clussvc.nlb.config.port_rule import PortRule, parse_rule
 from clussvc.nlb.config.properties import TYPE_NAME
-from clussvc.nlb.control import HostWish, Wishes, parse_wishes
+from clussvc.nlb.control import AdminState, HostAdminState, parse_admin_states
 
 
 def has_balancer(resources: Iterable[Resource]) -> bool:
@@ -36,8 +36,8 @@ def _serving(config: Config, group: Group) -> Iterator[Resource]:
     node = config.node_name(group.owned).casefold()
     for each in config.resources_of(group.id):
         if each.type == TYPE_NAME and each.state is ResourceState.ONLINE and each.persistent_state:
-            wishes = {name.casefold(): wish for name, wish in parse_wishes(_texts(each, "HostStates"))[0].items()}
-            if wishes.get(node, Wishes()).host is HostWish.STARTED:
+            wishes = {name.casefold(): wish for name, wish in parse_admin_states(_texts(each, "HostStates"))[0].items()}
+            if wishes.get(node, AdminState()).host is HostAdminState.STARTED:
                 yield each
 
 

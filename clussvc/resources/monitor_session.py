@@ -86,7 +86,7 @@ class OwnedResources(Protocol):
 class MonitorCrash:
     """An unexpected exit of a monitor."""
 
-    why: str
+    reason: str
     isolated: tuple[Resource, ...]
     """Resources blamed for the crash. They run in separate monitors on this node until the service stops."""
 
@@ -215,7 +215,7 @@ class MonitorSession:
         harmful = [resources[each] for each in self._pool.isolate(name, report, now_ms) if each in resources]
         for resource in harmful:
             self._pool.ensure(resource.id, now_ms)
-        return MonitorCrash(why=why, isolated=tuple(harmful))
+        return MonitorCrash(reason=why, isolated=tuple(harmful))
 
     def expired_monitor(self, now_ms: int) -> str | None:
         """Return the name of a monitor whose lease was not extended in time, or None.

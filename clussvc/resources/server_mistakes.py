@@ -33,7 +33,7 @@ def server_mistakes(config: Config, resource: Resource) -> Iterator[SettingProbl
             path = item.partition("=")[2].strip() if name == "FurtherShares" else item
             if _escapes_root(path):
                 why = f"{path!r} is outside the shared disk; give a path on the disk, or an absolute path"
-                yield SettingProblem(name=name, why=why)
+                yield SettingProblem(name=name, reason=why)
     if resource.type == "DHCP Service":
         yield from _dhcp_range_conflicts(config, resource)
 
@@ -58,7 +58,7 @@ def _dhcp_range_conflicts(config: Config, resource: Resource) -> Iterator[Settin
             continue  # The type's own check reports it.
         if inside := [f"{address} ({user})" for address, user in sorted(used.items()) if low <= address <= high]:
             why = f"the range {first}-{last} contains {', '.join(inside)}; leave the cluster's addresses out of it"
-            yield SettingProblem(name="Scopes", why=why)
+            yield SettingProblem(name="Scopes", reason=why)
 
 
 def _addresses_in_use(config: Config) -> Iterator[tuple[IPv4Address, str]]:

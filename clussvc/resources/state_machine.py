@@ -38,7 +38,7 @@ dependent starts (rule R1).
 REPORTED_DELAY_MS_MIN = 1_000
 """Shorter restart delays are not mentioned in messages, since they are not noticeable."""
 
-PROVEN_AFTER_MS = 5_000
+STABLE_AFTER_MS = 5_000
 """A new or changed resource is proven after being online this long. A program that exits sooner has failed to start."""
 
 DETAIL_LENGTH_MAX = 300
@@ -46,7 +46,7 @@ DETAIL_LENGTH_MAX = 300
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ResourceFailure:
+class LocalFailure:
     """One failure: its description, the restart policy's decision, and the time on this node's clock."""
 
     detail: str
@@ -89,7 +89,7 @@ class LocalResource:
     streak: RestartBackoff = field(default_factory=RestartBackoff)
     """Restart backoff state. It is shared by all epochs of the resource on this node."""
     last_failure: str = ""
-    untold: list[ResourceFailure] = field(default_factory=list)
+    untold: list[LocalFailure] = field(default_factory=list)
     """Failures that the owner has not collected yet; it collects them after every input."""
     restarts_ms: list[int] = field(default_factory=list)
     unproven: bool = False
@@ -153,10 +153,10 @@ class LocalResource:
                 self._stopped()
             case ResourceState.FAILED:
                 if self.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
-                    exited_at_once = report.exited and now_ms - self.online_since_ms < PROVEN_AFTER_MS
+                    exited_at_once = report.exited and now_ms - self.online_since_ms < STABLE_AFTER_MS
                     started = self.state is ResourceState.ONLINE and not exited_at_once
                     if started:
-                        self.mark_proven()
+                        self.mark_stable()
                     self.fail(
                         report.detail, resource, now_ms, terminated=report.terminated, alone=alone and not started
                     )
@@ -168,7 +168,7 @@ class LocalResource:
             case _:
                 pass
 
-    def mark_proven(self) -> None:
+    def mark_stable(self) -> None:
         """Record the end of a run that started successfully, which proves the values it was started with."""
         self.unproven = self.unproven and self.changed_running_ms is not None
 
@@ -207,7 +207,7 @@ class LocalResource:
             if decision.verdict is RestartVerdict.FAIL_OVER:
                 self.wants_failover = f"{resource.name} failed: {detail or 'no detail'}; {because}"
                 self.escalated = self.wants_failover
-        self.untold.append(ResourceFailure(detail=detail, because=because, at_ms=now_ms))
+        self.untold.append(LocalFailure(detail=detail, because=because, at_ms=now_ms))
         if not self.dirty:
             self._after_failure()
 
@@ -219,7 +219,7 @@ class LocalResource:
                 f"termination is retried every {TERMINATE_RETRY_MS // 1000} s, and its group stays on this node until "
                 "that succeeds"
             )
-            self.untold.append(ResourceFailure(detail=detail, because=because, at_ms=now_ms))
+            self.untold.append(LocalFailure(detail=detail, because=because, at_ms=now_ms))
         self.state, self.detail, self.dirty = ResourceState.FAILED, detail, True
         self.terminating, self.terminate_again_ms = False, now_ms + TERMINATE_RETRY_MS
 

@@ -279,8 +279,8 @@ class AdminBackend:
             **{f"heartbeats_{name}": count for name, count in parts.heartbeats.statistics().items()},
             **{f"streams_{name}": count for name, count in streams.counts.items()},
             "streams_connected_to": ",".join(map(str, streams.connected)),
-            **{f"streams_trouble_node_{node}": why for node, why in streams.troubles.items()},
+            **{f"streams_trouble_node_{node}": why for node, why in streams.last_errors.items()},
             "log_applied_index": parts.logs.applied_index,
-            "quorum_trouble": self._runtime.secrets.redactor.redact(parts.logs.trouble),
+            "quorum_trouble": self._runtime.secrets.redactor.redact(parts.logs.problem),
             "default_monitor": str(parts.monitors.pid(DEFAULT_MONITOR) or ""),
         }

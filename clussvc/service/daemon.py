@@ -495,10 +495,10 @@ class ClusterService(Runtime):
         self._shortcomings = raise_priority(max(self._timing.lease_ms, REALTIME_BELOW_MS))
         if self._flags.observer_flag:
             # Stay off the network: the other nodes would admit a reachable node and give it groups.
-            self._shortcomings += (self._logs.trouble,)
+            self._shortcomings += (self._logs.problem,)
         else:
             self._start_network()
-            self._shortcomings += (self._logs.trouble,) if self._lost_log else ()
+            self._shortcomings += (self._logs.problem,) if self._lost_log else ()
         self._shortcomings += self._fencing.open(self._timing)
         for shortcoming in self._shortcomings:
             log.warning("service.shortcoming", because=shortcoming)
@@ -655,13 +655,13 @@ class ClusterService(Runtime):
 
     def _handle_interfaces(self, seen: InterfacesChanged) -> None:
         self._inbox.put(seen)
-        troubled = {place for place, link in seen.links.items() if link.trouble}
+        troubled = {place for place, link in seen.links.items() if link.problem}
         self._streams.avoid(
             {
                 int(node): frozenset(
                     address
                     for place, address in enumerate(where)
-                    if place in troubled or (node, place) not in seen.heard
+                    if place in troubled or (node, place) not in seen.reachable
                 )
                 for node, where in self._peer_addresses.items()
             }
@@ -812,7 +812,7 @@ class ClusterService(Runtime):
 
     def _fence_self(self, action: FenceSelf) -> None:
         config = self._core.config
-        self._fencing.fence_self(with_suspects(action.why, config, self._view.node) if config else action.why)
+        self._fencing.fence_self(with_suspects(action.reason, config, self._view.node) if config else action.reason)
 
     def _fence_node(self, action: FenceNode) -> None:
         self._fencing.fence_node(action.order, self.config().node_name(action.order.devices[0].node))
@@ -884,7 +884,7 @@ class ClusterService(Runtime):
             for address in self._interfaces.missing
         ]
         troubles = (
-            self._logs.trouble if self._rollback.reverted_reason else "",
+            self._logs.problem if self._rollback.reverted_reason else "",
             self._announcer.problem,
             self._metrics.problem,
         )

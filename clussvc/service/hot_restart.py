@@ -19,7 +19,7 @@ from typing import Any, Final, NoReturn
 
 from clussvc import codec
 from clussvc.fencing.self_fence import parse_methods
-from clussvc.groups.owner.restart_state import RestartState, why_unsupported
+from clussvc.groups.owner.restart_state import RestartState, unsupported_reason
 from clussvc.model.errors import ClusterError
 from clussvc.model.states import NodePhase
 from clussvc.model.tags import tagged
@@ -102,7 +102,7 @@ class HotRestart:
         }
 
     def _obstacle(self) -> str:
-        if why := why_unsupported(self._access.config()) or self._objection():
+        if why := unsupported_reason(self._access.config()) or self._objection():
             return why
         if any(
             one.kind == "watchdog" and one.timeout_s < WATCHDOG_S_MIN

@@ -239,5 +239,5 @@ class LogStorage:
 
     def _leader_changed(self, generation: int, leader: int | None, leads: bool, members: frozenset[int]) -> None:
         taking_part = frozenset(map(NodeId, members))
-        event = LeadershipChanged(leader=NodeId(leader) if leader else None, leads=leads, members=taking_part)
+        event = LeadershipChanged(leader=NodeId(leader) if leader else None, is_leader=leads, members=taking_part)
         self._context.notify(FromLog(generation=generation, event=event))

@@ -31,7 +31,7 @@ from clussvc.quorum.devices.type_protocol import (
     Arbitrate,
     Done,
     Failed,
-    LogLine,
+    LogRequest,
     Lost,
     ReadAt,
     Release,
@@ -113,7 +113,7 @@ class QuorumTypeServer:
         try:
             self._release()
         except Exception as error:  # noqa: BLE001 (whatever a type raises is its failure)
-            self._send(LogLine("error", f"release: {_error_text(error, 'failed')}"))
+            self._send(LogRequest("error", f"release: {_error_text(error, 'failed')}"))
             return False
         return True
 
@@ -148,7 +148,7 @@ class QuorumTypeServer:
             data += piece
         return bytes(data)
 
-    def _send(self, message: TypeReply | Lost | LogLine) -> None:
+    def _send(self, message: TypeReply | Lost | LogRequest) -> None:
         with self._sending, contextlib.suppress(OSError):
             self._socket.sendall(frame(message))
 
@@ -227,7 +227,7 @@ class QuorumTypeServer:
             info = kind.info
             properties = _properties(info, request.properties)
             resource = QuorumResource(
-                info.name, properties, lambda level, text: self._send(LogLine(level, text[:TEXT_MAX]))
+                info.name, properties, lambda level, text: self._send(LogRequest(level, text[:TEXT_MAX]))
             )
             self._type, self._arbitration = cast(QuorumType, kind(cast(Resource, resource))), request
             self._type.open()

@@ -316,7 +316,7 @@ class Runtime:
                     # New heartbeats decide whether the lease is still valid, so they come before every other event.
                     heard = self._take_heartbeats()
                     if heard:
-                        self._turn(HeartbeatsReceived(heard=heard))
+                        self._turn(HeartbeatsReceived(heartbeats=heard))
                     if not (heard and isinstance(event, Tick)):
                         self._turn(event)
             if not self._unlogged:
@@ -379,7 +379,7 @@ class Runtime:
         self._writer.add(event.index, event.config, entries)
 
     def _stop(self, action: StopService) -> None:
-        self.stopped_because = action.why
+        self.stopped_because = action.reason
         self._stopped.set()
         with self._applied:
             self._applied.notify_all()

@@ -52,7 +52,7 @@ def _unwrap(thing: Any, config: Config) -> tuple[list[str], dict[str, object]]:
         for name, known in named.items():
             if (key := getattr(thing, name, None)) in known:
                 fields[name] = f"{known[key].name} ({key})"
-        if heard := getattr(thing, "heard", None) if kinds[-1] == "HeartbeatsReceived" else None:
+        if heard := getattr(thing, "heartbeats", None) if kinds[-1] == "HeartbeatsReceived" else None:
             fields["of"] = ",".join(config.node_name(each.heartbeat.sender) for each in heard)
         several = getattr(thing, "reports", ())
         thing = several[0] if several else next((getattr(thing, one) for one in WITHIN if hasattr(thing, one)), None)

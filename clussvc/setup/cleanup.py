@@ -57,7 +57,7 @@ POLL_INTERVAL_S: Final = 0.1
 STOP_MS: Final = 5_000
 
 BOOTSTRAP_FILE: Final = "birth.json"
-KEPT: Final = re.compile(r"service\.log.*|lock")
+PRESERVED_FILES: Final = re.compile(r"service\.log.*|lock")
 """Files that are kept. The service log is a record and holds no secrets. The lock file is empty, and if it were
 removed, another process could lock a new one while this cleanup holds the old one.
 """

@@ -288,7 +288,7 @@ class ForceQuorumNegotiation:
         self._wait = wait
         self._lock = threading.Lock()
         self._forcing = ForceQuorumElection(own)
-        self._begun: dict[NodeId, int] = {}
+        self._started: dict[NodeId, int] = {}
         """The generation that each of the other nodes has created."""
         self._reader = StateAssembler()
         self._snapshot: Snapshot | None = None
@@ -321,7 +321,7 @@ class ForceQuorumNegotiation:
         own, bootstrap, log_at_s, send_at_s = self._forcing.own, self._bootstrap, 0.0, 0.0
         while True:
             with self._lock:
-                chosen, later, snapshot, begun = self._forcing.chosen, self._later, self._snapshot, dict(self._begun)
+                chosen, later, snapshot, begun = self._forcing.chosen, self._later, self._snapshot, dict(self._started)
             if snapshot is None and later:
                 log.warning("quorum.forced", because="a listed node already takes part in the new log")
                 return bootstrap
@@ -366,7 +366,7 @@ class ForceQuorumNegotiation:
             elif kind is FrameKind.QUORUM:
                 notice = codec.decode_one_of(GenerationNotice | StateChunk, payload, MESSAGE_BYTES_MAX)
                 with self._lock:
-                    self._begun[NodeId(sender)] = notice.generation
+                    self._started[NodeId(sender)] = notice.generation
                     self._later = self._later or notice.generation > self._forcing.own.generation
         except ClusterError as error:
             log.warning("quorum.malformed", node=sender, because=error.message)
@@ -375,7 +375,7 @@ class ForceQuorumNegotiation:
         if isinstance(word, ForceQuorumMessage):
             if word.offer.node == sender:
                 self._forcing.record(word.offer)
-                self._begun[sender] = word.begun
+                self._started[sender] = word.begun
             return
         whole = self._reader.add(sender, word)
         if whole is not None and self._snapshot is None and sender == self._forcing.chosen:

@@ -16,7 +16,7 @@ from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session, WaitState
+from cluster_cli.session import CommandFailed, Session, WaitState
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
@@ -37,7 +37,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
         )
         return Screen(text="\n".join(render.CERTIFICATES.lines(rows)), data=found)
     if not name:
-        raise Failed(87, "Give a name: cluster admincert NAME /role:ROLE [/folder:DIRECTORY].", "bad-argument")
+        raise CommandFailed(87, "Give a name: cluster admincert NAME /role:ROLE [/folder:DIRECTORY].", "bad-argument")
     if invocation.has("wait"):
         session.wait(lambda: _is_member(session), common.wait_timeout(invocation, None))
     made = session.call("Cluster", "make_admin_certificate", name, invocation.argument("role") or "read-only")
@@ -66,7 +66,9 @@ def save_certificate(made: Mapping[str, str], given: str | None) -> Path:
             write_atomically(directory / file, made[key].encode(), mode=0o600)
     except (OSError, RuntimeError, ClusterError) as problem:
         where = given or "its directory"
-        raise Failed(5, f"The certificate could not be written to {where}: {problem}.", "cannot-write") from problem
+        raise CommandFailed(
+            5, f"The certificate could not be written to {where}: {problem}.", "cannot-write"
+        ) from problem
     return directory
 
 

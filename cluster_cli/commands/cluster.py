@@ -12,7 +12,7 @@ from cluster_cli import render
 from cluster_cli.commands import common, maintenance
 from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session
+from cluster_cli.session import CommandFailed, Session
 
 TOKEN_VALID_S = 3_600
 TOKENS_MAX = 16
@@ -72,7 +72,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return getattr(configuration, action.name)(invocation, session)  # type: ignore[no-any-return]
         case "properties" | "privproperties":
             return common.properties(invocation, session, "cluster")
-    raise Failed(87, f"/{action.name} is not supported by 'cluster'.", "bad-argument")
+    raise CommandFailed(87, f"/{action.name} is not supported by 'cluster'.", "bad-argument")
 
 
 def _network_priorities(session: Session) -> Screen:
@@ -150,9 +150,9 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
     wanted, size = invocation.argument("quorumresource"), invocation.argument("maxlogsize") or "0"
     hold = invocation.argument("hold") or ("" if invocation.has("hold") else "0")
     if not size.isdecimal():
-        raise Failed(87, f"/maxlogsize:{size} is not a number of KB.", "bad-argument")
+        raise CommandFailed(87, f"/maxlogsize:{size} is not a number of KB.", "bad-argument")
     if not hold.isdecimal() and hold.casefold() != "auto":
-        raise Failed(87, f"/hold:{hold} is neither a number of milliseconds nor auto.", "bad-argument")
+        raise CommandFailed(87, f"/hold:{hold} is neither a number of milliseconds nor auto.", "bad-argument")
     hold_ms = int(hold) if hold.isdecimal() else -1
     path, force = invocation.argument("path") or "", invocation.has("force")
     witness = invocation.argument("witness")
@@ -163,7 +163,7 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
     if wanted or path or int(size) or hold_ms:
         kind = QUORUMS.get((wanted or "").casefold())
         if wanted and kind is None and path:
-            raise Failed(
+            raise CommandFailed(
                 87, f"'{wanted}' is not majority, local or disk; the disk itself is given with /path.", "bad-argument"
             )
         place = path or (wanted or "" if kind is None else "")
@@ -268,13 +268,15 @@ def _is_address(text: str) -> bool:
 def _create(invocation: Invocation, session: Session) -> Screen:
     name = invocation.cluster
     if not name:
-        raise Failed(87, "/create needs the name of the new cluster: cluster NAME /create /ipaddr:IP.", "bad-argument")
+        raise CommandFailed(
+            87, "/create needs the name of the new cluster: cluster NAME /create /ipaddr:IP.", "bad-argument"
+        )
     if invocation.has("nodes"):
         from cluster_cli.commands import provisioning
 
         return provisioning.create(invocation, session, name)
     if not invocation.argument("ipaddress"):
-        raise Failed(
+        raise CommandFailed(
             87, "/create needs /ipaddr:IP, the address at which other nodes reach this machine.", "bad-argument"
         )
     words = ["create", "--cluster", name, *_node_arguments(invocation), *["--quorum=local"] * invocation.has("minimum")]
@@ -287,9 +289,13 @@ def _create(invocation: Invocation, session: Session) -> Screen:
 
 def _join(invocation: Invocation, token: str) -> Screen:
     if not invocation.argument("ipaddress"):
-        raise Failed(87, "/join needs /ipaddr:IP, the address at which other nodes reach this machine.", "bad-argument")
+        raise CommandFailed(
+            87, "/join needs /ipaddr:IP, the address at which other nodes reach this machine.", "bad-argument"
+        )
     if invocation.has("profile"):
-        raise Failed(87, "/profile belongs to /create; a node that joins uses the cluster's timing.", "bad-argument")
+        raise CommandFailed(
+            87, "/profile belongs to /create; a node that joins uses the cluster's timing.", "bad-argument"
+        )
     named = ["--cluster", invocation.cluster] if invocation.cluster else []
     return _service(["join", token, *named, *_node_arguments(invocation)], "join", "this machine")
 
@@ -307,10 +313,12 @@ def _add_nodes(invocation: Invocation, session: Session) -> Screen:
     named = (*split_list(invocation.action.argument or ""), *split_list(invocation.argument("node") or ""))
     names = [name for name in dict.fromkeys(named) if name] or [""]
     if len(names) > TOKENS_MAX:
-        raise Failed(87, f"{len(names)} nodes were named; at most {TOKENS_MAX} can be added at once.", "bad-argument")
+        raise CommandFailed(
+            87, f"{len(names)} nodes were named; at most {TOKENS_MAX} can be added at once.", "bad-argument"
+        )
     valid = invocation.argument("validfor") or str(TOKEN_VALID_S)
     if not valid.isdecimal():
-        raise Failed(87, f"/validfor:{valid} is not a number of seconds.", "bad-argument")
+        raise CommandFailed(87, f"/validfor:{valid} is not a number of seconds.", "bad-argument")
     made = []
     for name in names:
         token = session.call("Cluster", "make_join_token", name, int(valid))

@@ -12,7 +12,7 @@ from clussvc.model.security.secrets import SECRET_PROPERTIES
 from cluster_cli import polling, render, secret_options
 from cluster_cli.grammar.syntax import Assignment, Invocation, Option
 from cluster_cli.render import Screen
-from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, Failed, Session, WaitState, wait_limit
+from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, CommandFailed, Session, WaitState, wait_limit
 
 OBJECT_OF_KIND = {
     "cluster": "Cluster",
@@ -47,7 +47,7 @@ def service_program(words: Sequence[str], *, quiet: bool = False) -> list[str]:
     )
     if finished.returncode:
         stderr = (finished.stderr or "").strip().removeprefix("clussvc: ")
-        raise Failed(
+        raise CommandFailed(
             finished.returncode if finished.returncode > 0 else 1,
             stderr or f"'clussvc {words[0]}' failed with exit code {finished.returncode}; see its message above.",
             f"{words[0]}-failed",
@@ -164,7 +164,7 @@ def with_outcome(progress: WaitState, why: str, screen: Screen) -> Screen:
 def single(lines: list[Mapping[str, Any]]) -> Mapping[str, Any]:
     """Return the only row of an answer about one named object."""
     if len(lines) != 1:
-        raise Failed(1, "The cluster service did not return exactly one object.", "bad-answer")
+        raise CommandFailed(1, "The cluster service did not return exactly one object.", "bad-answer")
     return lines[0]
 
 

@@ -16,7 +16,7 @@ from cluster_cli import differences, documents, history_time, render
 from cluster_cli.commands import insight
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session, report_of_error
+from cluster_cli.session import CommandFailed, Session, report_of_error
 
 NOTHING_CHANGED: Final = 259
 """ERROR_NO_MORE_ITEMS; the exit code is 3."""
@@ -76,14 +76,14 @@ def _cursor_at(session: Session, at_ms: int, text: str) -> int:
     if changes := [each for each in doubtful if each.get("changes")]:
         listed = "".join(f"\n  {each['cursor']}  {render.event_line(each)}" for each in changes[:10])
         before = f" (the last one before them is {event['cursor']})" if event else ""
-        raise Failed(
+        raise CommandFailed(
             87,
             f"A node's clock was wrong around {text}, so it is unknown whether these changes came before that "
             f"time:{listed}\nNothing was changed. Name the event to restore: cluster /restore:CURSOR{before}.",
             "time-ambiguous",
         )
     if event is None:
-        raise Failed(87, f"This node's event history does not reach back to {text}.", "bad-argument")
+        raise CommandFailed(87, f"This node's event history does not reach back to {text}.", "bad-argument")
     if event["cursor"] != early[-1]["cursor"]:
         session.note(
             f"Some events have timestamps from a wrong clock. By their order, {text} is at event {event['cursor']}."
@@ -99,7 +99,7 @@ def _backup_document(path: Path, session: Session) -> Any:
     config = read_backup(path).config
     if config.cluster != session.call("Cluster", "status")["id"]:
         remedy = "Use /recover on an empty machine, or /export there and /apply here"
-        raise Failed(
+        raise CommandFailed(
             13, f"{path} is a backup of another cluster ({config.name}); nothing was changed. {remedy}.", "bad-backup"
         )
     # Nodes before 0.3.0 refuse the section that marks the document of a backup.
@@ -122,7 +122,7 @@ def _apply_document(invocation: Invocation, session: Session, *wanted: Any) -> S
     if not invocation.has("yes"):
         session.progress(f"{render.printable(text)}\n")
         if session.json or not _confirmed():
-            raise Failed(CANCELLED, "Nothing was changed. Add /yes to make this change.", "not-confirmed")
+            raise CommandFailed(CANCELLED, "Nothing was changed. Add /yes to make this change.", "not-confirmed")
         text = ""
     _apply_steps(session, found, *wanted)
     done = "The change was made."
@@ -145,9 +145,11 @@ def _apply_steps(session: Session, found: Mapping[str, Any], document: Any, *how
                     raise
                 time.sleep(RETRY_S)
             if done >= STEPS_MAX:
-                raise Failed(5023, "The configuration keeps changing while it is applied.", "configuration-changed")
+                raise CommandFailed(
+                    5023, "The configuration keeps changing while it is applied.", "configuration-changed"
+                )
             found = session.call("Configuration", "compare", document, *how, **brief)
-    except (CommandRefused, ClusterError, Failed) as problem:
+    except (CommandRefused, ClusterError, CommandFailed) as problem:
         if not done:
             raise
         report = report_of_error(problem) if isinstance(problem, ClusterError) else problem.report

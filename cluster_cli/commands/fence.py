@@ -6,7 +6,7 @@ from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session
+from cluster_cli.session import CommandFailed, Session
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
@@ -28,7 +28,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return common.done("")
         case "test":
             return _test(session, name)
-    raise Failed(87, f"/{action.name} is not supported by 'cluster fence'.", "bad-argument")
+    raise CommandFailed(87, f"/{action.name} is not supported by 'cluster fence'.", "bad-argument")
 
 
 def _create(invocation: Invocation, session: Session, name: str) -> Screen:
@@ -36,7 +36,7 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
     if not node or not agent:
         missing = "/node:NODE" if not node else "/agent:AGENT"
         example = f"cluster fence {name} /create /node:NODE /agent:AGENT /priv NAME=VALUE ..."
-        raise Failed(87, f"/create needs {missing}: {example}", "bad-argument")
+        raise CommandFailed(87, f"/create needs {missing}: {example}", "bad-argument")
     common_, private = invocation.find("properties"), invocation.find("privproperties")
     session.progress(f"Creating fence device '{name}'...\n")
     session.change(
@@ -66,7 +66,7 @@ def _test(session: Session, name: str) -> Screen:
     session.progress(f"Testing fence device '{name}'...\n")
     found = session.call("Fence", "test", name)
     if found["problem"]:
-        raise Failed(1, f"Fence device '{found['name']}' does not work: {found['problem']}.", "fence-failed")
+        raise CommandFailed(1, f"Fence device '{found['name']}' does not work: {found['problem']}.", "fence-failed")
     return Screen(text=f"Fence device '{found['name']}' responds to node '{found['from']}'.", data=found)
 
 

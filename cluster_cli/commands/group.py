@@ -11,7 +11,7 @@ from cluster_cli import render, secret_options
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session
+from cluster_cli.session import CommandFailed, Session
 
 MOVE_WAIT_S = 20.0
 ONLINE_WAIT_S = 10.0
@@ -67,7 +67,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             from cluster_cli.commands import insight
 
             return insight.explain(session, name)
-    raise Failed(87, f"/{action.name} is not supported by 'cluster group'.", "bad-argument")
+    raise CommandFailed(87, f"/{action.name} is not supported by 'cluster group'.", "bad-argument")
 
 
 def status(session: Session, name: str | None, node: str | None) -> Screen:
@@ -90,7 +90,7 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
         values = {one.name: one.text for one in chosen.assignments}
         secret = [each.casefold() for each in secret_options.secret_names(invocation)]
         if not all(values.get(each) for each in secret):
-            raise Failed(
+            raise CommandFailed(
                 87, f"With /template, /secret must name values that were given: {', '.join(values)}.", "bad-argument"
             )
         made = templates.find(chosen.argument or "").resources_for(name, values)

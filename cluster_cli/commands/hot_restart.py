@@ -11,7 +11,7 @@ from clussvc.model.errors import ClusterError
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import parse
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session
+from cluster_cli.session import CommandFailed, Session
 
 LONG_LEASE_PROFILE: Final = "wan"
 TIMEOUT_S: Final = 45.0
@@ -23,7 +23,9 @@ def restart(name: str, session: Session) -> Screen:
     """Restart the service, and return once it is known whether the resources kept running."""
     before = _request_restart(name, "", session)
     if "silent" in before or not before["incarnation"]:
-        raise Failed(INVALID_STATE, f"{name} cannot restart: {before.get('silent', 'it is not up')}.", "node-is-down")
+        raise CommandFailed(
+            INVALID_STATE, f"{name} cannot restart: {before.get('silent', 'it is not up')}.", "node-is-down"
+        )
     if session.whatif:
         return common.done(f"The service on {name} can restart while its resources keep running. Nothing was changed.")
     session.progress(f"Restarting the cluster service on node '{name}'...\n")
@@ -38,7 +40,7 @@ def restart(name: str, session: Session) -> Screen:
             session.note(f"Failovers may be slow until you run: cluster /prop TimingProfile={before['profile']}")
     if after["incarnation"] != before["incarnation"]:
         message = f"The lease of {name} expired before its service was back, so its groups were restarted."
-        raise Failed(5038, message, "restart-too-slow")
+        raise CommandFailed(5038, message, "restart-too-slow")
     return common.done(f"The cluster service on node '{name}' has restarted; its resources kept running.")
 
 
@@ -46,7 +48,7 @@ def _request_restart(name: str, process: str, session: Session) -> Mapping[str, 
     reply: Mapping[str, Any] = session.call("Upkeep", "restart", name, process)
     if reply.get("never"):
         remedy = f"Use 'cluster node {name} /pause /drain /wait', and then 'systemctl restart clussvc' there."
-        raise Failed(
+        raise CommandFailed(
             INVALID_STATE,
             f"The resources of {name} cannot keep running during a restart: {reply['never']}.\n{remedy}",
             "not-in-place",
@@ -65,7 +67,9 @@ def _await(name: str, process: str, session: Session) -> Mapping[str, Any]:
             return reply
         why = reply.get("silent") or reply["waits"] or "it has not rejoined"
         time.sleep(POLL_INTERVAL_S)
-    raise Failed(1460, f"The restart of {name} timed out after {TIMEOUT_S:.0f} s: {why.rstrip('.')}.", "not-restarted")
+    raise CommandFailed(
+        1460, f"The restart of {name} timed out after {TIMEOUT_S:.0f} s: {why.rstrip('.')}.", "not-restarted"
+    )
 
 
 def _use_profile(profile: str, session: Session) -> None:

@@ -8,7 +8,7 @@ from clussvc.model.user_input.text import read_text
 from cluster_cli import pacemaker
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session
+from cluster_cli.session import CommandFailed, Session
 
 FILE_BYTES_MAX = 16 << 20
 
@@ -16,18 +16,18 @@ FILE_BYTES_MAX = 16 << 20
 def run(invocation: Invocation, session: Session) -> Screen:
     """Show how a Pacemaker configuration translates. With /yes, create its groups and resources, offline."""
     if invocation.name is None:
-        raise Failed(87, "Give a file: cluster import FILE.xml", "bad-argument")
+        raise CommandFailed(87, "Give a file: cluster import FILE.xml", "bad-argument")
     try:
         with Path(invocation.name).open("rb") as file:
             text = file.read(FILE_BYTES_MAX + 1)
     except OSError as error:
-        raise Failed(2, f"{invocation.name} cannot be read: {error.strerror}.", "file-unreadable") from error
+        raise CommandFailed(2, f"{invocation.name} cannot be read: {error.strerror}.", "file-unreadable") from error
     if len(text) > FILE_BYTES_MAX:
-        raise Failed(87, f"{invocation.name} is larger than {FILE_BYTES_MAX >> 20} MiB.", "bad-argument")
+        raise CommandFailed(87, f"{invocation.name} is larger than {FILE_BYTES_MAX >> 20} MiB.", "bad-argument")
     try:
         found = pacemaker.translate(read_text(text))
     except ValueError as error:
-        raise Failed(87, f"{invocation.name} cannot be used: {error}.", "bad-argument") from error
+        raise CommandFailed(87, f"{invocation.name} cannot be used: {error}.", "bad-argument") from error
     lines = [*found.lines(), *found.fencing_lines()]
     if not found.groups:
         lines.append("Nothing in it can be imported.")

@@ -11,10 +11,10 @@ from datetime import UTC, datetime
 from typing import Any
 
 from cluster_cli import render
-from cluster_cli.grammar.objects import OBJECT_WORDS
+from cluster_cli.grammar.objects import OBJECT_KEYWORDS
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session
+from cluster_cli.session import CommandFailed, Session
 
 EVENTS_SHOWN = 50
 ABOUT = {"last": "outage", "changes": "changes", "refusals": "refusals"}
@@ -39,11 +39,11 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
 
 def _explain(invocation: Invocation, session: Session) -> Screen:
-    *kinds, name = invocation.words or ("",)
-    kind = next((OBJECT_WORDS[each.casefold()].name for each in kinds if each.casefold() in OBJECT_WORDS), "")
+    *kinds, name = invocation.args or ("",)
+    kind = next((OBJECT_KEYWORDS[each.casefold()].name for each in kinds if each.casefold() in OBJECT_KEYWORDS), "")
     abouts = [about for option, about in ABOUT.items() if invocation.has(option)]
     if (kinds and not kind) or abouts[1:] or (invocation.has("node") and (abouts or invocation.has("at"))):
-        raise Failed(
+        raise CommandFailed(
             87, "Explain one object with one option at a time; quote names that contain spaces.", "bad-argument"
         )
     requested = "".join(abouts), time_argument(invocation, "at"), invocation.argument("node") or ""
@@ -67,9 +67,9 @@ def explain(session: Session, name: str, problems: Sequence[str] = ()) -> Screen
 
 
 def _simulate(invocation: Invocation, session: Session) -> Screen:
-    words = invocation.words
+    words = invocation.args
     if len(words) < 3:
-        raise Failed(
+        raise CommandFailed(
             87,
             "Give an event to simulate: cluster simulate node NAME down|pause|resume|up, any node down, group NAME "
             "moveto [NODE], or resource NAME fail.",
@@ -79,7 +79,7 @@ def _simulate(invocation: Invocation, session: Session) -> Screen:
         words[0].lower(), words[0].lower()
     )
     if words[3:] and words[2].lower() not in ("move", "moveto"):
-        raise Failed(87, f"Unexpected argument {words[3]!r}; only 'moveto' takes a node.", "bad-argument")
+        raise CommandFailed(87, f"Unexpected argument {words[3]!r}; only 'moveto' takes a node.", "bad-argument")
     if (kind, words[2].lower()) == ("any", "down"):
         return _any(session, words[1].lower())
     event = {"move": "moveto"}.get(words[2].lower(), words[2].lower())
@@ -133,7 +133,7 @@ def _validate_timing(invocation: Invocation, session: Session) -> Screen:
     """Measure heartbeat latency and jitter for a while, and recommend a timing profile."""
     seconds = number_argument(invocation, "seconds", MEASURED_S)
     if not 1 <= seconds <= MEASURED_S_MAX:
-        raise Failed(87, f"/seconds:{seconds} must be between 1 and {MEASURED_S_MAX}.", "bad-argument")
+        raise CommandFailed(87, f"/seconds:{seconds} must be between 1 and {MEASURED_S_MAX}.", "bad-argument")
     session.call("Cluster", "measure_timing")
     session.progress(f"Measuring for {seconds} s ...")
     time.sleep(seconds)
@@ -160,7 +160,7 @@ def _validate_timing(invocation: Invocation, session: Session) -> Screen:
 def _events(invocation: Invocation, session: Session) -> Screen:
     limit = number_argument(invocation, "limit", EVENTS_SHOWN)
     if not 1 <= limit <= EVENTS_MAX:
-        raise Failed(87, f"/limit:{limit} must be between 1 and {EVENTS_MAX}.", "bad-argument")
+        raise CommandFailed(87, f"/limit:{limit} must be between 1 and {EVENTS_MAX}.", "bad-argument")
     only = _selection(invocation)
     if invocation.has("after"):
         events, cursor = session.client.events(number_argument(invocation, "after", 0), limit=limit, only=only)
@@ -217,7 +217,7 @@ def time_argument(invocation: Invocation, option: str) -> int:
         return int((parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)).timestamp() * 1_000)
     except (ValueError, OverflowError) as error:
         remedy = "write 2026-12-31, '2026-12-31 23:59' (UTC), or an age such as 90m, 12h or 7d"
-        raise Failed(87, f"/{option}:{text} is not a time; {remedy}.", "bad-argument") from error
+        raise CommandFailed(87, f"/{option}:{text} is not a time; {remedy}.", "bad-argument") from error
 
 
 def _follow(session: Session, events: list[dict[str, Any]], cursor: int, only: dict[str, Any]) -> None:
@@ -239,5 +239,5 @@ def number_argument(invocation: Invocation, option: str, default: int) -> int:
     if argument is None:
         return default
     if not argument.isdecimal() or len(argument) > 18:
-        raise Failed(87, f"/{option}:{argument} is not a number.", "bad-argument")
+        raise CommandFailed(87, f"/{option}:{argument} is not a number.", "bad-argument")
     return int(argument)

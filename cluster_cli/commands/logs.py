@@ -22,7 +22,7 @@ from cluster_cli.commands import common, validate
 from cluster_cli.commands.insight import number_argument
 from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session
+from cluster_cli.session import CommandFailed, Session
 
 SHOWN_MINUTES: Final = 10
 SIZE_MB_MAX: Final = 1_024
@@ -56,7 +56,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _archive(session, Path(action.argument or "cluster-support.zip"), files)
         (directory := Path(invocation.argument("copy") or ".")).mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        raise Failed(5, f"{error.filename} cannot be written: {error.strerror}.", "no-file") from error
+        raise CommandFailed(5, f"{error.filename} cannot be written: {error.strerror}.", "no-file") from error
     for name, content in files.items():
         documents.write(str(directory / name), content)
     return Screen(text=f"Written to {directory.resolve()}: {', '.join(files)}", data={"files": list(files)})
@@ -144,12 +144,12 @@ def _masked(document: Mapping[str, Any]) -> dict[str, Any]:
 def _set(invocation: Invocation, session: Session) -> Screen:
     traced = [each for each in split_list((invocation.argument("trace") or "").casefold()) if each not in ("", "off")]
     if unknown := set(traced) - COMPONENTS.keys():
-        raise Failed(
+        raise CommandFailed(
             87, f"{min(unknown)!r} cannot be traced; use one of: {', '.join(COMPONENTS)}, off.", "bad-argument"
         )
     level, size = str(number_argument(invocation, "level", 3)), number_argument(invocation, "size", 8)
     if level not in LOG_LEVELS or not 1 <= size <= SIZE_MB_MAX:
-        raise Failed(87, f"/level must be 0 to 5, and /size 1 to {SIZE_MB_MAX} MB.", "bad-argument")
+        raise CommandFailed(87, f"/level must be 0 to 5, and /size 1 to {SIZE_MB_MAX} MB.", "bad-argument")
     values = {"Level": level, "Size": str(size), "Trace": ",".join(traced) or "off"}
     given = [
         {"name": f"ClusterLog{name}", "text": text} for name, text in values.items() if invocation.has(name.lower())

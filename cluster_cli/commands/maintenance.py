@@ -13,7 +13,7 @@ from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session
+from cluster_cli.session import CommandFailed, Session
 
 UNIT_S: Final = {"s": 1, "m": 60, "h": 3_600, "d": 86_400}
 _SPAN: Final = r"([0-9]{1,6}) ?(s(?:ec|econds?)?|m(?:in|inutes?)?|h(?:ours?)?|d(?:ays?)?) ?"
@@ -24,7 +24,7 @@ def hold(invocation: Invocation, session: Session) -> Screen:
     """Start or end maintenance mode for the command's object."""
     text = (invocation.argument("hold") or "1h").casefold()
     if not re.fullmatch(f"off|0|(?:{_SPAN})+", text):
-        raise Failed(87, f"/hold:{text} must be a duration such as 30m, 4h or 2d, or 'off'.", "bad-argument")
+        raise CommandFailed(87, f"/hold:{text} must be a duration such as 30m, 4h or 2d, or 'off'.", "bad-argument")
     seconds = sum(int(count) * UNIT_S[unit[0]] for count, unit in re.findall(_SPAN, text))
     session.change("Upkeep", "hold", invocation.object, invocation.name or "", seconds)
     not_held = [note for note in session.client.notes if note.endswith(NOT_IN_MAINTENANCE.rpartition("}")[2])]
@@ -63,10 +63,12 @@ def backup(invocation: Invocation, session: Session) -> Screen:
     while len(content) < size:
         reply = session.call("Upkeep", "backup", len(content))
         if not reply["piece"]:
-            raise Failed(1726, "The connection was lost during the backup; nothing was written.", "connection-lost")
+            raise CommandFailed(
+                1726, "The connection was lost during the backup; nothing was written.", "connection-lost"
+            )
         content, size = content + base64.b64decode(reply["piece"]), reply["size"]
     if path.exists() and not path.is_file():
-        raise Failed(87, f"{path} is not a file; write /backup:DIRECTORY/cluster.zip.", "bad-argument")
+        raise CommandFailed(87, f"{path} is not a file; write /backup:DIRECTORY/cluster.zip.", "bad-argument")
     write_atomically(path, content, mode=0o600)
     return common.done(
         f"The backup is in {path}. It contains all keys and passwords, so keep it safe.", {"file": str(path)}
@@ -95,9 +97,9 @@ def outcome(invocation: Invocation, session: Session) -> Screen:
     """Look up a change whose answer was lost, and exit as its command would have."""
     reply = session.call("Upkeep", "outcome", invocation.argument("outcome"))
     if not reply["known"]:
-        raise Failed(
+        raise CommandFailed(
             NOT_FOUND, f"The request is not among the last {reply['among']} that the cluster decided.", "not-known"
         )
     if refusal := reply["refusal"]:
-        raise Failed(refusal["status"], refusal["message"], refusal["code"])
+        raise CommandFailed(refusal["status"], refusal["message"], refusal["code"])
     return common.done("The change was made.")

@@ -8,7 +8,7 @@ from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session
+from cluster_cli.session import CommandFailed, Session
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
@@ -31,7 +31,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "rename":
             session.change("Network", "rename", name, action.argument)
             return _table(session, action.argument)
-    raise Failed(87, f"/{action.name} is not supported by 'cluster network'.", "bad-argument")
+    raise CommandFailed(87, f"/{action.name} is not supported by 'cluster network'.", "bad-argument")
 
 
 def _net_interface(invocation: Invocation, session: Session) -> Screen:

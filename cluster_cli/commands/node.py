@@ -11,7 +11,7 @@ from cluster_cli import render
 from cluster_cli.commands import common, hot_restart, maintenance, network
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session, WaitState
+from cluster_cli.session import CommandFailed, Session, WaitState
 
 DRAIN_S = 20.0
 START_COMMAND = "clussvc run"
@@ -64,7 +64,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _table(session, name)
         case "listinterfaces":
             return network.interfaces(session, _node_name(session, name))
-    raise Failed(87, f"/{action.name} is not supported by 'cluster node'.", "bad-argument")
+    raise CommandFailed(87, f"/{action.name} is not supported by 'cluster node'.", "bad-argument")
 
 
 def status(session: Session, name: str | None) -> Screen:
@@ -111,7 +111,9 @@ def _wait_for_drain(invocation: Invocation, session: Session) -> None:
         common.wait_for_outcome(session, "node drain", name, common.wait_timeout(invocation, DRAIN_S))[0]
         is WaitState.PENDING
     ):
-        raise Failed(5023, f"Groups are still leaving '{name}'; add /wait so that they come back.", "still-draining")
+        raise CommandFailed(
+            5023, f"Groups are still leaving '{name}'; add /wait so that they come back.", "still-draining"
+        )
 
 
 def _stop(invocation: Invocation, session: Session) -> Screen:
@@ -144,9 +146,9 @@ def _start(invocation: Invocation, session: Session) -> Screen:
             raise
         running = ""
     if running and (name is None or name.casefold() == running.casefold()):
-        raise Failed(5061, f"The cluster service on node '{running}' is already running.", "node-already-up")
+        raise CommandFailed(5061, f"The cluster service on node '{running}' is already running.", "node-already-up")
     if running or (name is not None and name.casefold() not in here):
-        raise Failed(
+        raise CommandFailed(
             5050,
             f"The cluster service of node '{name}' can only be started on that machine:"
             f" run 'systemctl start clussvc' or '{START_COMMAND}' there.",
@@ -154,11 +156,11 @@ def _start(invocation: Invocation, session: Session) -> Screen:
         )
     if not os.path.isdir("/run/systemd/system"):
         message = f"This machine does not run systemd; start the service with '{START_COMMAND}'."
-        raise Failed(1058, message, "no-service-manager")
+        raise CommandFailed(1058, message, "no-service-manager")
     session.progress("Starting the cluster service on this machine...")
     result = subprocess.run(["systemctl", "start", "clussvc"], check=False, capture_output=True, text=True, timeout=120)
     if result.returncode:
-        raise Failed(1058, f"systemctl could not start clussvc: {result.stderr.strip()}", "start-failed")
+        raise CommandFailed(1058, f"systemctl could not start clussvc: {result.stderr.strip()}", "start-failed")
     if not invocation.has("wait"):
         return common.done("The cluster service was started.")
 
@@ -179,7 +181,7 @@ def _start(invocation: Invocation, session: Session) -> Screen:
 def _force_cleanup(invocation: Invocation, session: Session) -> Screen:
     """Run ``clussvc forcecleanup`` on this machine, which itself checks that no service is running."""
     if invocation.cluster is not None:
-        raise Failed(
+        raise CommandFailed(
             5050,
             "A node must be cleaned up locally: run 'cluster node /forcecleanup' on that machine.",
             "clean-elsewhere",
@@ -191,7 +193,7 @@ def _force_cleanup(invocation: Invocation, session: Session) -> Screen:
             raise
         running = ""
     if running:
-        raise Failed(
+        raise CommandFailed(
             5061,
             f"The cluster service on node '{running}' is running, so nothing was removed. Stop it first: cluster node "
             f"{running} /stop. To remove a node from the cluster, use /evict.",

@@ -12,7 +12,7 @@ from cluster_cli import ssh
 from cluster_cli.commands import certificates, node, validate
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import STATUS_PENDING, Failed, Session, WaitState
+from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, WaitState
 from cluster_cli.survey import Survey, survey
 
 UP_WITHIN_S = 120.0
@@ -21,10 +21,12 @@ UP_WITHIN_S = 120.0
 def create(invocation: Invocation, session: Session, name: str) -> Screen:
     """Create a cluster of the machines, and save an administrator certificate for the current user."""
     if bad := check_name("cluster", name):
-        raise Failed(bad.status, bad.message, bad.code)
+        raise CommandFailed(bad.status, bad.message, bad.code)
     directory = certificate_folder(name)
     if (directory / "key.pem").exists():
-        raise Failed(87, f"{directory} holds the certificate of another cluster; move it away first.", "bad-argument")
+        raise CommandFailed(
+            87, f"{directory} holds the certificate of another cluster; move it away first.", "bad-argument"
+        )
     found = _validated(invocation, session, name)
     (first, host), *others = found.hosts.items()
     session.progress(
@@ -56,20 +58,22 @@ def add(invocation: Invocation, session: Session) -> Screen:
     subnets = tuple(str(ipaddress.ip_network(f"{each['address']}/{each['mask']}")) for each in networks)
     found = _validated(invocation, session, session.call("Cluster", "version")["cluster"], subnets)
     if tuple(found.networks) != subnets:
-        raise Failed(87, f"Each machine needs an address in {', '.join(subnets)}; or use /join there.", "bad-argument")
+        raise CommandFailed(
+            87, f"Each machine needs an address in {', '.join(subnets)}; or use /join there.", "bad-argument"
+        )
     return _join(session, found, found.hosts)
 
 
 def _validated(invocation: Invocation, session: Session, cluster: str, subnets: tuple[str, ...] = ()) -> Survey:
     if invocation.has("ipaddress") or invocation.has("node") or invocation.argument("addnodes"):
-        raise Failed(
+        raise CommandFailed(
             87, "With /nodes, names and addresses are read from the machines; do not give them.", "bad-argument"
         )
     session.progress("Validating the machines...")
     found = survey(invocation, cluster, subnets)
     text = "\n".join(validate.lines([each for each in found.findings if each["level"] != PASS]))
     if any(each["level"] == FAIL for each in found.findings):
-        raise Failed(validate.NOT_VALID, f"{text}\nNothing was done.", "not-valid")
+        raise CommandFailed(validate.NOT_VALID, f"{text}\nNothing was done.", "not-valid")
     session.progress(text)
     return found
 
@@ -80,9 +84,9 @@ def _join(session: Session, found: Survey, hosts: dict[str, str]) -> Screen:
         try:
             token = session.call("Cluster", "make_join_token", name, 600)
             ssh.run(host, "clussvc", "join", "-", *found.node_arguments(name), stdin_text=token)
-        except Failed as failed:
+        except CommandFailed as failed:
             rest = f"cluster {session.target or '.'} /addnodes /nodes:{','.join([*hosts.values()][at:])}"
-            raise Failed(
+            raise CommandFailed(
                 failed.report.status, f"{failed}\nFix that, then continue with: {rest}", failed.report.code
             ) from failed
         _start(host)
@@ -101,6 +105,6 @@ def _wait_up(session: Session, name: str) -> None:
         return WaitState.DONE if up else WaitState.PENDING
 
     if session.wait(poll, UP_WITHIN_S) is not WaitState.DONE:
-        raise Failed(
+        raise CommandFailed(
             STATUS_PENDING, f"{name} has joined but is not up yet; see 'journalctl -u clussvc' there.", "not-up"
         )

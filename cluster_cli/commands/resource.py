@@ -11,7 +11,7 @@ from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Assignment, Invocation, split_list
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session
+from cluster_cli.session import CommandFailed, Session
 
 WAIT_S = 10.0
 """How long /online and /offline wait without ``/wait``, as in cluster.exe."""
@@ -76,7 +76,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _owners(session, name)
         case doing if doing.endswith("checkpoints"):
             return _change_checkpoints(session, name, doing, argument)
-    raise Failed(87, f"/{action.name} is not supported by 'cluster resource'.", "bad-argument")
+    raise CommandFailed(87, f"/{action.name} is not supported by 'cluster resource'.", "bad-argument")
 
 
 def _selected(invocation: Invocation, session: Session) -> list[Mapping[str, Any]] | None:
@@ -92,7 +92,7 @@ def _selected(invocation: Invocation, session: Session) -> list[Mapping[str, Any
     for key, value in wanted.items():
         if value and invocation.name and rows and rows[0][key] != value:
             problem = f"Resource '{rows[0]['name']}' has the {key} '{rows[0][key]}', not '{value}'"
-            raise Failed(87, f"{problem}. Nothing was done; correct /{key} or leave it out.", "bad-argument")
+            raise CommandFailed(87, f"{problem}. Nothing was done; correct /{key} or leave it out.", "bad-argument")
         rows = [row for row in rows if not value or row[key] == value]
     return rows
 
@@ -141,7 +141,9 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
     group, type_ = invocation.argument("group"), invocation.argument("type")
     if not group or not type_:
         missing = "/group:GROUP" if not group else "/type:TYPE"
-        raise Failed(87, f"/create needs {missing}: cluster res NAME /create /group:GROUP /type:TYPE.", "bad-argument")
+        raise CommandFailed(
+            87, f"/create needs {missing}: cluster res NAME /create /group:GROUP /type:TYPE.", "bad-argument"
+        )
     common_, private = invocation.find("properties"), invocation.find("privproperties")
     session.progress(f"Creating resource '{name}'...\n")
     session.change(
@@ -159,7 +161,7 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
 
 def _set_maintenance(session: Session, name: str, wanted: str) -> Screen:
     if wanted.casefold() not in ("on", "off"):
-        raise Failed(87, f"/maintenance takes 'on' or 'off', not '{wanted}'.", "bad-argument")
+        raise CommandFailed(87, f"/maintenance takes 'on' or 'off', not '{wanted}'.", "bad-argument")
     value = str(int(wanted.casefold() == "on"))
     mode = common.wire_assignments([Assignment(name="MaintenanceMode", text=value, parts=(value,))])
     session.change("Resource", "set_properties", name, mode, [])
@@ -172,14 +174,14 @@ def _force_primary(session: Session, name: str, node: str, *, confirmed: bool) -
     in_sync = one.get("in_step", [])
     awaited = [each for each in one.get("awaited", ()) if each.casefold() != node.casefold()]
     if awaited and not confirmed:
-        raise Failed(
+        raise CommandFailed(
             87,
             f"Quorum was forced, and {', '.join(awaited)} may have commits that {node} lacks. They are discarded if "
             f"{node} is promoted. Start the replicas on those nodes if you can. If not, add /yes.",
             "may-lose-commits",
         )
     if in_sync and node.casefold() not in (each.casefold() for each in in_sync) and not confirmed:
-        raise Failed(
+        raise CommandFailed(
             87,
             f"The replica on {node} was out of sync: promoting it permanently loses the commits made since it was "
             f"last in sync.{_describe_loss(one.get('copies', ()), in_sync, node)} Recorded as in sync: "
@@ -188,7 +190,7 @@ def _force_primary(session: Session, name: str, node: str, *, confirmed: bool) -
         )
     stale = any(each["node"].casefold() == node.casefold() and each["fitness"] < 0 for each in one.get("copies", ()))
     if stale and not in_sync and not confirmed:
-        raise Failed(
+        raise CommandFailed(
             87,
             f"The replica on {node} has a negative or missing promotion score, so its data may be stale, and "
             "promoting it loses whatever is missing. Bring back a node with current data if you can. If not, add "
@@ -196,7 +198,7 @@ def _force_primary(session: Session, name: str, node: str, *, confirmed: bool) -
             "may-lose-commits",
         )
     if in_sync and one.get("position") and one["node"] and one["state"] != "Online" and not confirmed:
-        raise Failed(
+        raise CommandFailed(
             87,
             f"The data on {node} would be promoted without a check that it has reached the recorded position "
             f"({_position(one['position'])}). Missing commits are then removed from all nodes. If you have restored a "
@@ -245,7 +247,7 @@ def _set_dependencies(session: Session, name: str, expression: str) -> Screen:
     try:
         sets = parse_expression(expression)
     except ClusterError as error:
-        raise Failed(87, error.message, error.code) from error
+        raise CommandFailed(87, error.message, error.code) from error
     wanted = {common.single(session.call("Resource", "status", one))["name"] for one in set().union(*sets)}
     present = {each["name"] for each in session.call("Resource", "dependencies", name)}
     steps = (("add_dependency", wanted - present), ("remove_dependency", present - wanted))

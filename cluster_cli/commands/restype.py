@@ -8,7 +8,7 @@ from cluster_cli import render
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Invocation, Option
 from cluster_cli.render import Screen
-from cluster_cli.session import STATUS_RESOURCE_FAILED, Failed, Session
+from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
@@ -39,7 +39,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return common.done("")
         case "check":
             return _test_resource(session, name, action)
-    raise Failed(87, f"/{action.name} is not supported by 'cluster resourcetype'.", "bad-argument")
+    raise CommandFailed(87, f"/{action.name} is not supported by 'cluster resourcetype'.", "bad-argument")
 
 
 def _test_resource(session: Session, name: str, action: Option) -> Screen:
@@ -59,7 +59,7 @@ def _test_resource(session: Session, name: str, action: Option) -> Screen:
 def _interval(invocation: Invocation, option: str) -> int | None:
     text = invocation.argument(option)
     if text is not None and not text.isdecimal():
-        raise Failed(87, f"/{option}:{text} is not a number of milliseconds.", "bad-argument")
+        raise CommandFailed(87, f"/{option}:{text} is not a number of milliseconds.", "bad-argument")
     return None if text is None else int(text)
 
 

@@ -19,7 +19,7 @@ from cluster_cli import render
 from cluster_cli.commands.insight import number_argument
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Column, Screen, Table
-from cluster_cli.session import STATUS_RESOURCE_FAILED, Failed, Session
+from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
 
 STEP_TIMEOUT_S: Final = 300
 REPORT: Final = Table(
@@ -32,13 +32,13 @@ REPORT: Final = Table(
 def run(invocation: Invocation, session: Session) -> Screen:
     """Run every step at least once, and repeat whole rounds until the time is up."""
     seconds = number_argument(invocation, "seconds", 60 * number_argument(invocation, "minutes", 1))
-    groups = [session.call("Group", "status", name)[0] for name in invocation.words]
+    groups = [session.call("Group", "status", name)[0] for name in invocation.args]
     if not groups or any(each["state"] != "Online" or each["instances"] for each in groups):
-        raise Failed(
+        raise CommandFailed(
             87, "Name online groups, or online instances of parallel groups: cluster stress WEB", "bad-argument"
         )
     if not invocation.has("yes"):
-        raise Failed(
+        raise CommandFailed(
             1223,
             f"The clients of these groups would be interrupted repeatedly for {seconds} s. Add /yes.",
             "not-confirmed",

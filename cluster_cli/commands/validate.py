@@ -29,7 +29,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
         title, found = "Validation", survey(invocation, invocation.cluster or "").findings
     elif invocation.object == "validate":
-        title, found = "Validation", session.call("Insight", "validate", list(invocation.words))
+        title, found = "Validation", session.call("Insight", "validate", list(invocation.args))
     else:
         title, found = "Diagnosis", session.call("Insight", "diagnose", time_argument(invocation, "since"))
     if file := invocation.argument("report"):

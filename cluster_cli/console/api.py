@@ -16,7 +16,7 @@ from cluster_cli import documents, drawings, render
 from cluster_cli.commands import validate
 from cluster_cli.execution import run_command
 from cluster_cli.grammar.syntax import parse
-from cluster_cli.session import Failed, Session
+from cluster_cli.session import CommandFailed, Session
 
 COMMANDS: Final = {
     "cluster": "restore yes hold",
@@ -82,7 +82,7 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
                 return validate.report_page(session, "Report", found)
             case {"file": "configuration"}:
                 return documents.to_yaml(session.call("Configuration", "export"))
-        raise Failed(87, "The console does not know this request; reload the page.", "bad-argument")
+        raise CommandFailed(87, "The console does not know this request; reload the page.", "bad-argument")
     finally:
         session.close()
 
@@ -96,9 +96,9 @@ def _command(session: Session, words: list[str], *, whatif: bool) -> dict[str, A
     invocation = parse(words)
     allowed = {*COMMANDS.get(invocation.object, "").split(), "reason", "wait"}
     if invocation.cluster or invocation.object not in COMMANDS or {each.name for each in invocation.options} - allowed:
-        raise Failed(5, "This command is only available in a terminal.", "access-denied")
+        raise CommandFailed(5, "This command is only available in a terminal.", "access-denied")
     if not (invocation.argument("restore") or "0").isdecimal():
-        raise Failed(
+        raise CommandFailed(
             5, "The console can restore only to an event; it does not read files on the node.", "access-denied"
         )
     session.reason, session.whatif = invocation.argument("reason") or "", whatif

@@ -31,7 +31,7 @@ from cluster_cli.console import api
 from cluster_cli.console.passwords import TooManyAttempts, by_password, is_still_allowed
 from cluster_cli.console.tokens import Grant, TokenStore
 from cluster_cli.grammar.syntax import SyntaxProblem
-from cluster_cli.session import Failed
+from cluster_cli.session import CommandFailed
 
 PAGES: Final = Path(__file__).with_name("pages")
 KINDS: Final = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
@@ -53,7 +53,7 @@ UNUSED_S: Final = 3_600
 """A console that was started for a link exits after being idle for this long."""
 
 REPORT_GAP_S: Final = 0.05
-ENDED: Final = "Your session has ended."
+SESSION_ENDED: Final = "Your session has ended."
 
 Answer = tuple[int, Mapping[str, Any]]
 Proof = Mapping[str, Any] | str
@@ -70,7 +70,7 @@ class Console:
         self.links, self.sessions = TokenStore(LINK_S), TokenStore(SESSION_S)
         self.used_s = time.monotonic()
         self.pages = {f"/{each.name}": each for each in PAGES.iterdir()} | {"/": PAGES / "index.html"}
-        self._asking, self._asking_changed = Counter[str](), threading.Condition()
+        self._active_requests, self._active_requests_changed = Counter[str](), threading.Condition()
         self._certificate = Path(settings["ConsoleCertificate"] or f"{settings['keys']}/node.pem")
         self.served()
         self._context()
@@ -189,7 +189,7 @@ class Console:
         """Answer a request within a session."""
         session = self.sessions.lookup(token, use_up="leave" in request)
         if session is None:
-            return self._unauthorized(ENDED)
+            return self._unauthorized(SESSION_ENDED)
         self.used_s = time.monotonic()
         try:
             if session.by_password and self.used_s >= session.checked_s + RECHECK_S:
@@ -201,30 +201,30 @@ class Console:
                 answer = api.answer(self._settings["socket"], session.id, address, request)
         except (TimeoutError, TooManyAttempts):
             return 503, {"error": "Too many pages are open on this node; use another node."}
-        except (CommandRefused, Failed) as refused:
+        except (CommandRefused, CommandFailed) as refused:
             ended = refused.report.code == "session-ended" or "leave" in request
-            return self._unauthorized(ENDED) if ended else (200, {"error": refused.report.message})
+            return self._unauthorized(SESSION_ENDED) if ended else (200, {"error": refused.report.message})
         except (ClusterError, SyntaxProblem) as error:
             return 200, {"error": error.message}
-        return self._unauthorized(ENDED) if "leave" in request else (200, {"ok": answer})
+        return self._unauthorized(SESSION_ENDED) if "leave" in request else (200, {"ok": answer})
 
     @contextlib.contextmanager
     def _request_slot(self, who: str) -> Iterator[None]:
         """Wait until another request may be sent to the service. Raises TimeoutError."""
 
         def has_room() -> bool:
-            return self._asking.total() < REQUESTS_MAX and self._asking[who] < REQUESTS_PER_USER_MAX
+            return self._active_requests.total() < REQUESTS_MAX and self._active_requests[who] < REQUESTS_PER_USER_MAX
 
-        with self._asking_changed:
-            if not self._asking_changed.wait_for(has_room, 10):
+        with self._active_requests_changed:
+            if not self._active_requests_changed.wait_for(has_room, 10):
                 raise TimeoutError
-            self._asking[who] += 1
+            self._active_requests[who] += 1
         try:
             yield
         finally:
-            with self._asking_changed:
-                self._asking -= Counter([who])
-                self._asking_changed.notify_all()
+            with self._active_requests_changed:
+                self._active_requests -= Counter([who])
+                self._active_requests_changed.notify_all()
 
 
 def _response(status: int, content_type: str, body: bytes, *, close: bool = False) -> Response:

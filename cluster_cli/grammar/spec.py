@@ -69,9 +69,9 @@ class ObjectSpec(NamedTuple):
 
     name: str
     aliases: tuple[str, ...] = ()
-    words: str = "[NAME]"
+    args_usage: str = "[NAME]"
     """The positional arguments, as the help shows them."""
-    words_max: int = 1
+    args_max: int = 1
     default: str = "status"
     """The action that is used when none is given."""
     options: tuple[OptionSpec, ...] = ()

@@ -20,7 +20,7 @@ from typing import Final
 
 from clussvc.model.user_input.text import DASHES, normalize_name, without_quotes
 from cluster_cli.grammar import modifiers
-from cluster_cli.grammar.objects import LATER_OBJECTS, OBJECT_WORDS, OBJECTS
+from cluster_cli.grammar.objects import LATER_OBJECTS, OBJECT_KEYWORDS, OBJECTS
 from cluster_cli.grammar.objects.cluster import CLUSTER
 from cluster_cli.grammar.spec import Argument, ObjectSpec, OptionSpec
 
@@ -65,7 +65,7 @@ class Invocation:
     cluster: str | None
     """The named cluster; None for the local one."""
     object: str
-    words: tuple[str, ...]
+    args: tuple[str, ...]
     """The positional arguments after the object; usually only its name."""
     options: tuple[Option, ...]
     wants_help: bool = False
@@ -75,7 +75,7 @@ class Invocation:
     @property
     def name(self) -> str | None:
         """The name of the object, if it was given."""
-        return self.words[0] if self.words else None
+        return self.args[0] if self.args else None
 
     def find(self, name: str) -> Option | None:
         """Return the option with that full name, if it was given."""
@@ -115,14 +115,14 @@ FORMATS: Final[Mapping[str, str]] = {
 
 _ALL_OBJECTS: Final = f"the objects are: {', '.join(OBJECTS)}."
 
-WORDS_MAX: Final = 4_096
+ARGS_MAX: Final = 4_096
 """The maximum number of arguments. The operating system's own limit is of the same order."""
 
 
 def parse(words: Sequence[str]) -> Invocation:
     """Parse a command line without the program name. Raises SyntaxProblem."""
-    if len(words) > WORDS_MAX:
-        raise SyntaxProblem(f"The command has {len(words)} arguments; the maximum is {WORDS_MAX}.")
+    if len(words) > ARGS_MAX:
+        raise SyntaxProblem(f"The command has {len(words)} arguments; the maximum is {ARGS_MAX}.")
     rest = list(words)
     for word in rest:
         if len(word) > 1 and word[0] in DASHES:
@@ -131,11 +131,11 @@ def parse(words: Sequence[str]) -> Invocation:
     spec = _take_object(rest)
     if spec is None and rest and not is_option(rest[0]):
         if cluster is not None:
-            raise SyntaxProblem(f"{rest[0]!r} is not an object; {suggestion(rest[0], OBJECT_WORDS) or _ALL_OBJECTS}")
+            raise SyntaxProblem(f"{rest[0]!r} is not an object; {suggestion(rest[0], OBJECT_KEYWORDS) or _ALL_OBJECTS}")
         cluster = rest.pop(0)
         spec = _take_object(rest)
         if spec is None and rest and not is_option(rest[0]):
-            hint = suggestion(cluster, OBJECT_WORDS) or suggestion(rest[0], OBJECT_WORDS) or _ALL_OBJECTS
+            hint = suggestion(cluster, OBJECT_KEYWORDS) or suggestion(rest[0], OBJECT_KEYWORDS) or _ALL_OBJECTS
             raise SyntaxProblem(f"Neither {cluster!r} nor {rest[0]!r} is an object; {hint}")
     if spec is None and list(words) == [cluster]:
         _refuse_option_as_name(words[0])
@@ -146,15 +146,15 @@ def parse(words: Sequence[str]) -> Invocation:
         if not normalize_name(name):
             raise SyntaxProblem(f"The name of the {spec.name} is empty; leave it out, or give a name.", spec.name)
         positional.append(name)
-    if len(positional) > spec.words_max:
+    if len(positional) > spec.args_max:
         raise SyntaxProblem(
-            f"Unexpected argument {positional[spec.words_max]!r}; quote names that contain spaces.", spec.name
+            f"Unexpected argument {positional[spec.args_max]!r}; quote names that contain spaces.", spec.name
         )
     cluster, options = _read_options(spec, rest, cluster)
     invocation = Invocation(
         cluster=cluster if cluster not in ("", ".") else None,
         object=spec.name,
-        words=tuple(positional),
+        args=tuple(positional),
         options=tuple(option for option in options if option.name != "help"),
         wants_help=any(option.name == "help" for option in options) or not words,
     )
@@ -204,7 +204,7 @@ def _is_legacy_cluster_name(words: Sequence[str]) -> bool:
     if len(words) < 2 or (first := words[0].casefold()) not in LATER_OBJECTS:
         return False
     if not is_option(words[1]):
-        return words[1].casefold() in OBJECT_WORDS
+        return words[1].casefold() in OBJECT_KEYWORDS
     option = words[1].lstrip("/-").partition(":")[0]
     known = CLUSTER.option(option)
     return known is not None and not known.modifier and OBJECTS[first].option(option) is None
@@ -226,7 +226,7 @@ def _take_cluster(rest: list[str]) -> str | None:
 
 def _take_object(rest: list[str]) -> ObjectSpec | None:
     if rest and not is_option(rest[0]):
-        found = OBJECT_WORDS.get(rest[0].casefold())
+        found = OBJECT_KEYWORDS.get(rest[0].casefold())
         if found is not None:
             rest.pop(0)
             return found
@@ -393,7 +393,7 @@ def _check(spec: ObjectSpec, invocation: Invocation) -> None:
             )
         if option.names and option.assignments:
             raise SyntaxProblem("Either set properties or reset them (/usedefault), not both at once.", spec.name)
-        named = not spec.words_max or invocation.name is not None
+        named = not spec.args_max or invocation.name is not None
         if (option.assignments or option.names) and not named:
             raise SyntaxProblem(f"Setting properties needs the name of one {spec.name}.", spec.name)
 
@@ -417,9 +417,9 @@ def _check_effects(spec: ObjectSpec, invocation: Invocation) -> tuple[str, ...]:
         for each in option.assignments:
             if values.setdefault(each.name.casefold(), each).text != each.text:
                 errors.append(f"{each.name} was given twice with different values; give it once.")
-    if invocation.words and action == "templates":
+    if invocation.args and action == "templates":
         warnings.append(f"/templates lists all templates; {invocation.name!r} was ignored.")
-    if invocation.words and invocation.has("nodes"):
+    if invocation.args and invocation.has("nodes"):
         errors.append("/nodes validates machines that are not nodes yet, and takes no names of groups.")
     if errors:
         raise SyntaxProblem(errors[0], spec.name)
@@ -457,7 +457,7 @@ def usage(object_: str | None, only: Sequence[str] = ()) -> str:
         return "\n".join(lines)
     spec = OBJECTS[object_]
     word = "" if spec.name == "cluster" else f" {spec.name.upper()}"
-    positional = f" {spec.words}" if spec.words else ""
+    positional = f" {spec.args_usage}" if spec.args_usage else ""
     lines = [
         "The syntax of this command is:",
         "",

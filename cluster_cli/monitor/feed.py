@@ -15,7 +15,7 @@ from cluster_cli.monitor.layout import MonitorData
 from cluster_cli.session import Session
 
 LINES = 200
-EVENTS_KEPT = 50
+EVENTS_MAX = 50
 WAIT_MS = 5_000
 """Timeout of the long poll for events."""
 COALESCE_S = 0.1
@@ -35,7 +35,7 @@ class Feed:
         self._session = session
         self._page: Mapping[str, Any] = {}
         self._paged_s = 0.0
-        newest = session.call("EventStream", "newest", EVENTS_KEPT)
+        newest = session.call("EventStream", "newest", EVENTS_MAX)
         self._events: Sequence[Mapping[str, Any]] = newest["events"]
         self._cursor: int = newest["cursor"]
         self._status: Mapping[str, Any] = {"index": -1}
@@ -79,7 +79,7 @@ class Feed:
                 if events:
                     time.sleep(COALESCE_S)
                     with self._lock:
-                        self._events, self._cursor = [*self._events, *events][-EVENTS_KEPT:], cursor
+                        self._events, self._cursor = [*self._events, *events][-EVENTS_MAX:], cursor
                 began_s = time.monotonic()
                 if self._refresh() or events:
                     self.wake()

@@ -17,7 +17,7 @@ from clussvc.model.user_input.text import sanitize, width
 FRESH_S = 8.0
 """Data counts as current for this long, because the next poll is under way."""
 NAME_COLUMNS_MAX = 24
-PLACE_COLUMNS = 12
+NODE_CELL_COLUMNS = 12
 EVENTS_SHOWN = 8
 GROUPS_SHOWN_MIN = 5
 KEYS: Final = "q quit   up, down select a group   Enter explain it   left, right more nodes"
@@ -91,7 +91,7 @@ def page(data: MonitorData, cursor: Cursor, *, columns: int, rows: int) -> list[
 
 def plain(data: MonitorData) -> list[str]:
     """Return the whole overview as lines of text, for output that is not a terminal."""
-    needed = _name_columns(data.page) + PLACE_COLUMNS * len(data.page["nodes"])
+    needed = _name_columns(data.page) + NODE_CELL_COLUMNS * len(data.page["nodes"])
     columns = max(80, needed)
     matrix = _matrix(data.page, range(len(data.page["lines"])), Cursor(line=-1), columns)
     rows = [*_head(data, 80, rows_max=1_000), (), *matrix, (), *map(_event, data.events[-EVENTS_SHOWN:])]
@@ -179,14 +179,14 @@ def _name_columns(page: Mapping[str, Any]) -> int:
 
 def _matrix(page: Mapping[str, Any], lines: Iterable[int], cursor: Cursor, columns: int) -> Iterator[Row]:
     left = _name_columns(page)
-    fitting = max(1, (columns - left) // PLACE_COLUMNS)
+    fitting = max(1, (columns - left) // NODE_CELL_COLUMNS)
     first = min(cursor.node, max(0, len(page["nodes"]) - fitting))
     nodes = range(first, min(first + fitting, len(page["nodes"])))
-    at = {node: left + PLACE_COLUMNS * place for place, node in enumerate(nodes)}
+    at = {node: left + NODE_CELL_COLUMNS * place for place, node in enumerate(nodes)}
 
     def name(node: int) -> str:
         more = (node == nodes[-1] and node + 1 < len(page["nodes"])) or (node == nodes[0] and node > 0)
-        return cut(shown(page["nodes"][node]), PLACE_COLUMNS - 3) + (" ~" if more else "")
+        return cut(shown(page["nodes"][node]), NODE_CELL_COLUMNS - 3) + (" ~" if more else "")
 
     yield (
         Cell(column=0, text="Group", style=Style.HEAD),
@@ -202,11 +202,11 @@ def _matrix(page: Mapping[str, Any], lines: Iterable[int], cursor: Cursor, colum
         style = Style.SELECTED if number == cursor.line else Style.BAD if group["troubled"] else Style.PLAIN
         yield (
             Cell(column=0, text=cut(shown(group["group"]), left - 2), style=style),
-            *(_place(group["places"][node], at[node]) for node in nodes),
+            *(_node_cell(group["places"][node], at[node]) for node in nodes),
         )
 
 
-def _place(word: str, column: int) -> Cell:
+def _node_cell(word: str, column: int) -> Cell:
     """Return the cell of a group on a node. On the owner, the state is in capitals."""
     if word == "-" or word.islower():
         return Cell(column=column, text=word, style=Style.FAINT)

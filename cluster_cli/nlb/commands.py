@@ -17,7 +17,7 @@ from clussvc.model.user_input.text import read_text
 from cluster_cli import render
 from cluster_cli.nlb.syntax import NlbInvocation
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session
+from cluster_cli.session import CommandFailed, Session
 
 OK, ALREADY, DRAIN_STOP, BAD_PARAMS, NOT_FOUND = 1000, 1001, 1002, 1003, 1004
 STOPPED, CONVERGING, CONVERGED, DEFAULT, DRAINING, SUSPENDED = 1005, 1006, 1007, 1008, 1009, 1013
@@ -124,7 +124,7 @@ def _host(invocation: NlbInvocation, cluster: Mapping[str, Any]) -> str:
         own = [host for host in cluster["hosts"] if host["node"] == cluster["here"]]
         if not any(_is_host(host, scope.host, {"default_host": None}) for host in own):
             problem = f"/local means {cluster['here']}, but the command names the host {scope.host!r}"
-            raise Failed(87, f"{problem}. Nothing was done; leave one of the two out.", "bad-argument")
+            raise CommandFailed(87, f"{problem}. Nothing was done; leave one of the two out.", "bad-argument")
     if "local" in invocation.options or (scope.cluster is None and not scope.everywhere):
         return str(cluster["here"])
     return ""
@@ -132,7 +132,7 @@ def _host(invocation: NlbInvocation, cluster: Mapping[str, Any]) -> str:
 
 def _clusters(invocation: NlbInvocation, session: Session) -> list[dict[str, Any]]:
     """Return the selected clusters; by default those in which the answering node is a host."""
-    named = invocation.scope.cluster or (invocation.words[0] if invocation.words else None)
+    named = invocation.scope.cluster or (invocation.args[0] if invocation.args else None)
     found: list[dict[str, Any]] = session.call("Nlb", "clusters", named)
     if named is None:
         mine = [one for one in found if any(host["node"] == one["here"] for host in one["hosts"])]
@@ -144,7 +144,7 @@ def _clusters(invocation: NlbInvocation, session: Session) -> list[dict[str, Any
                 if found
                 else "There is no load-balanced cluster"
             )
-            raise Failed(1005, f"{here}; {remedy}.", "no-balanced-cluster")
+            raise CommandFailed(1005, f"{here}; {remedy}.", "no-balanced-cluster")
         return mine
     return found
 
@@ -159,7 +159,7 @@ def _query(invocation: NlbInvocation, session: Session) -> Screen:
         wanted = _host(invocation, cluster)
         hosts = [host for host in answer["hosts"] if not wanted or _is_host(host, wanted, answer)]
         if not hosts:
-            raise Failed(NOT_FOUND, f"{cluster['cluster_ip']} has no host {wanted!r}.", "host-not-found")
+            raise CommandFailed(NOT_FOUND, f"{cluster['cluster_ip']} has no host {wanted!r}.", "host-not-found")
         lines = [line for host in hosts for line in _state_lines(host)]
         if answer["detail"]:
             session.note(answer["detail"])
@@ -364,7 +364,7 @@ def _history(invocation: NlbInvocation, session: Session) -> Screen:
 
 
 def _explain(invocation: NlbInvocation, session: Session) -> Screen:
-    cluster, protocol, client, server = invocation.words
+    cluster, protocol, client, server = invocation.args
     flags = invocation.options.get("flags", "")
     answer = session.call("Nlb", "explain", cluster, protocol, client, server, flags)
     text = "\n".join([f"Cluster {answer['cluster_ip']}", *answer["sentences"]])
@@ -376,11 +376,11 @@ def _ip2mac(invocation: NlbInvocation, session: Session) -> Screen:
 
     from clussvc.nlb.mac import OperationMode, cluster_mac, mac_text
 
-    given = invocation.words[0]
+    given = invocation.args[0]
     try:
         address = ipaddress.ip_address(given)
     except ValueError:
-        raise Failed(87, f"{given!r} is not an address; give one such as 192.0.2.10.", "bad-argument") from None
+        raise CommandFailed(87, f"{given!r} is not an address; give one such as 192.0.2.10.", "bad-argument") from None
     macs = {mode.value: mac_text(cluster_mac(mode, address)) for mode in OperationMode}
     lines = [
         f"{'Cluster:':<22}{address}",
@@ -395,9 +395,9 @@ def _ip2mac(invocation: NlbInvocation, session: Session) -> Screen:
 
 
 def _rule(invocation: NlbInvocation, session: Session) -> Screen:
-    cluster, *rest = invocation.words
+    cluster, *rest = invocation.args
     if len(rest) == 1 or (rest and rest[0].casefold() not in ("add", "remove", "set")):
-        raise Failed(87, f'After {cluster!r} write: add "RULE", remove "RULE" or set "RULE".', "bad-argument")
+        raise CommandFailed(87, f'After {cluster!r} write: add "RULE", remove "RULE" or set "RULE".', "bad-argument")
     if rest:
         options = invocation.options
         follows = (options.get("resource", ""), _as_probe(options.get("probe", "")))
@@ -417,24 +417,24 @@ def _as_probe(text: str) -> str:
         return f"http:{url[2] or ''}{url[3] or '/'}"
     if "://" in text:
         why = "each host probes its own server; write http:PORT/PATH, such as http:8080/health"
-        raise Failed(87, f"{text!r} is not a valid probe: {why}.", "bad-argument")
+        raise CommandFailed(87, f"{text!r} is not a valid probe: {why}.", "bad-argument")
     return text
 
 
 def _weight(invocation: NlbInvocation, session: Session) -> Screen:
-    _change_with_retry(session, "set_weight", *invocation.words)
-    return _hosts_screen(session, invocation.words[0])
+    _change_with_retry(session, "set_weight", *invocation.args)
+    return _hosts_screen(session, invocation.args[0])
 
 
 def _add_host(invocation: NlbInvocation, session: Session) -> Screen:
     options = invocation.options
-    _change_with_retry(session, "add_host", *invocation.words, options.get("priority", ""), options.get("dip", ""))
-    return _hosts_screen(session, invocation.words[0])
+    _change_with_retry(session, "add_host", *invocation.args, options.get("priority", ""), options.get("dip", ""))
+    return _hosts_screen(session, invocation.args[0])
 
 
 def _remove_host(invocation: NlbInvocation, session: Session) -> Screen:
-    _change_with_retry(session, "remove_host", *invocation.words)
-    return _hosts_screen(session, invocation.words[0])
+    _change_with_retry(session, "remove_host", *invocation.args)
+    return _hosts_screen(session, invocation.args[0])
 
 
 def _change_with_retry(session: Session, method: str, *words: str) -> None:
@@ -460,9 +460,9 @@ def _hosts_screen(session: Session, cluster: str) -> Screen:
 
 
 def _create(invocation: NlbInvocation, session: Session) -> Screen:
-    name = invocation.words[0]
+    name = invocation.args[0]
     if ":" in name:
-        raise Failed(
+        raise CommandFailed(
             87,
             f"The name {name!r} must not contain a colon, which separates cluster and host in commands.",
             "bad-argument",
@@ -470,7 +470,9 @@ def _create(invocation: NlbInvocation, session: Session) -> Screen:
     options = invocation.options
     missing = [f"/{option}" for option in ("ip", "mask", "hosts") if not options.get(option)]
     if missing:
-        raise Failed(87, f"'nlb create' needs {', '.join(missing)}; 'nlb help' shows the syntax.", "bad-argument")
+        raise CommandFailed(
+            87, f"'nlb create' needs {', '.join(missing)}; 'nlb help' shows the syntax.", "bad-argument"
+        )
     hosts = [host.strip() for host in options["hosts"].split(",") if host.strip()]
     group = options.get("group") or name
     known = {str(one["name"]).casefold() for one in session.call("Group", "status")}
@@ -521,12 +523,12 @@ def _diagnose(invocation: NlbInvocation, session: Session) -> Screen:
 
 
 def _host_list(invocation: NlbInvocation, session: Session) -> Screen:
-    what, file = invocation.words
+    what, file = invocation.args
     if what.casefold() == "save":
         return _save_host_list(session, Path(file))
     if what.casefold() == "load":
         return _load_host_list(Path(file))
-    raise Failed(87, f"{what!r} is neither save nor load.", "bad-argument")
+    raise CommandFailed(87, f"{what!r} is neither save nor load.", "bad-argument")
 
 
 def _save_host_list(session: Session, path: Path) -> Screen:
@@ -534,7 +536,7 @@ def _save_host_list(session: Session, path: Path) -> Screen:
     try:
         path.write_text("".join(f"{address}\n" for address in addresses))
     except OSError as error:
-        raise Failed(1, f"{path} cannot be written: {error.strerror}.", "file") from error
+        raise CommandFailed(1, f"{path} cannot be written: {error.strerror}.", "file") from error
     return Screen(text=f"{len(addresses)} host(s) were written to {path}.", data=addresses)
 
 
@@ -545,12 +547,14 @@ def _load_host_list(path: Path) -> Screen:
             raw = file.read(HOST_LIST_BYTES_MAX + 1)
         text = read_text(raw)
     except OSError as error:
-        raise Failed(1, f"{path} cannot be read: {error.strerror}.", "file") from error
+        raise CommandFailed(1, f"{path} cannot be read: {error.strerror}.", "file") from error
     except ValueError as error:
-        raise Failed(87, f"{path}: {error}.", "bad-argument") from error
+        raise CommandFailed(87, f"{path}: {error}.", "bad-argument") from error
     targets = [target for line in text.splitlines() if (target := listed_target(line))]
     if len(raw) > HOST_LIST_BYTES_MAX or len(targets) > HOST_LIST_LINES_MAX:
-        raise Failed(87, f"{path} is too long; a host list has at most {HOST_LIST_LINES_MAX} lines.", "bad-argument")
+        raise CommandFailed(
+            87, f"{path} is too long; a host list has at most {HOST_LIST_LINES_MAX} lines.", "bad-argument"
+        )
     lines, data = [], []
     for target in targets:
         try:

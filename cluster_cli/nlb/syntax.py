@@ -24,7 +24,7 @@ from clussvc.model.user_input.text import DASHES, normalize_name, without_quotes
 from clussvc.nlb.config.port_rule import RuleScope, parse_scope
 from cluster_cli.grammar.syntax import SyntaxProblem, is_option
 
-WORDS_MAX: Final = 64
+ARGS_MAX: Final = 64
 TIMEOUT_MS_MAX: Final = 600_000
 
 
@@ -53,10 +53,10 @@ class CommandSpec:
     name: str
     aliases: tuple[str, ...] = ()
     shape: ArgumentShape
-    words: str = ""
+    args_usage: str = ""
     """Its arguments, as the help shows them."""
-    words_min: int = 0
-    words_max: int = 0
+    args_min: int = 0
+    args_max: int = 0
     """The range for the number of command-specific arguments."""
     options: tuple[str, ...] = ()
     """Options that only this command has."""
@@ -71,115 +71,115 @@ _COMMANDS = (
     CommandSpec(
         name="query",
         shape=ArgumentShape.SCOPE,
-        words=_SCOPE,
+        args_usage=_SCOPE,
         help="Show each host's convergence state and the hosts it converged with.",
     ),
     CommandSpec(
         name="suspend",
         shape=ArgumentShape.SCOPE,
-        words=_SCOPE,
+        args_usage=_SCOPE,
         help="Stop, and refuse every control command except resume and query.",
     ),
     CommandSpec(
         name="resume",
         shape=ArgumentShape.SCOPE,
-        words=_SCOPE,
+        args_usage=_SCOPE,
         help="Accept control commands again; the host stays stopped.",
     ),
     CommandSpec(
         name="start",
         shape=ArgumentShape.SCOPE,
-        words=_SCOPE,
+        args_usage=_SCOPE,
         help="Start handling traffic; this also cancels a drainstop.",
     ),
     CommandSpec(
         name="stop",
         shape=ArgumentShape.SCOPE,
-        words=_SCOPE,
+        args_usage=_SCOPE,
         help="Stop handling traffic at once; open connections are lost.",
     ),
     CommandSpec(
         name="drainstop",
         shape=ArgumentShape.SCOPE,
-        words=_SCOPE,
+        args_usage=_SCOPE,
         help="Accept no new connections, let open ones finish, then stop.",
     ),
     CommandSpec(
         name="enable",
         shape=ArgumentShape.PORT_SCOPE,
-        words=f"{_PORTS} {_SCOPE}",
+        args_usage=f"{_PORTS} {_SCOPE}",
         help="Resume handling traffic for the rule that contains the port.",
     ),
     CommandSpec(
         name="disable",
         shape=ArgumentShape.PORT_SCOPE,
-        words=f"{_PORTS} {_SCOPE}",
+        args_usage=f"{_PORTS} {_SCOPE}",
         help="Stop handling traffic for the rule on these hosts.",
     ),
     CommandSpec(
         name="drain",
         shape=ArgumentShape.PORT_SCOPE,
-        words=f"{_PORTS} {_SCOPE}",
+        args_usage=f"{_PORTS} {_SCOPE}",
         help="Accept no new connections for the rule on these hosts; open ones continue.",
     ),
     CommandSpec(
         name="queryport",
         shape=ArgumentShape.ONE_PORT,
-        words=f"[VIP:]PORT {_SCOPE}",
+        args_usage=f"[VIP:]PORT {_SCOPE}",
         help="Show the state and packet counters of the rule that contains the port.",
     ),
     CommandSpec(
         name="reload",
         shape=ArgumentShape.LOCAL,
-        words="[{CLUSTER | all}]",
+        args_usage="[{CLUSTER | all}]",
         help="Show whether the current parameters are in use; they are reloaded automatically.",
     ),
     CommandSpec(
         name="display",
         shape=ArgumentShape.LOCAL,
-        words="[{CLUSTER | all}]",
+        args_usage="[{CLUSTER | all}]",
         help="Show this node's parameters, recent events, addresses and state.",
     ),
     CommandSpec(
         name="params",
         shape=ArgumentShape.LOCAL,
-        words="[{CLUSTER | all}]",
+        args_usage="[{CLUSTER | all}]",
         help="Show this node's parameters, rules and statistics.",
     ),
     CommandSpec(
         name="ip2mac",
         shape=ArgumentShape.ADDRESS,
-        words="ADDRESS",
+        args_usage="ADDRESS",
         help="Show a cluster's MAC address in each mode.",
     ),
     CommandSpec(
         name="explain",
         aliases=("filter",),
         shape=ArgumentShape.WORDS,
-        words="CLUSTER {tcp|udp|icmp|gre|ipsec} CLIENT[:PORT] SERVER[:PORT]",
-        words_min=4,
-        words_max=4,
+        args_usage="CLUSTER {tcp|udp|icmp|gre|ipsec} CLIENT[:PORT] SERVER[:PORT]",
+        args_min=4,
+        args_max=4,
         options=("flags",),
         help="Show which host accepts a packet, and why; /flags:{syn|fin|rst} sets TCP flags.",
     ),
     CommandSpec(
         name="connections",
         shape=ArgumentShape.LOCAL,
-        words="[{CLUSTER | all}]",
+        args_usage="[{CLUSTER | all}]",
         help="Show the connections that this node keeps although they now hash to another host.",
     ),
     CommandSpec(
         name="history",
         shape=ArgumentShape.LOCAL,
-        words="[{CLUSTER | all}]",
+        args_usage="[{CLUSTER | all}]",
         help="Show this node's convergence history, newest last.",
     ),
     CommandSpec(
         name="create",
         shape=ArgumentShape.WORDS,
-        words="NAME",
-        words_min=1,
-        words_max=1,
+        args_usage="NAME",
+        args_min=1,
+        args_max=1,
         options=("ip", "mask", "mode", "interface", "group", "hosts", "rule", "fullname"),
         help="Create a load-balanced cluster: /ip:A /mask:M [/mode:{unicast|multicast|igmp}] [/interface:I] "
         "/hosts:N,...",
@@ -187,55 +187,55 @@ _COMMANDS = (
     CommandSpec(
         name="addhost",
         shape=ArgumentShape.WORDS,
-        words="CLUSTER NODE",
-        words_min=2,
-        words_max=2,
+        args_usage="CLUSTER NODE",
+        args_min=2,
+        args_max=2,
         options=("priority", "dip"),
         help="Add a node as a host: [/priority:N] [/dip:ADDRESS].",
     ),
     CommandSpec(
         name="removehost",
         shape=ArgumentShape.WORDS,
-        words="CLUSTER NODE",
-        words_min=2,
-        words_max=2,
+        args_usage="CLUSTER NODE",
+        args_min=2,
+        args_max=2,
         help="Remove a host.",
     ),
     CommandSpec(
         name="rule",
         shape=ArgumentShape.WORDS,
-        words="CLUSTER [{add | remove | set} RULE]",
-        words_min=1,
-        words_max=3,
+        args_usage="CLUSTER [{add | remove | set} RULE]",
+        args_min=1,
+        args_max=3,
         options=("resource", "probe"),
         help="List or edit the port rules of all hosts: 'rule WEB add \"All 80-80 TCP Multiple Single\"'.",
     ),
     CommandSpec(
         name="weight",
         shape=ArgumentShape.WORDS,
-        words="CLUSTER NODE [VIP:]PORT {WEIGHT | equal}",
-        words_min=4,
-        words_max=4,
+        args_usage="CLUSTER NODE [VIP:]PORT {WEIGHT | equal}",
+        args_min=4,
+        args_max=4,
         help="Set a node's load weight (0..100) in a multiple-host rule, or its priority in a single-host rule.",
     ),
     CommandSpec(
         name="hostlist",
         shape=ArgumentShape.WORDS,
-        words="{save | load} FILE",
-        words_min=2,
-        words_max=2,
+        args_usage="{save | load} FILE",
+        args_min=2,
+        args_max=2,
         help="Save the hosts' addresses to a file, or query all hosts in such a file.",
     ),
     CommandSpec(
         name="diagnose",
         shape=ArgumentShape.LOCAL,
-        words="[{CLUSTER | all}]",
+        args_usage="[{CLUSTER | all}]",
         help="Show problems and differences between hosts, with remedies.",
     ),
 )
 
 COMMANDS: Final[Mapping[str, CommandSpec]] = {spec.name: spec for spec in _COMMANDS}
-_WORDS: Final = {word: spec for spec in _COMMANDS for word in (spec.name, *spec.aliases)}
+_COMMANDS_BY_NAME: Final = {word: spec for spec in _COMMANDS for word in (spec.name, *spec.aliases)}
 
 _IGNORED_OPTION_NOTES: Final = {
     "passw": "There is no remote password; certificates control access (see 'cluster admincert').",
@@ -270,7 +270,7 @@ class NlbInvocation:
     scope: HostScope = HostScope()
     ports: RuleScope = EVERY_RULE
     """The selected port rules."""
-    words: tuple[str, ...] = ()
+    args: tuple[str, ...] = ()
     options: Mapping[str, str]
     """Arguments by lower-case option name. An option without an argument has an empty string."""
     repeated: Mapping[str, tuple[str, ...]]
@@ -287,12 +287,12 @@ class NlbInvocation:
 
 def parse(words: Sequence[str]) -> NlbInvocation:
     """Parse a command line without the program name. Raises SyntaxProblem."""
-    if len(words) > WORDS_MAX:
-        raise SyntaxProblem(f"The command has {len(words)} arguments; the maximum is {WORDS_MAX}.", "nlb")
+    if len(words) > ARGS_MAX:
+        raise SyntaxProblem(f"The command has {len(words)} arguments; the maximum is {ARGS_MAX}.", "nlb")
     plain, options, repeated, notes = _split(words)
     if not plain or "?" in options:
         return NlbInvocation(command="help", options=options, repeated=repeated)
-    spec = _WORDS.get(plain[0].casefold())
+    spec = _COMMANDS_BY_NAME.get(plain[0].casefold())
     if spec is None:
         raise SyntaxProblem(f"{plain[0]!r} is not a command; the commands are: {', '.join(COMMANDS)}.", "nlb")
     for name in options:
@@ -324,7 +324,7 @@ def parse(words: Sequence[str]) -> NlbInvocation:
             _check_count(spec, rest, 1, 1)
             own = tuple(rest)
         case ArgumentShape.WORDS:
-            _check_count(spec, rest, spec.words_min, spec.words_max)
+            _check_count(spec, rest, spec.args_min, spec.args_max)
             own = tuple(rest)
     _check_effects(spec, own, options)
     if options.get("dest") and spec.shape in (ArgumentShape.SCOPE, ArgumentShape.PORT_SCOPE) and scope.host is None:
@@ -333,7 +333,7 @@ def parse(words: Sequence[str]) -> NlbInvocation:
     if "local" in options and scope.cluster is None:
         scope = HostScope()
     return NlbInvocation(
-        command=spec.name, scope=scope, ports=ports, words=own, options=options, repeated=repeated, notes=notes
+        command=spec.name, scope=scope, ports=ports, args=own, options=options, repeated=repeated, notes=notes
     )
 
 
@@ -397,9 +397,9 @@ def _split(
 
 def _check_count(spec: CommandSpec, rest: Sequence[str], least: int, most: int) -> None:
     if len(rest) < least:
-        raise SyntaxProblem(f"'nlb {spec.name}' needs: {spec.words}.", "nlb")
+        raise SyntaxProblem(f"'nlb {spec.name}' needs: {spec.args_usage}.", "nlb")
     if len(rest) > most:
-        raise SyntaxProblem(f"Unexpected argument {rest[most]!r} for 'nlb {spec.name} {spec.words}'.", "nlb")
+        raise SyntaxProblem(f"Unexpected argument {rest[most]!r} for 'nlb {spec.name} {spec.args_usage}'.", "nlb")
 
 
 def _scope(spec: CommandSpec, rest: Sequence[str]) -> HostScope:
@@ -457,7 +457,7 @@ def usage() -> str:
     lines = ["The syntax of this command is:", "", "NLB COMMAND [words] [/option[:argument] ...]", "", "Commands:"]
     for spec in _COMMANDS:
         also = f" ({', '.join(spec.aliases)})" if spec.aliases else ""
-        lines.append(f"  {f'{spec.name}{also} {spec.words}'.rstrip()}")
+        lines.append(f"  {f'{spec.name}{also} {spec.args_usage}'.rstrip()}")
         lines.append(f"        {spec.help}")
     lines += [
         "",

@@ -8,7 +8,7 @@ from typing import Final
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
-from cluster_cli.session import Failed
+from cluster_cli.session import CommandFailed
 
 INFINITY: Final = 1_000_000
 _UNITS_MS: Final = {
@@ -79,11 +79,11 @@ def read_cib(text: str) -> Cib:
             raise ValueError("it defines entities")
         root = ElementTree.fromstring(text)  # noqa: S314 -- without entities it is harmless
     except (ElementTree.ParseError, ValueError) as error:
-        raise Failed(87, f"The file is not usable XML: {error}.", "bad-argument") from error
+        raise CommandFailed(87, f"The file is not usable XML: {error}.", "bad-argument") from error
     resources = next(root.iter("resources"), None)
     if resources is None:
         why = "This is not a Pacemaker configuration; 'cibadmin --query' or 'pcs cluster cib' writes one."
-        raise Failed(87, why, "bad-argument")
+        raise CommandFailed(87, why, "bad-argument")
     return Cib(root, resources)
 
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Final
 from xml.etree.ElementTree import Element
 
-from clussvc.model.resources.ocf_agents import RUN_UNPROMOTED, why_unsupported
+from clussvc.model.resources.ocf_agents import RUN_UNPROMOTED, unsupported_reason
 from clussvc.model.settings import INSTANCES_MAX
 from cluster_cli.pacemaker.cib import INFINITY, Cib, is_true, score_of, time_ms
 from cluster_cli.pacemaker.plan import ImportedGroup, ImportedResource, ImportPlan, Stonith
@@ -74,7 +74,7 @@ class _ResourceTranslator:
         name, meta, plan = element.get("id", ""), self._meta(element, inherited), self._plan
         inner = next((each for each in element if each.tag in ("primitive", "group")), None)
         promoted = element.tag == "master" or is_true(meta.get("promotable"))
-        why = "it is empty" if inner is None else _why_clone_unsupported(inner, meta, promoted=promoted)
+        why = "it is empty" if inner is None else _clone_unsupported_reason(inner, meta, promoted=promoted)
         if why or inner is None:
             plan.untranslated.append(f"clone {name}: {why}")
             return
@@ -112,7 +112,7 @@ class _ResourceTranslator:
         if kind == "stonith":
             self._plan.fences.add(name)
             self._plan.stonith[name] = Stonith(name=name, agent=agent, parameters=given)
-        if why := _why_unsupported(kind, agent, given):
+        if why := _unsupported_reason(kind, agent, given):
             self._plan.untranslated.append(f"{name} ({kind}:{agent}): {why}")
             return None
         if kind == "ocf":
@@ -165,13 +165,13 @@ class _ResourceTranslator:
             self._plan.untranslated.append(f"{resource.name}: it is unmanaged in Pacemaker, but would be managed here")
 
 
-def _why_unsupported(kind: str, agent: str, given: Mapping[str, str]) -> str:
+def _unsupported_reason(kind: str, agent: str, given: Mapping[str, str]) -> str:
     if kind == "ocf":
-        return why_unsupported(agent, given)
+        return unsupported_reason(agent, given)
     return "" if kind in _SERVICES else _NO_FENCE if kind == "stonith" else "it has no equivalent here"
 
 
-def _why_clone_unsupported(inner: Element, meta: Meta, *, promoted: bool) -> str:
+def _clone_unsupported_reason(inner: Element, meta: Meta, *, promoted: bool) -> str:
     if is_true(meta.get("globally-unique")) or meta.get("clone-node-max", "1") != "1":
         return "a parallel group has at most one instance per node, and all instances are identical"
     if promoted and inner.tag == "group":

@@ -21,7 +21,7 @@ from typing import Any, Final, TypeVar
 
 from clussvc.model.aliases import resolve_alias
 from cluster_cli.grammar.syntax import split_list
-from cluster_cli.session import Failed
+from cluster_cli.session import CommandFailed
 
 SHIPPED: Final = Path(__file__).parent
 SCRIPTS: Final = SHIPPED.parents[1] / "resource_scripts"
@@ -124,7 +124,9 @@ class Template:
                     problems.append(f"{name}={text}: {error}")
         if problems:
             takes = ", ".join(self.values)
-            raise Failed(87, f"Template {self.name}: {'; '.join(problems)}. Its values are: {takes}.", "bad-argument")
+            raise CommandFailed(
+                87, f"Template {self.name}: {'; '.join(problems)}. Its values are: {takes}.", "bad-argument"
+            )
         return known
 
 
@@ -137,7 +139,7 @@ def find(name: str) -> Template:
     name = resolve_alias("template", name, paths)
     if name.casefold() not in paths:
         listed = ", ".join(paths)
-        raise Failed(
+        raise CommandFailed(
             87,
             f"There is no template {name!r}; the templates are: {listed}. You can add your own in {ADDED}.",
             "no-template",
@@ -167,9 +169,9 @@ def _read(path: Path) -> Template:
         )
         _check(template)
     except KeyError as error:
-        raise Failed(1, f"The template {path} is missing the key {error}.", "bad-template") from error
+        raise CommandFailed(1, f"The template {path} is missing the key {error}.", "bad-template") from error
     except (OSError, ValueError, TypeError, AttributeError) as error:
-        raise Failed(1, f"The template {path} cannot be used: {error}.", "bad-template") from error
+        raise CommandFailed(1, f"The template {path} cannot be used: {error}.", "bad-template") from error
     return template
 
 

@@ -6,7 +6,7 @@ from clussvc.admin.roles import LINK_S, SESSION_S, Caller, Role, on_behalf
 from cluster_cli.console import api, tokens
 from cluster_cli.console.main import PAGES
 from cluster_cli.grammar.syntax import parse
-from cluster_cli.session import Failed
+from cluster_cli.session import CommandFailed
 
 ANN = Caller(who="ann", role=Role.OPERATOR, local=True)
 
@@ -38,5 +38,5 @@ def test_a_cluster_may_have_the_name_of_a_newer_object(line, cluster, thing):
 
 
 def test_the_console_does_not_read_files_on_the_node():
-    with pytest.raises(Failed, match="does not read files"):
+    with pytest.raises(CommandFailed, match="does not read files"):
         api._command(None, ["/restore:/srv/backup.zip"], whatif=True)

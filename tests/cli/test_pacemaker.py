@@ -7,7 +7,7 @@ import pytest
 from clussvc.admin.server import AdminServer
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.pacemaker import translate
-from cluster_cli.session import Failed
+from cluster_cli.session import CommandFailed
 from tests.cli.fake_access import FakeAccess
 
 
@@ -188,7 +188,7 @@ def test_untranslated_parts_are_reported(given, words):
 
 @pytest.mark.parametrize("text", ["", "no XML", "<a/>", '<!DOCTYPE a [<!ENTITY b "c">]><cib><resources/></cib>'])
 def test_invalid_input_is_refused(text):
-    with pytest.raises(Failed):
+    with pytest.raises(CommandFailed):
         translate(text)
 
 

@@ -78,8 +78,8 @@ def test_cluster_command_parses(arguments: list[str]) -> None:
 def test_nlb_command_and_its_port_rules_parse(arguments: list[str]) -> None:
     invocation = parse_nlb(arguments)
     rules = [*invocation.repeated.get("rule", ())]
-    if invocation.command == "rule" and invocation.words[1:2] in (("add",), ("set",)):
-        rules.append(invocation.words[2])
+    if invocation.command == "rule" and invocation.args[1:2] in (("add",), ("set",)):
+        rules.append(invocation.args[2])
     assert () == parse_rules(rules)[1]
 
 

@@ -32,8 +32,8 @@ def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) ->
             key = mistake.name.casefold()
             # Setting the same value again used to work, so scripts may rely on it. Validation reports the value.
             if mistake.certain and stored.get(key) != wanted.get(key):
-                return bad_property(owner, mistake.name, mistake.why)
-            notes.append(f"Property {mistake.name} of {owner}: {mistake.why}.")
+                return bad_property(owner, mistake.name, mistake.reason)
+            notes.append(f"Property {mistake.name} of {owner}: {mistake.reason}.")
     return None
 
 

@@ -35,7 +35,7 @@ def device_access(access: ClusterAccess) -> Problems:
     if config.level < 2 or not view.holds_quorum:
         return _query_nodes(access, {"topic": "quorum-access"})
     found: Problems = {node.name: node.quorum_trouble if node.up else None for node in config.nodes.values()}
-    return found | {config.node_name(view.node): view.disk_trouble if config.quorum.on_disk else view.witness_trouble}
+    return found | {config.node_name(view.node): view.disk_problem if config.quorum.on_disk else view.witness_problem}
 
 
 def config_with_access(access: ClusterAccess) -> Config:

@@ -22,7 +22,7 @@ Sections = list[tuple[str, list[str]]]
 """Lists of sentences, each with a title."""
 
 
-class Evidence:
+class EvidenceCollector:
     """Collects the evidence for one request."""
 
     def __init__(self, access: ClusterAccess, now_ms: int) -> None:

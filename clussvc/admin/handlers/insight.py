@@ -12,7 +12,7 @@ from clussvc.admin.checks import quorum_checks
 from clussvc.admin.checks.probes import with_probes
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import Handler, Refused, query
-from clussvc.admin.handlers.evidence import Evidence, Sections
+from clussvc.admin.handlers.evidence import EvidenceCollector, Sections
 from clussvc.admin.roles import Role
 from clussvc.admin.views.dto import Plain
 from clussvc.groups.reporting.overview import overview
@@ -228,8 +228,8 @@ class InsightHandler(Handler):
         return served
 
     @property
-    def _evidence(self) -> Evidence:
-        return Evidence(self.access, _now_ms())
+    def _evidence(self) -> EvidenceCollector:
+        return EvidenceCollector(self.access, _now_ms())
 
 
 def _now_ms() -> int:

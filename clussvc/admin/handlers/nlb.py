@@ -35,12 +35,12 @@ from clussvc.nlb.config.properties import TYPE_NAME, NlbProperties, properties_d
 from clussvc.nlb.control import (
     HOST_COMMANDS,
     RULE_COMMANDS,
+    AdminState,
     ControlStatus,
-    HostWish,
-    Wishes,
+    HostAdminState,
     command_host,
     command_rules,
-    wishes_texts,
+    format_admin_states,
 )
 from clussvc.nlb.mac import mac_text
 
@@ -75,7 +75,7 @@ class NlbHandler(Handler):
         for one, after, status in self._command_results(name, instance, command, host, ports):
             if status.good:
                 desired_states[one.node] = after
-        return self._set(resource, "HostStates", wishes_texts(desired_states))
+        return self._set(resource, "HostStates", format_admin_states(desired_states))
 
     @change(Role.ADMINISTRATOR)
     def edit_rules(self, name: str, what: str, rule: str, bound_to: str = "", probe: str = "") -> Update:
@@ -376,7 +376,7 @@ class NlbHandler(Handler):
 
     def _command_results(
         self, name: str, instance: NlbProperties, command: str, host: str, ports: str
-    ) -> list[tuple[HostParameters, Wishes, ControlStatus]]:
+    ) -> list[tuple[HostParameters, AdminState, ControlStatus]]:
         if command not in (*HOST_COMMANDS, *RULE_COMMANDS):
             raise Refused(reports.bad_argument(f"{command!r} is not a control command."))
         hosts = [self._find_host(instance, host, name)] if host else instance.hosts
@@ -427,17 +427,19 @@ class NlbHandler(Handler):
             "detail": detail,
         }
 
-    def _inferred_state(self, resource: Resource, one: HostParameters, desired: HostWish, *, silent: bool) -> Plain:
+    def _inferred_state(
+        self, resource: Resource, one: HostParameters, desired: HostAdminState, *, silent: bool
+    ) -> Plain:
         """Infer the state of a host from which the local host receives no heartbeats.
 
         ``silent`` is true if the local host would receive them if they were sent.
         """
-        if desired is HostWish.SUSPENDED:
+        if desired is HostAdminState.SUSPENDED:
             return {"state": "suspended"}
         node = self.config.node_named(one.node)
         state = self._state_on(resource, node.id) if node is not None and node.up else None
-        drained = silent and desired is HostWish.DRAINING
-        if drained or desired is HostWish.STOPPED or state in (None, ResourceState.OFFLINE, ResourceState.FAILED):
+        drained = silent and desired is HostAdminState.DRAINING
+        if drained or desired is HostAdminState.STOPPED or state in (None, ResourceState.OFFLINE, ResourceState.FAILED):
             return {"state": "stopped"}
         return {"because": "the local host is not active, or receives no heartbeats from that host"}
 

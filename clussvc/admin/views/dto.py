@@ -125,7 +125,7 @@ def quorum_of(config: Config, view: LiveView) -> Plain:
         "dynamic_votes": config.dynamic_votes,
         "witness": config.witness.path,
         "witness_open": config.witness_open,
-        "witness_trouble": view.witness_trouble,
+        "witness_trouble": view.witness_problem,
         "asked_node": config.node_name(view.node),
         "votes_needed": view.votes_needed,
         "votes_held": view.votes_held,
@@ -157,7 +157,7 @@ def node_of(node: Node, view: LiveView) -> Plain:
 def node_problems(node: Node, view: LiveView) -> list[str]:
     """Return the problem that keeps a node from acting or being reached, as the answering node sees it."""
     peer = view.peers.get(node.id)
-    return [peer.trouble] if peer is not None and peer.trouble else []
+    return [peer.problem] if peer is not None and peer.problem else []
 
 
 def group_of(config: Config, group: Group, resources: Iterable[Resource], status: GroupSummary | None = None) -> Plain:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from clussvc.admin.views.dto import Plain
-from clussvc.membership.connectivity import interface_states, network_state, reported_interface, why_failed
+from clussvc.membership.connectivity import failure_reason, interface_states, network_state, reported_interface
 from clussvc.model.config import Config, Network, Node
 from clussvc.model.states import InterfaceState
 
@@ -48,7 +48,7 @@ def _interface(config: Config, network: Network, node: Node, state: InterfaceSta
         "address": reported.address,
         "state": state.value,
         "state_number": state.number,
-        "because": why_failed(config, network, node.id) if state is InterfaceState.FAILED else "",
+        "because": failure_reason(config, network, node.id) if state is InterfaceState.FAILED else "",
         "does_not_hear": unreachable if node.up else [],
     }
 

@@ -41,7 +41,7 @@ def config_mismatches(config: Config, resource: Resource, instance: NlbPropertie
     ]
     found += [
         f"HostStates names {node!r}, which is not a host; the entry has no effect."
-        for node in instance.wishes
+        for node in instance.admin_states
         if instance.host(node) is None
     ]
     found += [

@@ -10,17 +10,17 @@ from clussvc.admin.views.dto import Plain
 from clussvc.nlb.config.parameters import HostParameters, InterfaceAddress
 from clussvc.nlb.config.port_rule import PortRule
 from clussvc.nlb.config.properties import NlbProperties
-from clussvc.nlb.control import HostWish
+from clussvc.nlb.control import HostAdminState
 from clussvc.nlb.mac import OperationMode, igmp_group, mac_text
 
 NOT_USED: Final = "(not used)"
 """Shown for nlb.exe parameters that have no meaning here."""
 NO_ADDRESS: Final = str(IPv4Address(0))
 _STATES: Final = {
-    HostWish.STARTED: "STARTED",
-    HostWish.STOPPED: "STOPPED",
-    HostWish.DRAINING: "STOPPED",
-    HostWish.SUSPENDED: "SUSPENDED",
+    HostAdminState.STARTED: "STARTED",
+    HostAdminState.STOPPED: "STOPPED",
+    HostAdminState.DRAINING: "STOPPED",
+    HostAdminState.SUSPENDED: "SUSPENDED",
 }
 
 

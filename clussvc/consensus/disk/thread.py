@@ -30,7 +30,6 @@ from clussvc.ports import Done, Outcome, OutcomeKind, QuorumDevice
 from clussvc.quorum.disk.log import QuorumDiskLog
 from clussvc.quorum.disk.messages import (
     FORCE_QUORUM_HINT,
-    CommandResult,
     DeviceProblem,
     DiskAction,
     DiskChecked,
@@ -42,6 +41,7 @@ from clussvc.quorum.disk.messages import (
     DiskStateMachine,
     OwnerKnown,
     Perform,
+    ProposalResult,
     Send,
     YieldDisk,
 )
@@ -58,9 +58,9 @@ STOP_TIMEOUT_S = 10.0
 log = structlog.get_logger()
 
 _KINDS = {
-    CommandResult.COMMITTED: OutcomeKind.COMMITTED,
-    CommandResult.NOT_APPLIED: OutcomeKind.REFUSED,
-    CommandResult.UNKNOWN: OutcomeKind.UNKNOWN,
+    ProposalResult.COMMITTED: OutcomeKind.COMMITTED,
+    ProposalResult.NOT_APPLIED: OutcomeKind.REFUSED,
+    ProposalResult.UNKNOWN: OutcomeKind.UNKNOWN,
 }
 
 
@@ -129,7 +129,7 @@ class DiskLogThread:
         self._free = threading.Event()
         self._free.set()
         self._reported_leader: tuple[int | None, bool] = (None, False)
-        self.trouble = ""
+        self.problem = ""
         """A sentence that describes the current disk problem; empty if there is none."""
         self._thread = threading.Thread(target=self._run, name=f"quorum-log-{node_id}", daemon=True)
 
@@ -208,14 +208,14 @@ class DiskLogThread:
     def propose(self, command: bytes, timeout_s: float, done: Done) -> None:
         """Propose a command. ``done`` may run before this method returns."""
 
-        def notify(fate: CommandResult, detail: str) -> None:
+        def notify(fate: ProposalResult, detail: str) -> None:
             done(Outcome(kind=_KINDS[fate], detail=detail))
 
         def propose(now_ms: int) -> None:
             self._log.propose(command, timeout_ms=int(timeout_s * 1000), done=notify, now_ms=now_ms)
 
         if not self._enqueue(propose, at_once=True):
-            notify(CommandResult.NOT_APPLIED, "this node's replicated log is overloaded or has stopped")
+            notify(ProposalResult.NOT_APPLIED, "this node's replicated log is overloaded or has stopped")
 
     @property
     def leader(self) -> int | None:
@@ -317,7 +317,7 @@ class DiskLogThread:
             self._on_leader_changed(*now)
 
     def _log_problem(self, trouble: DeviceProblem) -> None:
-        self.trouble = trouble.detail
+        self.problem = trouble.detail
         if trouble.detail:
             remedy = f". If no node can reach it any more, {FORCE_QUORUM_HINT}" if trouble.code == "device-lost" else ""
             log.warning("quorum.trouble", code=trouble.code, because=trouble.detail + remedy)

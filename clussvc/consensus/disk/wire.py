@@ -15,13 +15,13 @@ import msgspec
 from clussvc.model.errors import ClusterError
 from clussvc.quorum.disk.messages import (
     Ack,
-    CommandResult,
     Entries,
     Forward,
-    ForwardReply,
+    ForwardResult,
     LogMark,
     LogMessage,
     OwnerAnnouncement,
+    ProposalResult,
     SlotWritten,
     SnapshotChunk,
 )
@@ -35,7 +35,7 @@ _LAYOUTS: Final[tuple[tuple[type[Any], type[Any]], ...]] = (
     (Entries, tuple[int, int, tuple[bytes, ...]]),
     (SnapshotChunk, tuple[int, int, int, int, bytes]),
     (Forward, tuple[int, int, bytes]),
-    (ForwardReply, tuple[int, int, str, int, str]),
+    (ForwardResult, tuple[int, int, str, int, str]),
 )
 _NUMBERS: Final = {cls: number for number, (cls, _) in enumerate(_LAYOUTS)}
 _DECODERS: Final = tuple(msgspec.msgpack.Decoder(form) for _, form in _LAYOUTS)
@@ -55,17 +55,17 @@ def encode(message: LogMessage) -> bytes:
             fields = (message.epoch, message.index, message.number, message.total, message.data)
         case Forward():
             fields = (message.boot, message.request, message.command)
-        case ForwardReply():
+        case ForwardResult():
             fields = (message.boot, message.request, message.fate.value, message.index, message.detail)
     return bytes([_NUMBERS[type(message)]]) + _ENCODER.encode(fields)
 
 
-def _as_answer(message: LogMark | SlotWritten) -> ForwardReply:
+def _as_answer(message: LogMark | SlotWritten) -> ForwardResult:
     if isinstance(message, LogMark):
         index, detail = message.index, _MARK + message.mark
     else:
         index, detail = message.counter, _SLOT
-    return ForwardReply(boot=0, request=message.epoch, fate=CommandResult.UNKNOWN, index=index, detail=detail)
+    return ForwardResult(boot=0, request=message.epoch, fate=ProposalResult.UNKNOWN, index=index, detail=detail)
 
 
 def decode(data: bytes) -> LogMessage:
@@ -102,4 +102,4 @@ def _from_fields(number: int, fields: tuple[Any, ...]) -> LogMessage:
         return LogMark(epoch=request, index=index, mark=detail.removeprefix(_MARK))
     if boot == 0 and detail == _SLOT:
         return SlotWritten(epoch=request, counter=index)
-    return ForwardReply(boot=boot, request=request, fate=CommandResult(fate), index=index, detail=detail)
+    return ForwardResult(boot=boot, request=request, fate=ProposalResult(fate), index=index, detail=detail)

@@ -11,7 +11,7 @@ from __future__ import annotations
 from clussvc.consensus.raft.node import RaftNode, RaftStatistics
 from clussvc.consensus.raft.persistence.initial_snapshot import SNAPSHOT_NAME, initial_snapshot, store_initial_snapshot
 from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
-from clussvc.consensus.raft.persistence.storage import DiskStorage, Storage
+from clussvc.consensus.raft.persistence.storage import DiskStorage, FileStorage
 from clussvc.consensus.raft.protocol.link import CommittedEntryLost
 from clussvc.consensus.raft.thread import RaftThread
 from clussvc.consensus.raft.values import Done, Outcome, OutcomeKind, PriorProgress, RaftSettings, StateMachine
@@ -21,6 +21,7 @@ __all__ = [
     "CommittedEntryLost",
     "DiskStorage",
     "Done",
+    "FileStorage",
     "Outcome",
     "OutcomeKind",
     "PriorProgress",
@@ -30,7 +31,6 @@ __all__ = [
     "RaftThread",
     "Snapshot",
     "StateMachine",
-    "Storage",
     "decode_snapshot",
     "encode_snapshot",
     "initial_snapshot",

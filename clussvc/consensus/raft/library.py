@@ -30,7 +30,7 @@ LIBRARY_VERSION = "0.3.17"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class NodeContext:
+class LibraryContext:
     """The clock, random number generator and journal that the library uses while one node runs."""
 
     now_s: Callable[[], float]
@@ -39,7 +39,7 @@ class NodeContext:
 
 
 class _Current(threading.local):
-    context: NodeContext | None = None
+    context: LibraryContext | None = None
 
 
 _current = _Current()
@@ -62,7 +62,7 @@ class RaftPeer(Node):  # type: ignore[misc]  # The library has no types.
 
 
 @contextmanager
-def node_context(context: NodeContext) -> Iterator[None]:
+def node_context(context: LibraryContext) -> Iterator[None]:
     """Run library code in the context of one node."""
     before, _current.context = _current.context, context
     try:

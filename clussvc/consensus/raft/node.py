@@ -25,7 +25,7 @@ from clussvc.consensus.raft import wire
 from clussvc.consensus.raft.failure import FatalErrorLatch, call_safely
 from clussvc.consensus.raft.inbox import FrameQueue
 from clussvc.consensus.raft.library import (
-    NodeContext,
+    LibraryContext,
     RaftPeer,
     SyncObj,
     SyncObjConf,
@@ -38,7 +38,7 @@ from clussvc.consensus.raft.persistence.entries import Entry, is_command
 from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME
 from clussvc.consensus.raft.persistence.journal import Journal, JournalIdentity, reconcile
 from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
-from clussvc.consensus.raft.persistence.storage import DiskStorage, Storage
+from clussvc.consensus.raft.persistence.storage import DiskStorage, FileStorage
 from clussvc.consensus.raft.proposals import PendingProposals
 from clussvc.consensus.raft.protocol.guard import BATCH_BYTES, Guard
 from clussvc.consensus.raft.protocol.leader import LEASE_SHARE
@@ -117,7 +117,7 @@ class RaftNode:
         on_fatal: Callable[[Exception], None],
         joining: bool = False,
         begun: bool = False,
-        storage: Storage | None = None,
+        storage: FileStorage | None = None,
         prior: PriorProgress = NO_PRIOR_PROGRESS,
         wall_s: Callable[[], float] = lambda: 0.0,
     ) -> None:
@@ -153,7 +153,7 @@ class RaftNode:
         """When the leader's step-down timeout switches to the changed times."""
         self._inbox = FrameQueue(frames_max=settings.inbox_frames_max, bytes_max=settings.inbox_bytes_max)
         snapshot = self._open_journal(directory, members, first_boot=first_boot, joining=joining, begun=begun)
-        self._context = NodeContext(now_s=now_s, rng=rng, journal=self._journal)
+        self._context = LibraryContext(now_s=now_s, rng=rng, journal=self._journal)
         try:
             reconcile(self._journal, snapshot, self._snapshot_path)
             base = self._journal.identity.members if snapshot is None else snapshot.members

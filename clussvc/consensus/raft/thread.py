@@ -15,7 +15,7 @@ from functools import partial
 from pathlib import Path
 
 from clussvc.consensus.raft.node import RaftNode, RaftStatistics
-from clussvc.consensus.raft.persistence.storage import Storage
+from clussvc.consensus.raft.persistence.storage import FileStorage
 from clussvc.consensus.raft.values import (
     NO_PRIOR_PROGRESS,
     Done,
@@ -55,7 +55,7 @@ class RaftThread:
         on_leader_changed: LeaderChanged | None = None,
         joining: bool = False,
         begun: bool = False,
-        storage: Storage | None = None,
+        storage: FileStorage | None = None,
         prior: PriorProgress = NO_PRIOR_PROGRESS,
         on_progress: Callable[[RaftPosition, bool], None] = lambda reached, has_forgotten: None,
     ) -> None:

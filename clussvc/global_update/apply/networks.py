@@ -15,12 +15,12 @@ from clussvc.global_update.result import Accepted, Result, event_records, find_n
 from clussvc.global_update.updates import ReportInterfaces, SetNetworkPriorities, SetNetworkProperties
 from clussvc.membership.connectivity import (
     connected_pairs,
+    failure_reason,
     interface_states,
     network_state,
     no_problems_reported,
     reported_interface,
     subnet_of,
-    why_failed,
 )
 from clussvc.model.config import PING_TARGETS, Config, Interface, Network, Node
 from clussvc.model.ids import NetworkId
@@ -65,7 +65,7 @@ def set_network_properties(config: Config, update: SetNetworkProperties) -> Resu
     changed = replace(network, private=private, **common)  # type: ignore[arg-type]  # the table pairs fields and types
     after = with_network(config, changed)
     if network.internal and not changed.internal:
-        refusal = _why_needed(config, after, network)
+        refusal = _refusal_if_needed(config, after, network)
         if refusal is not None:
             return refusal
     names = ", ".join((*update.common, *update.private)) or "nothing"
@@ -127,7 +127,7 @@ def _texts(value: PropertyValue) -> tuple[str, ...] | None:
     return value if isinstance(value, tuple) else (value,) if value else ()
 
 
-def _why_needed(config: Config, after: Config, network: Network) -> Report | None:
+def _refusal_if_needed(config: Config, after: Config, network: Network) -> Report | None:
     """Return the refusal if this network must stay internal, or None if the other networks are sufficient."""
     internal = after.internal_positions
     if not internal:
@@ -270,7 +270,7 @@ def _interface_changed(config: Config, network: Network, node: Node, state: Inte
     if state is InterfaceState.UNAVAILABLE:
         return ()
     if state is InterfaceState.FAILED:
-        why = why_failed(config, network, node.id)
+        why = failure_reason(config, network, node.id)
         return event_records(
             "interface.failed",
             f"The interface of node {node.name} on network {network.name} failed: {why}.",

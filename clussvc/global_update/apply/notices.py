@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.result import Accepted, Result, event_records, find_resource, with_resources
-from clussvc.global_update.updates import ReportReloadFailure, ReportResourceEvent, ResourcesProven, SetResourceWarning
+from clussvc.global_update.updates import ReportReloadFailure, ReportResourceEvent, ResourcesStable, SetResourceWarning
 from clussvc.model.config import Config, ReloadFailure, Resource
 from clussvc.model.monitor_messages import WARNINGS_MAX
 from clussvc.model.records import Record
@@ -74,7 +74,7 @@ def as_unproven(config: Config, resources: Iterable[Resource]) -> list[Resource]
     return [replace(each, unproven=config.changes + 1) if config.level >= 2 else each for each in resources]
 
 
-def resources_proven(config: Config, update: ResourcesProven) -> Result:
+def resources_stable(config: Config, update: ResourcesStable) -> Result:
     """Remove the mark from the resources that were not changed again in the meantime."""
     known = (config.resources[each] for each in update.changes if each in config.resources)
     proven = [replace(each, unproven=0) for each in known if 0 != each.unproven == update.changes[each.id]]

@@ -53,7 +53,7 @@ from clussvc.global_update.updates.nodes import (
 from clussvc.global_update.updates.notices import (
     ReportReloadFailure,
     ReportResourceEvent,
-    ResourcesProven,
+    ResourcesStable,
     SetResourceWarning,
 )
 from clussvc.global_update.updates.ownership import AssignGroup, DenyFailover, GroupReleased, MoveGroup, RequestFailover
@@ -154,7 +154,7 @@ __all__ = [
     "RequestFailover",
     "ResourceFailure",
     "ResourceStatus",
-    "ResourcesProven",
+    "ResourcesStable",
     "ResumeNode",
     "RevokeCertificate",
     "RotateKeys",
@@ -240,7 +240,7 @@ Update = (
     | SetResourceWarning
     | ReportResourceEvent
     | ReportReloadFailure
-    | ResourcesProven
+    | ResourcesStable
     | MoveGroup
     | AssignGroup
     | GroupReleased

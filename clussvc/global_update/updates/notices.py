@@ -46,7 +46,7 @@ class ReportReloadFailure:
 
 @tagged("ResourcesProven")
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ResourcesProven:
+class ResourcesStable:
     """These resources have run with the values of these changes; see ``Resource.unproven``."""
 
     changes: Mapping[ResourceId, int]

@@ -25,8 +25,8 @@ from clussvc.model.index import changed_keys
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.monitor_messages import (
     BringOnline,
-    CommandRefused,
     LiveMigration,
+    MonitorCommandRefused,
     ResourceReported,
     ResourceSpec,
     TakeOffline,
@@ -61,7 +61,7 @@ class StepResult:
     commands: list[BringOnline | TakeOffline | TerminateResource] = field(default_factory=list)
     failovers: list[RequestFailover] = field(default_factory=list)
     releases: list[GroupReleased] = field(default_factory=list)
-    proven: dict[ResourceId, int] = field(default_factory=dict)
+    stable: dict[ResourceId, int] = field(default_factory=dict)
     respecified: list[ResourceId] = field(default_factory=list)
     """Resources whose specification changed, because they moved to another group or were reconfigured while running.
     Their monitors must receive the new specification before any command.
@@ -88,7 +88,7 @@ class OwnedGroups:
         self._stepped_ms = 0
         self._unreported: set[GroupId] = set()
         """Groups whose current resource states may not be in the replicated log yet."""
-        self._seen: dict[GroupId, tuple[Group, list[Resource]]] = {}
+        self._last_definitions: dict[GroupId, tuple[Group, list[Resource]]] = {}
         self._orphans: list[TerminateResource] = []
         self._orphan_monitors: dict[ResourceId, str] = {}
         self._respecified: list[ResourceId] = []
@@ -150,7 +150,7 @@ class OwnedGroups:
 
     def export_state(self) -> dict[GroupId, dict[ResourceId, LocalResource]] | None:
         """Return the state for an in-place restart, or None while work is pending that the state would not capture."""
-        moves = any(group.move or group.failover for group, _ in self._seen.values())
+        moves = any(group.move or group.failover for group, _ in self._last_definitions.values())
         unsent = self._orphans or self._orphan_monitors or self._respecified or self._migrating or self._migrations
         if moves or unsent or self._dirty or any(each.released for each in self._sequencers.values()):
             return None
@@ -174,7 +174,7 @@ class OwnedGroups:
     def _drop(self, group: GroupId) -> None:
         """Forget a group that this node no longer owns. Deleted resources that are still stopping are terminated."""
         sequencer = self._sequencers.pop(group)
-        self._seen.pop(group, None)
+        self._last_definitions.pop(group, None)
         self._next_ms.pop(group, None)
         for resource, local in sequencer.locals.items():
             if not local.stopped:
@@ -184,7 +184,7 @@ class OwnedGroups:
     def _note_changes(self, group: Group) -> bool:
         """Record changes to a group. Return whether it is new on this node or its list of resources has changed."""
         resources = self._by_group.get(group.id, [])
-        before = self._seen.get(group.id)
+        before = self._last_definitions.get(group.id)
         same = (
             before is not None
             and before[0] is group
@@ -194,7 +194,7 @@ class OwnedGroups:
         if same:
             return False
         self._dirty.add(group.id)
-        self._seen[group.id] = (group, resources)
+        self._last_definitions[group.id] = (group, resources)
         if before is not None:
             self._note_properties(before[1], resources)
         return before is None or [each.id for each in before[1]] != [each.id for each in resources]
@@ -284,7 +284,7 @@ class OwnedGroups:
             self._note_failures(sequencer, (report.resource,))
             self._dirty.add(sequencer.group)
 
-    def handle_refusal(self, refused: CommandRefused, now_ms: int) -> None:
+    def handle_refusal(self, refused: MonitorCommandRefused, now_ms: int) -> None:
         """Handle a command that a monitor refused. A refused start is a failure; a refused stop leads to
         termination.
         """
@@ -379,7 +379,7 @@ class OwnedGroups:
                 if isinstance(command, BringOnline):
                     sequencer.locals[command.resource].monitor = self._configured_monitor(command.resource)
             wanted.commands += step.commands
-            wanted.proven |= step.proven
+            wanted.stable |= step.stable
             if step.next_ms is not None:
                 self._next_ms[group_id] = step.next_ms
             else:

@@ -33,7 +33,7 @@ class RestartState:
     resources: Mapping[GroupId, Mapping[ResourceId, LocalResource]]
 
 
-def why_unsupported(config: Config) -> str:
+def unsupported_reason(config: Config) -> str:
     """Return why no node of this cluster can restart in place, or an empty string if they can."""
     if not config.quorum.replicated or config.witness.configured:
         return "a lease on a quorum disk or a witness does not survive the restart of the process"

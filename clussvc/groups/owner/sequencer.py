@@ -48,7 +48,7 @@ class Step:
 
     commands: list[BringOnline | TakeOffline | TerminateResource] = field(default_factory=list)
     failover_requests: list[FailoverTrigger] = field(default_factory=list)
-    proven: dict[ResourceId, int] = field(default_factory=dict)
+    stable: dict[ResourceId, int] = field(default_factory=dict)
     """Resources that have now run successfully with changed properties, each with the number of the change."""
     released: bool = False
     """Whether all resources are stopped, so that the group may be assigned to another node."""
@@ -81,7 +81,7 @@ class Sequencer:
         self._arrived = False
         self.locals: dict[ResourceId, LocalResource] = {}
         self._streaks = streaks if streaks is not None else {}
-        self._seen: dict[ResourceId, Resource] = {}
+        self._last_definitions: dict[ResourceId, Resource] = {}
 
     def handle_report(self, report: ResourceReported, resource: Resource | None, now_ms: int) -> None:
         """Handle a monitor's report about a resource. ``resource`` is None if it has been deleted."""
@@ -99,7 +99,7 @@ class Sequencer:
         local.handle_report(report, resource, now_ms, alone=alone)
 
     def _fails_alone(self, resource: Resource) -> bool:
-        members = [each for each in self._seen.values() if each.id in self.locals]
+        members = [each for each in self._last_definitions.values() if each.id in self.locals]
         return self.locals[resource.id].unproven and unproven.failover_would_interrupt(resource, members, self.locals)
 
     def monitor_died(self, resource: Resource, why: str, now_ms: int) -> None:
@@ -196,20 +196,20 @@ class Sequencer:
             local = self.locals[resource.id]
             if (due_ms := unproven.track(resource, local, now_ms, group_runs=runs)) is not None:
                 if planned or not resource.persistent_state:
-                    local.mark_proven()
+                    local.mark_stable()
                 else:
                     step.wake_at(due_ms)
             if resource.unproven and not local.unproven and local.change_told != local.change:
-                step.proven[resource.id] = local.change_told = local.change
+                step.stable[resource.id] = local.change_told = local.change
 
     def _changed(self, resources: Sequence[Resource]) -> bool:
         """Return whether a setting that affects starting has changed on any resource since the last step."""
         changed = False
         for resource in resources:
-            before = self._seen.get(resource.id)
+            before = self._last_definitions.get(resource.id)
             if before is not resource:
                 changed = changed or (before is not None and _start_settings(before) != _start_settings(resource))
-                self._seen[resource.id] = resource
+                self._last_definitions[resource.id] = resource
         return changed
 
     def _await_retry(self, group: Group, local: LocalResource, now_ms: int, step: Step) -> None:

@@ -14,7 +14,7 @@ from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.states import ResourceState
 from clussvc.resources.dependency import blocked_by
-from clussvc.resources.state_machine import PROVEN_AFTER_MS, LocalResource
+from clussvc.resources.state_machine import STABLE_AFTER_MS, LocalResource
 
 CHANGED_ONLINE_MS: Final = 900_000
 """A resource that was changed while running counts as proven, without a restart, after running for this long."""
@@ -41,7 +41,7 @@ def track(resource: Resource, local: LocalResource, now_ms: int, *, group_runs: 
     if local.state is not ResourceState.ONLINE:
         return None
     changed_ms = local.changed_running_ms
-    due_ms = local.online_since_ms + PROVEN_AFTER_MS if changed_ms is None else changed_ms + CHANGED_ONLINE_MS
+    due_ms = local.online_since_ms + STABLE_AFTER_MS if changed_ms is None else changed_ms + CHANGED_ONLINE_MS
     local.unproven = now_ms < due_ms
     return due_ms if local.unproven else None
 

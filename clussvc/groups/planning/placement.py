@@ -60,7 +60,7 @@ class Hosting:
     """The anti-affinity classes and parallel instances on each node. The planner updates it while it builds a plan."""
 
     classes: dict[NodeId, dict[str, set[GroupId]]] = field(default_factory=dict)
-    places: dict[GroupId, NodeId] = field(default_factory=dict)
+    locations: dict[GroupId, NodeId] = field(default_factory=dict)
     instances: dict[GroupId, dict[GroupId, frozenset[NodeId]]] = field(default_factory=dict)
     """For each parallel group and instance, its owner and its move target. Targets of unowned instances are left out,
     because two such instances could block each other from the same node forever.
@@ -90,7 +90,7 @@ class Hosting:
             self.instances.setdefault(group.instance_of, {})[group.id] = places
         if not group.anti_affinity:
             return
-        self.places[group.id] = node
+        self.locations[group.id] = node
         hosted = self.classes.setdefault(node, {})
         for name in anti_affinity_classes(group):
             hosted.setdefault(name, set()).add(group.id)
@@ -98,7 +98,7 @@ class Hosting:
     def remove(self, group: Group) -> None:
         """Record that the group is on no node."""
         self._leave(group)
-        node = self.places.pop(group.id, None)
+        node = self.locations.pop(group.id, None)
         if node is None:
             return
         for name in anti_affinity_classes(group):

@@ -226,7 +226,7 @@ def _obstacle(draft: _Draft, group: Group, node: NodeId, *, allow_paused: bool =
 def _by_placement_rules(draft: _Draft, group: Group) -> Choice:
     """Choose by the placement rules. A group that was moved away avoids its last owner if another node can take it."""
     sent = group.move is not None and group.owner is not None
-    why = _why_unowned(draft, group)
+    why = _unowned_reason(draft, group)
     draft.hosting.remove(group)
     choice = choose_target(
         draft.config,
@@ -247,7 +247,7 @@ def _by_placement_rules(draft: _Draft, group: Group) -> Choice:
     return choice
 
 
-def _why_unowned(draft: _Draft, group: Group) -> str:
+def _unowned_reason(draft: _Draft, group: Group) -> str:
     """Describe why the group needs an owner. Events that are reported elsewhere, such as node failures, are
     only named.
     """

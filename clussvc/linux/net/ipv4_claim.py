@@ -56,7 +56,7 @@ class Ipv4Claim:
         self._announcing = False
         self._series = 0
         """Number of the latest series of announcements. Only its thread keeps listening."""
-        self._ended = threading.Event()
+        self._stopped = threading.Event()
         self._answering: set[str] = set()
         """Other interfaces that could not be stopped from answering."""
 
@@ -66,7 +66,7 @@ class Ipv4Claim:
         Raises OSError.
         """
         with self._lock:
-            if self._announcing or self._ended.is_set():
+            if self._announcing or self._stopped.is_set():
                 return
             self._announcing = True
             self._series += 1
@@ -81,7 +81,7 @@ class Ipv4Claim:
 
     def end(self) -> None:
         """Stop claiming the address."""
-        self._ended.set()
+        self._stopped.set()
 
     def _follow_up(self, series: int, begin_s: float) -> None:
         link, claims = self._link, 0
@@ -93,7 +93,7 @@ class Ipv4Claim:
                 listener.probe()
                 while (now_s := time.monotonic()) < end_s and self._series == series:
                     other = listener.wait(min((due_s[0] if due_s else end_s) - now_s, LISTENING_PAUSE_S))
-                    if self._ended.is_set():
+                    if self._stopped.is_set():
                         return
                     again = False
                     if other and (mine := _interfaces_with(other)):
@@ -102,7 +102,7 @@ class Ipv4Claim:
                         claims += 1
                         again = True
                     if claims > 1:
-                        self._ended.set()
+                        self._stopped.set()
                         self._lost(other.hex(":"))
                         return
                     if due_s and time.monotonic() >= due_s[0]:

@@ -91,7 +91,7 @@ class Ipv6Claim:
         self._heeds_others = heeds_others
         self._lock = threading.Lock()
         self._announcing = False
-        self._ended = threading.Event()
+        self._stopped = threading.Event()
 
     def announce(self) -> None:
         """Advertise the address now and repeat that for some seconds. Does nothing during such a series.
@@ -99,7 +99,7 @@ class Ipv6Claim:
         Raises OSError.
         """
         with self._lock:
-            if self._announcing or self._ended.is_set():
+            if self._announcing or self._stopped.is_set():
                 return
             self._announcing = True
         try:
@@ -111,20 +111,20 @@ class Ipv6Claim:
 
     def end(self) -> None:
         """Stop claiming the address."""
-        self._ended.set()
+        self._stopped.set()
 
     def _follow_up(self, begin_s: float) -> None:
         claims = 0
         # If the link goes down meanwhile, the kernel's link event reports that.
         with contextlib.suppress(OSError):
             for delay_s in ANNOUNCEMENT_DELAYS_S[1:]:
-                if self._ended.wait(max(begin_s + delay_s - time.monotonic(), 0)):
+                if self._stopped.wait(max(begin_s + delay_s - time.monotonic(), 0)):
                     break
                 own = {link.hardware for link in rtnetlink.links()}
                 other = find_duplicate(self._link, own, self._address) if self._heeds_others else ""
                 claims += bool(other)
                 if claims > 1:
-                    if not self._ended.is_set():
+                    if not self._stopped.is_set():
                         self._lost(other)
                     break
                 announce(self._link, self._address)

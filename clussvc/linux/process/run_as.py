@@ -30,7 +30,7 @@ LIMITS: Final[Mapping[str, int]] = {
 }
 """Open files, processes of the user, locked memory, core dumps and stack. The last three are in bytes."""
 
-_KEPT: Final = re.compile(r"PATH|TZ|LANG|LANGUAGE|LC_\w+")
+_INHERITED_VARIABLES: Final = re.compile(r"PATH|TZ|LANG|LANGUAGE|LC_\w+")
 _CAP_SYS_RESOURCE: Final = 24
 
 
@@ -49,7 +49,7 @@ class RunAs:
         if self.user == "":
             return dict(os.environ)
         account = _account(self.user)
-        kept = {name: value for name, value in os.environ.items() if _KEPT.fullmatch(name)}
+        kept = {name: value for name, value in os.environ.items() if _INHERITED_VARIABLES.fullmatch(name)}
         return {
             **kept,
             "USER": account.pw_name,

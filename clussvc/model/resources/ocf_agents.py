@@ -34,7 +34,7 @@ their peers.
 """
 
 
-def why_unsupported(agent: str, parameters: Mapping[str, str]) -> str:
+def unsupported_reason(agent: str, parameters: Mapping[str, str]) -> str:
     """Return why the agent does not work without Pacemaker, or an empty string if it does."""
     if agent == "pgsql" and parameters.get("rep_mode", "none") not in ("", "none"):
         return "with rep_mode it needs Pacemaker's node attributes; use the type PostgreSQL Replica"

@@ -27,7 +27,7 @@ class SettingProblem:
     """
 
     name: str
-    why: str
+    reason: str
     certain: bool = True
 
 
@@ -145,14 +145,14 @@ def setting_problems(config: Config, owner: PropertyOwner, names: Iterable[str])
         try:
             doubtful = check(text) if text else None
         except ValueError as error:
-            yield SettingProblem(name=spelled, why=str(error))
+            yield SettingProblem(name=spelled, reason=str(error))
             continue
         if spelled == "NotifyEvents" and isinstance(doubtful, list) and doubtful:
             yield SettingProblem(
-                name=spelled, why=f"{', '.join(doubtful)} matches none of the usual events", certain=False
+                name=spelled, reason=f"{', '.join(doubtful)} matches none of the usual events", certain=False
             )
         if spelled in _PORTS and text.strip("0") and (user := _user_of_port(config, spelled, int(text))):
-            yield SettingProblem(name=spelled, why=f"port {text} is used by {user}; choose another one")
+            yield SettingProblem(name=spelled, reason=f"port {text} is used by {user}; choose another one")
 
 
 def _user_of_port(config: Config, name: str, port: int) -> str:
@@ -167,15 +167,17 @@ def _name_problems(kind: str, name: str) -> Iterator[SettingProblem]:
     elsewhere = [other for other, names in SETTINGS.items() if name.casefold() in map(str.casefold, names)]
     if common is not None and not common.read_only:
         why = f"it has no effect as a private property; set the common property with /prop {common.name}=..."
-        yield SettingProblem(name=name, why=why, certain=kind != "resource" and common.name != "Description")
+        yield SettingProblem(name=name, reason=why, certain=kind != "resource" and common.name != "Description")
     elif kind == "resource":
         return
     elif suggestion := closest_name(name, SETTINGS.get(kind, ())):
         why = f"there is no such setting; use {suggestion}. A property of your own needs a less similar name"
-        yield SettingProblem(name=name, why=why, certain=name.rstrip("0123456789").casefold() != suggestion.casefold())
+        yield SettingProblem(
+            name=name, reason=why, certain=name.rstrip("0123456789").casefold() != suggestion.casefold()
+        )
     elif elsewhere:
         why = f"it has no effect on a {kind}; it is a setting of the {elsewhere[0]}"
-        yield SettingProblem(name=name, why=why, certain=elsewhere[0] != "node")
+        yield SettingProblem(name=name, reason=why, certain=elsewhere[0] != "node")
     elif kind == "cluster" and (prefix := next((each for each in _PREFIXES if name.casefold().startswith(each)), "")):
         similar = ", ".join(each for each in SETTINGS[kind] if each.casefold().startswith(prefix))
-        yield SettingProblem(name=name, why=f"the cluster does not read it; it reads {similar}", certain=False)
+        yield SettingProblem(name=name, reason=f"the cluster does not read it; it reads {similar}", certain=False)

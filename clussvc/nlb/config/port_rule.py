@@ -321,7 +321,7 @@ def parse_scope(text: str) -> RuleScope | None:
 
 # --- text -----------------------------------------------------------------------------------------------------------
 
-_Word = TypeVar("_Word", bound=Enum)
+_Member = TypeVar("_Member", bound=Enum)
 
 _SYNTAX = "VIP PORTS PROTOCOL MODE [AFFINITY [LOAD]] [timeout=MINUTES] [resource=NAME | probe=PROBE]"
 
@@ -346,15 +346,15 @@ def parse_rule(text: str) -> PortRule | str:
     ports = re.fullmatch(r"([0-9]{1,5})(?:-([0-9]{1,5}))?", columns[1])
     if ports is None:
         return f"Port rule {text!r}: {columns[1]!r} is not a range of ports; give one such as 80 or 8000-8099."
-    protocol = _word(Protocol, columns[2])
+    protocol = _enum_member(Protocol, columns[2])
     if protocol is None:
         return f"Port rule {text!r}: {columns[2]!r} is not a protocol; give TCP, UDP or Both."
-    mode = _word(FilteringMode, columns[3])
+    mode = _enum_member(FilteringMode, columns[3])
     if mode is None:
         return f"Port rule {text!r}: {columns[3]!r} is not a mode; give Multiple, Single or Disabled."
     if len(columns) > 4 and mode is not FilteringMode.MULTIPLE:
         return f"Port rule {text!r}: affinity and load belong to the mode Multiple; leave {columns[4]!r} out."
-    affinity = _word(Affinity, columns[4]) if len(columns) > 4 else Affinity.SINGLE
+    affinity = _enum_member(Affinity, columns[4]) if len(columns) > 4 else Affinity.SINGLE
     if affinity is None:
         return f"Port rule {text!r}: {columns[4]!r} is not an affinity; give None, Single or Network."
     load: int | None = None
@@ -414,5 +414,5 @@ def _number(word: str) -> int | None:
     return int(word) if re.fullmatch(r"[0-9]{1,9}", word) else None
 
 
-def _word(kind: type[_Word], text: str) -> _Word | None:
+def _enum_member(kind: type[_Member], text: str) -> _Member | None:
     return next((member for member in kind if str(member.value).lower() == text.lower()), None)

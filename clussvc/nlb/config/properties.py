@@ -22,7 +22,7 @@ from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.nlb.config.parameters import ClusterParameters, HostParameters, HostState, read_parameters
-from clussvc.nlb.control import HostWish, Wishes, parse_wishes
+from clussvc.nlb.control import AdminState, HostAdminState, parse_admin_states
 from clussvc.nlb.mac import Address
 
 TYPE_NAME = "Network Load Balancing"
@@ -59,7 +59,7 @@ class NlbProperties:
     interface: str = ""
     interfaces: Mapping[str, str] = field(default_factory=dict)
     """Interface names by case-folded node name."""
-    wishes: Mapping[str, Wishes] = field(default_factory=dict)
+    admin_states: Mapping[str, AdminState] = field(default_factory=dict)
     """Desired states by case-folded node name."""
     filter_mode: FilterMode = FilterMode.AUTO
 
@@ -72,13 +72,13 @@ class NlbProperties:
         """Return the parameters of the host on the node."""
         return next((host for host in self.hosts if host.node.casefold() == node.casefold()), None)
 
-    def desired_state_of(self, node: str) -> Wishes:
+    def desired_state_of(self, node: str) -> AdminState:
         """Return the desired state of the host on the node: the last command, or else its initial state."""
-        commanded = self.wishes.get(node.casefold())
+        commanded = self.admin_states.get(node.casefold())
         if commanded is not None:
             return commanded
         host = self.host(node)
-        return Wishes(host=_INITIAL[host.initial]) if host is not None else Wishes()
+        return AdminState(host=_INITIAL[host.initial]) if host is not None else AdminState()
 
     def interface_on(self, node: str) -> str:
         """Return the interface configured for a node, or an empty string if it is to be found by address."""
@@ -120,7 +120,7 @@ def read_properties(values: Mapping[str, PropertyValue]) -> tuple[NlbProperties 
         wrong.append(f"FilterMode is {values['FilterMode']!r}; give auto, generic or native.")
     if balancing is not None:
         wrong += _unsupported(balancing.cluster)
-    wishes, bad_wishes = parse_wishes(_texts(values, "HostStates"))
+    wishes, bad_wishes = parse_admin_states(_texts(values, "HostStates"))
     wrong += bad_wishes
     if balancing is None or filter_mode is None or wrong:
         return None, tuple(wrong)
@@ -130,7 +130,7 @@ def read_properties(values: Mapping[str, PropertyValue]) -> tuple[NlbProperties 
             hosts=tuple(sorted(balancing.hosts, key=lambda host: (host.host, host.node))),
             interface=interface,
             interfaces=interfaces,
-            wishes={node.casefold(): wish for node, wish in wishes.items()},
+            admin_states={node.casefold(): wish for node, wish in wishes.items()},
             filter_mode=filter_mode,
         ),
         (),
@@ -152,9 +152,9 @@ def _unsupported(cluster: ClusterParameters) -> list[str]:
 
 
 _INITIAL = {
-    HostState.STARTED: HostWish.STARTED,
-    HostState.STOPPED: HostWish.STOPPED,
-    HostState.SUSPENDED: HostWish.SUSPENDED,
+    HostState.STARTED: HostAdminState.STARTED,
+    HostState.STOPPED: HostAdminState.STOPPED,
+    HostState.SUSPENDED: HostAdminState.SUSPENDED,
 }
 
 _ADAPTER = re.compile(r"[^\s/]{1,15}")

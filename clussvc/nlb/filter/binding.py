@@ -61,7 +61,7 @@ FLOWS_MAX: Final = 1_048_576
 
 _WAYS: Final = 16
 """Entries per set of the C core's set-associative flow table. A full set evicts its oldest entry."""
-_PLACES_PER_FLOW: Final = 2
+_SLOTS_PER_FLOW: Final = 2
 """With this headroom, only about one set in 120 is full when the filter tracks its nominal number of connections."""
 
 _VERDICTS: Final = (FrameVerdict.PASS, FrameVerdict.ACCEPT, FrameVerdict.DROP)
@@ -277,7 +277,7 @@ class XdpFilter:
         self._tick_ms = time.clock_getres(_CLOCK_MONOTONIC_COARSE) * 1000
         shared: NlbProgram | None = None if sharing is None else sharing._program
         self._program: NlbProgram
-        own_sets = 1 << (-(-_PLACES_PER_FLOW * flows_max // _WAYS) - 1).bit_length()
+        own_sets = 1 << (-(-_SLOTS_PER_FLOW * flows_max // _WAYS) - 1).bit_length()
         self._open_sets: int = own_sets if sharing is None else sharing._open_sets
         with _kernel_errors("load the packet filter"):
             self._program = NlbProgram(self._open_sets, shared)
@@ -344,7 +344,7 @@ class XdpFilter:
             with _kernel_errors(f"attach the packet filter to {interface}"):
                 self._program.attach(index, native)
         except ClusterError as error:
-            raise self._why_not_attached(interface, index, native, error) from error
+            raise self._attach_failure_reason(interface, index, native, error) from error
         self._interface = interface
 
     def detach(self) -> None:
@@ -522,7 +522,7 @@ class XdpFilter:
             kept.append(each.kept if each.kept is not None else frozenset(owned | held))
         return _with_kept(table, kept)
 
-    def _why_not_attached(self, interface: str, index: int, native: bool, error: ClusterError) -> ClusterError:
+    def _attach_failure_reason(self, interface: str, index: int, native: bool, error: ClusterError) -> ClusterError:
         """Return a more specific error for a failed attach, naming the conflicting program if there is one."""
         cause = error.__cause__
         number = cause.errno if isinstance(cause, OSError) else 0

@@ -26,7 +26,7 @@ _REQUEST_BODY: Final = struct.Struct("=BBBxI48x")
 _SOCKET: Final = struct.Struct(">HH16s16s")
 _MAPPED: Final = bytes(10) + b"\xff\xff"
 
-TcpEnds = tuple[bytes, int, bytes, int]
+TcpEndpoints = tuple[bytes, int, bytes, int]
 """Remote address and port, then local address and port. Addresses have 16 bytes, with IPv4 mapped into IPv6."""
 
 
@@ -91,12 +91,12 @@ def tracks_connections() -> bool:
         return False
 
 
-def tcp_sockets() -> tuple[set[TcpEnds], set[tuple[bytes, int]]]:
+def tcp_sockets() -> tuple[set[TcpEndpoints], set[tuple[bytes, int]]]:
     """Return this network namespace's TCP connections, except those in TIME_WAIT, and its listening endpoints.
 
     A wildcard listener has the unspecified IPv6 address. Raises OSError.
     """
-    connections: set[TcpEnds] = set()
+    connections: set[TcpEndpoints] = set()
     listening: set[tuple[bytes, int]] = set()
     for family in (socket.AF_INET, socket.AF_INET6):
         for state, here_port, there_port, here, there in _dump_sockets(family):

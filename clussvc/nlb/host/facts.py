@@ -11,7 +11,7 @@ from clussvc.model.ids import HostId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.nlb.config.parameters import ClusterParameters, HostParameters
 from clussvc.nlb.config.properties import NlbProperties, properties_digest, read_properties
-from clussvc.nlb.control import HostWish, Wishes
+from clussvc.nlb.control import AdminState, HostAdminState
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,7 +29,7 @@ class HostConfig:
         return self.properties.cluster
 
     @property
-    def desired(self) -> Wishes:
+    def desired(self) -> AdminState:
         """The desired state of this host and its rules."""
         return self.properties.desired_state_of(self.host.node)
 
@@ -45,7 +45,7 @@ class HostConfig:
             one.host
             for one in self.properties.hosts
             if one.node.casefold() in names
-            and (not only_started or self.properties.desired_state_of(one.node).host is HostWish.STARTED)
+            and (not only_started or self.properties.desired_state_of(one.node).host is HostAdminState.STARTED)
         )
 
 

@@ -19,7 +19,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.nlb.config.parameters import HostState
 from clussvc.nlb.config.properties import FilterMode
-from clussvc.nlb.control import HostWish, RuleWish
+from clussvc.nlb.control import HostAdminState, RuleAdminState
 from clussvc.nlb.host import queries
 from clussvc.nlb.host.boot_number import next_boot_number
 from clussvc.nlb.host.cluster_interface import ClusterInterface
@@ -63,9 +63,9 @@ COUNT_INTERVAL_MS: Final = 1_000
 """How often connections are counted, so that the other hosts learn which buckets are idle here."""
 
 _RULE_STATES: Final = {
-    RuleWish.ENABLED: RuleState.ENABLED,
-    RuleWish.DISABLED: RuleState.DISABLED,
-    RuleWish.DRAINING: RuleState.DRAINING,
+    RuleAdminState.ENABLED: RuleState.ENABLED,
+    RuleAdminState.DISABLED: RuleState.DISABLED,
+    RuleAdminState.DRAINING: RuleState.DRAINING,
 }
 
 
@@ -185,17 +185,17 @@ class NlbHost:
         desired = self._config.desired
         states = {rule.code(): _RULE_STATES[desired.of(rule)] for rule in self._config.cluster.rules}
         self._perform(self._machine.set_rule_states(states, boottime_ms()))
-        if self._machine.desired_state is HostState.SUSPENDED and desired.host is not HostWish.SUSPENDED:
+        if self._machine.desired_state is HostState.SUSPENDED and desired.host is not HostAdminState.SUSPENDED:
             self._control(Control.RESUME)
         match desired.host:
-            case HostWish.STARTED:
+            case HostAdminState.STARTED:
                 # In an incomplete team, the replies to what this member accepts would be dropped on the other side.
                 self._control(Control.START if self._team_complete else Control.STOP)
-            case HostWish.STOPPED:
+            case HostAdminState.STOPPED:
                 self._control(Control.STOP)
-            case HostWish.DRAINING:
+            case HostAdminState.DRAINING:
                 self._control(Control.DRAINSTOP)
-            case HostWish.SUSPENDED:
+            case HostAdminState.SUSPENDED:
                 self._control(Control.SUSPEND)
             case _:
                 assert_never(desired.host)
@@ -224,7 +224,7 @@ class NlbHost:
 
     def team(self) -> dict[str, Any]:
         """Return the reply to another team member's poll."""
-        started, team = self._config.desired.host is HostWish.STARTED, self._config.cluster.team
+        started, team = self._config.desired.host is HostAdminState.STARTED, self._config.cluster.team
         return {
             "able": started and self._interface.up and not self._failure,
             "table": write_table(self._machine.table) if team is not None and team.master else None,
@@ -293,7 +293,7 @@ class NlbHost:
         text = (
             f"Port rule '{change.title}' is served again: its probe succeeds."
             if change.answering
-            else f"Port rule '{change.title}' takes no new clients here: its probe fails ({change.why})."
+            else f"Port rule '{change.title}' takes no new clients here: its probe fails ({change.reason})."
         )
         self._log_event(0, text)
         self._handle(ProbesAnswered(titles=self._probes.answering))
@@ -310,7 +310,7 @@ class NlbHost:
             self._handle(TeamChanged(team=word))
         if complete is not self._team_complete:
             self._team_complete = complete
-            self._log_event(0, "The team is complete on this node." if complete else self._team.why_incomplete(now))
+            self._log_event(0, "The team is complete on this node." if complete else self._team.incomplete_reason(now))
             self._apply_desired_state()
 
     def _count_connections(self, now: int) -> None:
@@ -384,7 +384,7 @@ class NlbHost:
                 *view.stall_reports,
                 *((self.isolation,) if self.isolation else ()),
                 *queries.probe_findings(self._config, self._probes),
-                *(() if self._team_complete else (self._team.why_incomplete(boottime_ms()),)),
+                *(() if self._team_complete else (self._team.incomplete_reason(boottime_ms()),)),
             ],
             "parameters_digest": self._config.digest,
             "trouble": self._failure or self._interface.mtu_problem,

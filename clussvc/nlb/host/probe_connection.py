@@ -31,7 +31,7 @@ class ProbeConnection:
     def __init__(self, selector: selectors.BaseSelector, ended: Callable[[str], None]) -> None:
         """Create the probe. ``ended`` is called once, with an empty string on success and the reason on failure."""
         self._selector = selector
-        self._ended = ended
+        self._on_done = ended
         self._socket: socket.socket | None = None
         self._path = ""
         self._address = ""
@@ -103,7 +103,7 @@ class ProbeConnection:
 
     def _end(self, why: str) -> None:
         self._close()
-        self._ended(why)
+        self._on_done(why)
 
     def _close(self) -> None:
         held, self._socket = self._socket, None

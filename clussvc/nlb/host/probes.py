@@ -52,7 +52,7 @@ class ProbeRunner:
         for rule in self._health.begin(now):
             assert rule.probe is not None
             connection = self._connections[rule.title] = ProbeConnection(
-                self._selector, partial(self._ended, rule.title)
+                self._selector, partial(self._on_probe_done, rule.title)
             )
             connection.start(rule.vip or self._address, rule.probed_port, rule.probe.path)
 
@@ -66,7 +66,7 @@ class ProbeRunner:
             if connection is not None:
                 connection.cancel()
 
-    def _ended(self, title: str, why: str) -> None:
+    def _on_probe_done(self, title: str, why: str) -> None:
         self._connections.pop(title, None)
         change = self._health.finish(title, why)
         if change is not None:

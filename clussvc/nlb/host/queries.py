@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from clussvc.linux.syscalls import boottime_ms
 from clussvc.nlb.bucket_map import bucket_counts
-from clussvc.nlb.control import HostWish, RuleWish
+from clussvc.nlb.control import HostAdminState, RuleAdminState
 from clussvc.nlb.filter.binding import ESP, FLOWS_DEFAULT, GRE, TCP, UDP, NativeFilter
 from clussvc.nlb.host.facts import HostConfig
 from clussvc.nlb.host.host_filter import HostFilter
@@ -16,7 +16,7 @@ from clussvc.nlb.host.probes import ProbeRunner
 from clussvc.nlb.mac import Address
 from clussvc.nlb.packets.filter_table import FilterTable
 from clussvc.nlb.packets.synthetic_frames import PacketQuery
-from clussvc.nlb.protocol.messages import HostStatus, HostView, PeerView, RuleState
+from clussvc.nlb.protocol.messages import HostStatus, HostView, PeerHostView, RuleState
 
 FLOWS_SHOWN_MAX: Final = 1_000
 """Maximum number of connections in one reply."""
@@ -123,7 +123,7 @@ def _own_row(view: HostView) -> dict[str, Any]:
     }
 
 
-def _peer_row(view: HostView, peer: PeerView) -> dict[str, Any]:
+def _peer_row(view: HostView, peer: PeerHostView) -> dict[str, Any]:
     state = "draining" if peer.draining else "converging"
     if peer.state == "converged" and not peer.draining:
         state = "default" if peer.host == view.default_host else "converged"
@@ -141,11 +141,11 @@ def _peer_row(view: HostView, peer: PeerView) -> dict[str, Any]:
 def _rule_row(view: HostView, index: int, config: HostConfig, probes: ProbeRunner) -> dict[str, Any]:
     rule, state, desired = view.rules[index], view.passing[index], config.desired
     because = ""
-    if state is RuleState.DRAINING and desired.of(rule) is RuleWish.ENABLED:
+    if state is RuleState.DRAINING and desired.of(rule) is RuleAdminState.ENABLED:
         because = "The host is draining."
-        if rule.resource and desired.host is not HostWish.DRAINING:
+        if rule.resource and desired.host is not HostAdminState.DRAINING:
             because = f"It is bound to resource '{rule.resource}', which is not online on this node."
-        if probes.failure(rule.title) and desired.host is not HostWish.DRAINING:
+        if probes.failure(rule.title) and desired.host is not HostAdminState.DRAINING:
             because = f"Its probe fails on this node: {probes.failure(rule.title)}."
     counts = bucket_counts(view.maps[index]) if view.maps else {}
     return {

@@ -163,7 +163,7 @@ class AffinityTeam:
             and all(member.is_ready(now) for member in self._members.values())
         )
 
-    def why_incomplete(self, now: int) -> str:
+    def incomplete_reason(self, now: int) -> str:
         """Describe what an incomplete team is missing."""
         facts = self._facts
         if facts is not None and facts["masters"] != 1:

@@ -278,7 +278,7 @@ class Convergence:
             self._drop_map()
         elif verdict is ClaimVerdict.GRANTED:
             self._standby.begin(claim.host)
-            self._leave(now_ms, self._standby.why_isolated())
+            self._leave(now_ms, self._standby.isolation_reason())
         return verdict
 
     # --- the step after each input ------------------------------------------------------------------------------------
@@ -303,7 +303,7 @@ class Convergence:
         if changed or local.handover.table is None:
             self._update_table()
         self._sender.send_if_due(now_ms, running=self._running)
-        self._standby.send_claims(now_ms, leads=negotiation.leads)
+        self._standby.send_claims(now_ms, leads=negotiation.is_leader)
         self._standby.update_report(converged=negotiation.converged)
         return self._recorder.take_actions()
 
@@ -366,13 +366,13 @@ class Convergence:
     def _running(self) -> bool:
         return self._participation.running
 
-    def _why_excluded(self) -> str:
+    def _exclusion_reason(self) -> str:
         """Return why this host must not take part, or an empty string."""
-        return self._participation.why_inactive() or self._standby.why_isolated()
+        return self._participation.inactive_reason() or self._standby.isolation_reason()
 
     def _start_or_leave(self, now_ms: int) -> bool:
         """Start or stop taking part if the conditions have changed. Return whether they had."""
-        why = self._why_excluded()
+        why = self._exclusion_reason()
         if not why and not self._running:
             self._start(now_ms)
             return True

@@ -105,7 +105,7 @@ class KnownMaps:
         return None if None in bits else tuple(each or 0 for each in bits)
 
 
-class Handover:
+class BucketHandover:
     """The handover state of one host. In the methods, ``peers`` are all other machines whose heartbeats arrive."""
 
     def __init__(self, host: HostId, host_code: int) -> None:

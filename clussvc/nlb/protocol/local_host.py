@@ -11,7 +11,7 @@ from clussvc.nlb.config.parameters import ClusterParameters, HostParameters
 from clussvc.nlb.config.port_rule import PortRule
 from clussvc.nlb.mac import address_octets
 from clussvc.nlb.protocol.agreement import HostStatement
-from clussvc.nlb.protocol.handover import AdoptedMap, Handover, KnownMaps, RuleSet
+from clussvc.nlb.protocol.handover import AdoptedMap, BucketHandover, KnownMaps, RuleSet
 from clussvc.nlb.protocol.heartbeat import NO_ADDRESS, MembershipHeartbeat, TeamWord, map_word, slot_words
 from clussvc.nlb.protocol.isolation import LOST_MAX
 from clussvc.nlb.protocol.rule_states import RuleStates
@@ -31,7 +31,7 @@ class LocalHost:
         self.team = TeamWord()
         self.rule_states = RuleStates()
         self.known_maps = KnownMaps(cluster.bucket_count)
-        self.handover = Handover(parameters.host, host_code)
+        self.handover = BucketHandover(parameters.host, host_code)
         self._derive()
 
     def configure(self, cluster: ClusterParameters, parameters: HostParameters) -> None:
@@ -39,7 +39,7 @@ class LocalHost:
         if cluster.bucket_count != self.cluster.bucket_count:
             self.known_maps = KnownMaps(cluster.bucket_count)
         if parameters.host != self.id:
-            table, self.handover = self.handover.table, Handover(parameters.host, self.host_code)
+            table, self.handover = self.handover.table, BucketHandover(parameters.host, self.host_code)
             self.handover.table = table
         self.cluster, self.parameters = cluster, parameters
         self._derive()

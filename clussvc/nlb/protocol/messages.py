@@ -331,7 +331,7 @@ class HistoryLine:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PeerView:
+class PeerHostView:
     """The state of another host, as this one sees it."""
 
     host: HostId
@@ -361,7 +361,7 @@ class HostView:
     convergences: int
     """How often the host has entered the converging state since it joined."""
     generation: int
-    peers: tuple[PeerView, ...]
+    peers: tuple[PeerHostView, ...]
     findings: tuple[Misconfiguration, ...]
     history: tuple[HistoryLine, ...]
     counters: Mapping[str, int]

@@ -56,7 +56,7 @@ class Negotiation:
         return self.state is ConvergenceState.CONVERGED
 
     @property
-    def leads(self) -> bool:
+    def is_leader(self) -> bool:
         """Whether this host is past converging and is the lowest member, which arbitrates for its side."""
         adopted = self._local.adopted
         agreement = adopted.agreement if adopted and self.converged else self.proposal
@@ -107,13 +107,13 @@ class Negotiation:
         self.proposal = proposal = None if selection.blocked else self._agree(selection, mine)
         self.state = ConvergenceState.CONVERGING
         if proposal is None or not self._has_listened(selection, now_ms):
-            self.because = self._why_no_proposal(selection)
+            self.because = self._no_proposal_reason(selection)
             return
-        self.because = self._why_not_stable(selection, proposal, now_ms)
+        self.because = self._not_stable_reason(selection, proposal, now_ms)
         if self.because:
             return
         self._promise(proposal)
-        self.because = self._why_not_adopted(selection, proposal)
+        self.because = self._not_adopted_reason(selection, proposal)
         if not self.because:
             self._adopt(proposal, now_ms)
 
@@ -181,12 +181,12 @@ class Negotiation:
             or any(peer.heartbeat.generation for peer in selection.others.values())
         )
 
-    def _why_no_proposal(self, selection: PeerSelection) -> str:
+    def _no_proposal_reason(self, selection: PeerSelection) -> str:
         if selection.findings and selection.blocked:
             return selection.findings[0].message.rstrip(".")
         return "waiting for the maps of other hosts" if self.proposal is None else "listening for other hosts"
 
-    def _why_not_stable(self, selection: PeerSelection, proposal: Agreement, now_ms: int) -> str:
+    def _not_stable_reason(self, selection: PeerSelection, proposal: Agreement, now_ms: int) -> str:
         """Return why this host cannot promise to adopt the proposal yet, or an empty string."""
         local = self._local
         if self._isolation.suspects_isolation(local.id, local.cluster, now_ms, hears_hosts=bool(self._peers.live)):
@@ -196,7 +196,7 @@ class Negotiation:
             return f"waiting for {name_hosts(disagreeing)} to agree on members, weights and rules"
         return ""
 
-    def _why_not_adopted(self, selection: PeerSelection, proposal: Agreement) -> str:
+    def _not_adopted_reason(self, selection: PeerSelection, proposal: Agreement) -> str:
         """Return why this host cannot be the first to adopt the proposal yet, or an empty string."""
         lowest = min(proposal.members)
         if lowest != self._local.id:

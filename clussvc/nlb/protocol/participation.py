@@ -26,7 +26,7 @@ class Participation:
         self.running = False
         """Whether the host currently takes part. The convergence machine sets it when the host starts or leaves."""
 
-    def why_inactive(self) -> str:
+    def inactive_reason(self) -> str:
         """Return the reason, other than lost heartbeats, why this host must not take part, or an empty string."""
         if self.desired is not HostState.STARTED:
             return f"it is {self.desired.value}"

@@ -8,7 +8,7 @@ from collections.abc import Collection
 from clussvc.model.ids import HostId
 from clussvc.nlb.protocol.heartbeat import HostName, MembershipHeartbeat
 from clussvc.nlb.protocol.isolation import IsolationDetector
-from clussvc.nlb.protocol.messages import PeerView
+from clussvc.nlb.protocol.messages import PeerHostView
 from clussvc.nlb.protocol.peers import MachineId, PeerHost
 
 PEERS_MAX = 64
@@ -62,10 +62,10 @@ class PeerTable:
             del self.live[key]
         return bool(dead)
 
-    def views(self, now_ms: int, members: Collection[HostId]) -> tuple[PeerView, ...]:
+    def views(self, now_ms: int, members: Collection[HostId]) -> tuple[PeerHostView, ...]:
         """Return the live machines for status output. ``members`` are those of the adopted map."""
         return tuple(
-            PeerView(
+            PeerHostView(
                 host=peer.heartbeat.host,
                 name=self._names.get(peer.heartbeat.host, ""),
                 dip=str(peer.heartbeat.dip),

@@ -43,7 +43,7 @@ class Standby:
         """Whether this host has left because another one serves instead."""
         return not self._participation.running and self.arbiter.standby_for is not None
 
-    def why_isolated(self) -> str:
+    def isolation_reason(self) -> str:
         """Return why lost heartbeats keep this host from taking part, or an empty string."""
         if self.arbiter.standby_for is not None:
             return f"heartbeats between it and host {self.arbiter.standby_for} are lost, and that host serves instead"
@@ -66,7 +66,7 @@ class Standby:
 
     def end_if_obsolete(self) -> None:
         """End the standby if the serving host is no longer missing, or this host is inactive anyway."""
-        if self.arbiter.standby_for not in self.missing_hosts() or self._participation.why_inactive():
+        if self.arbiter.standby_for not in self.missing_hosts() or self._participation.inactive_reason():
             self.arbiter.standby_for = None
 
     def begin(self, serving: HostId) -> None:
@@ -106,7 +106,7 @@ class Standby:
 
     def update_report(self, *, converged: bool) -> None:
         """Report that this host is isolated, and withdraw the report when it serves again or is inactive."""
-        if self._participation.why_inactive() or (self._participation.running and converged):
+        if self._participation.inactive_reason() or (self._participation.running and converged):
             self.arbiter.loss_report = ""
         elif self._isolation.isolated:
             self._report_loss()
@@ -126,7 +126,7 @@ class Standby:
         )
 
     def _report_loss(self) -> None:
-        message = f"Host {self._local.id} takes no traffic: {self.why_isolated()}. {REMEDY}"
+        message = f"Host {self._local.id} takes no traffic: {self.isolation_reason()}. {REMEDY}"
         if message != self.arbiter.loss_report:
             self.arbiter.loss_report = message
             self._recorder.log_event(0, "nlb.heartbeats_lost", message, Severity.ERROR)

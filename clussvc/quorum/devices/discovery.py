@@ -46,7 +46,7 @@ class DeviceFacts:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class FileSystem:
+class ContainingFileSystem:
     """The file system that contains a file."""
 
     kind: str = ""
@@ -59,10 +59,10 @@ class FileSystem:
         return self.kind in SHARED_FILE_SYSTEMS
 
 
-def file_system_of(path: str, mountinfo: str | None = None) -> FileSystem:
+def file_system_of(path: str, mountinfo: str | None = None) -> ContainingFileSystem:
     """Return the file system of the longest mount point above ``path``. Of stacked mounts, the latest counts."""
     mount = mount_over(path, mountinfo)
-    return FileSystem(kind=mount.kind, options=mount.options) if mount is not None else FileSystem()
+    return ContainingFileSystem(kind=mount.kind, options=mount.options) if mount is not None else ContainingFileSystem()
 
 
 def mount_source_of(path: str, mountinfo: str | None = None) -> str:
@@ -71,7 +71,7 @@ def mount_source_of(path: str, mountinfo: str | None = None) -> str:
     return mount.source if mount is not None else ""
 
 
-def storage_hints(system: FileSystem) -> tuple[str, ...]:
+def storage_hints(system: ContainingFileSystem) -> tuple[str, ...]:
     """Return warnings about using a file on this file system as the quorum disk of several nodes."""
     if not system.kind:
         return ()

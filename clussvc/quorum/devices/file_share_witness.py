@@ -193,7 +193,7 @@ def prepare(
         raise ClusterError("witness-refused", f"{path} is not an absolute path; every node must use the same one")
     if not where.is_dir():
         raise ClusterError("witness-refused", f"{path} is not a directory on this node; mount the share first")
-    if not force and (why := why_not_independent(path, nodes)):
+    if not force and (why := not_independent_reason(path, nodes)):
         raise ClusterError("witness-refused", f"{path} {why}; choose another share, or use /force to accept it")
     witness = Witness(path=path, token=token)
     try:
@@ -253,7 +253,7 @@ def _check_exclusive_links(directory: int) -> None:
                 os.unlink(name, dir_fd=directory)
 
 
-def why_not_independent(path: str, nodes: Collection[str]) -> str:
+def not_independent_reason(path: str, nodes: Collection[str]) -> str:
     """Return why ``path`` is not on a share served from outside the cluster, or an empty string."""
     system = file_system_of(path)
     source = mount_source_of(path)

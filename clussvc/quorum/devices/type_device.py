@@ -34,7 +34,7 @@ from clussvc.quorum.devices.type_protocol import (
     Arbitrate,
     Done,
     Failed,
-    LogLine,
+    LogRequest,
     Lost,
     ReadAt,
     Release,
@@ -181,7 +181,7 @@ class TypeProcess:
                         break
                     case Lost():
                         self.lost_because = message.because[: type_protocol.TEXT_MAX] or "no reason was given"
-                    case LogLine():
+                    case LogRequest():
                         self._log_line(message)
                     case _:
                         raise _ProtocolError(f"it replied to request {message.number} instead of {request.number}")
@@ -198,9 +198,9 @@ class TypeProcess:
             with contextlib.suppress(BlockingIOError):
                 view = view[self._open_socket.send(view) :]
 
-    def _receive(self, deadline_s: float) -> Done | Failed | Lost | LogLine:
+    def _receive(self, deadline_s: float) -> Done | Failed | Lost | LogRequest:
         body = read_frame(lambda count: self._received(count, deadline_s), FRAME_BYTES_MAX)
-        message: Done | Failed | Lost | LogLine = REPLY_DECODER.decode(body)
+        message: Done | Failed | Lost | LogRequest = REPLY_DECODER.decode(body)
         return message
 
     def _received(self, count: int, deadline_s: float) -> bytes:
@@ -227,7 +227,7 @@ class TypeProcess:
             raise _ProtocolError("its process has exited")
         return self._socket
 
-    def _log_line(self, line: LogLine) -> None:
+    def _log_line(self, line: LogRequest) -> None:
         level = line.level if line.level in _LEVELS else "info"
         getattr(log, level)("quorum.type", device=self.url, text=line.text[: type_protocol.TEXT_MAX])
 
@@ -252,7 +252,7 @@ class TypeDevice:
         Raises ClusterError: ``reservation-conflict`` (another node has it), ``device-unsuitable``, ``device-lost``.
         """
         self._process = process
-        self._ends = ends
+        self._owns_process = ends
         self._won = False
         try:
             self._sectors = process.arbitrate() // SECTOR_BYTES
@@ -324,5 +324,5 @@ class TypeDevice:
     def close(self) -> None:
         if self._won:
             self.release(0)
-        if self._ends:
+        if self._owns_process:
             self._process.kill()

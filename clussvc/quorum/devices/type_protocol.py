@@ -82,7 +82,7 @@ class Lost(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
     because: str
 
 
-class LogLine(msgspec.Struct, frozen=True, tag="Said", tag_field="message"):
+class LogRequest(msgspec.Struct, frozen=True, tag="Said", tag_field="message"):
     """A line from the type for the service log."""
 
     level: str
@@ -92,11 +92,11 @@ class LogLine(msgspec.Struct, frozen=True, tag="Said", tag_field="message"):
 TypeRequest = Arbitrate | ReadAt | WriteAt | Release
 TypeReply = Done | Failed
 REQUEST_DECODER: Final = msgspec.msgpack.Decoder(TypeRequest)
-REPLY_DECODER: Final = msgspec.msgpack.Decoder(Done | Failed | Lost | LogLine)
+REPLY_DECODER: Final = msgspec.msgpack.Decoder(Done | Failed | Lost | LogRequest)
 _ENCODER: Final = msgspec.msgpack.Encoder()
 
 
-def frame(message: TypeRequest | TypeReply | Lost | LogLine) -> bytes:
+def frame(message: TypeRequest | TypeReply | Lost | LogRequest) -> bytes:
     """Encode a message as a frame."""
     body = _ENCODER.encode(message)
     assert len(body) <= FRAME_BYTES_MAX, len(body)

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from clussvc.model.settings import RECENT_REQUESTS_MAX
 from clussvc.quorum.disk.messages import DiskStateMachine, Diverged
 
-KEPT_ENTRIES_MAX = 5_000
-KEPT_BYTES_MAX = 32 * 1024 * 1024
+RETAINED_ENTRIES_MAX = 5_000
+RETAINED_BYTES_MAX = 32 * 1024 * 1024
 """Limits on the entries kept for lagging nodes. A node that lags further gets a snapshot."""
 
 
@@ -26,9 +26,9 @@ class AppliedLog:
         self.retired = False
         """Whether that entry ended this log, because the cluster has switched to another quorum."""
         self._on_applied = applied
-        self._kept: deque[bytes] = deque()
+        self._retained: deque[bytes] = deque()
         """The most recently applied entries. The newest has the index ``index``."""
-        self._kept_bytes = 0
+        self._retained_bytes = 0
         self._marks: deque[str] = deque([state.mark])
         """The mark of the state before the oldest kept entry, and after each of them."""
 
@@ -38,11 +38,11 @@ class AppliedLog:
         self.state.apply(index, command)
         self.retired = self.state.retired
         self.index = index
-        self._kept.append(command)
-        self._kept_bytes += len(command)
+        self._retained.append(command)
+        self._retained_bytes += len(command)
         self._marks.append(self.state.mark)
-        while len(self._kept) > KEPT_ENTRIES_MAX or self._kept_bytes > KEPT_BYTES_MAX:
-            self._kept_bytes -= len(self._kept.popleft())
+        while len(self._retained) > RETAINED_ENTRIES_MAX or self._retained_bytes > RETAINED_BYTES_MAX:
+            self._retained_bytes -= len(self._retained.popleft())
             self._marks.popleft()
         self._on_applied(index)
 
@@ -50,8 +50,8 @@ class AppliedLog:
         """Replace the state with a snapshot."""
         self.state.restore(index, image)
         self.index = index
-        self._kept.clear()
-        self._kept_bytes = 0
+        self._retained.clear()
+        self._retained_bytes = 0
         self._marks = deque([self.state.mark])
 
     def mark_at(self, index: int) -> str:
@@ -60,7 +60,7 @@ class AppliedLog:
 
     def check_mark(self, index: int, mark: str) -> None:
         """Raise Diverged if the owner's mark at that index differs from this node's."""
-        if self.first_kept - 1 <= index <= self.index and mark != self.mark_at(index):
+        if self.first_retained - 1 <= index <= self.index and mark != self.mark_at(index):
             raise _diverged(index)
 
     def check_entry(self, index: int, command: bytes) -> None:
@@ -74,16 +74,16 @@ class AppliedLog:
             raise _diverged(self.index)
 
     @property
-    def first_kept(self) -> int:
+    def first_retained(self) -> int:
         """The index of the oldest entry that :meth:`kept_from` can return."""
-        return self.index - len(self._kept) + 1
+        return self.index - len(self._retained) + 1
 
-    def kept_from(self, index: int, *, bytes_max: int) -> tuple[bytes, ...]:
+    def retained_from(self, index: int, *, bytes_max: int) -> tuple[bytes, ...]:
         """Return the entries from ``index`` on that fit into ``bytes_max``, but at least one."""
         commands: list[bytes] = []
         size = 0
-        for offset in range(index - self.first_kept, len(self._kept)):
-            command = self._kept[offset]
+        for offset in range(index - self.first_retained, len(self._retained)):
+            command = self._retained[offset]
             if commands and size + len(command) > bytes_max:
                 break
             commands.append(command)

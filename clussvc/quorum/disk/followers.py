@@ -145,10 +145,10 @@ class DiskFollowers:
         applied_log, epoch = self._applied, self._lease.epoch
         while follower.sent < applied_log.index and follower.sent - follower.confirmed < WINDOW_ENTRIES:
             first = follower.sent + 1
-            if first < applied_log.first_kept:
+            if first < applied_log.first_retained:
                 self._send_snapshot(node, follower)
                 continue
-            commands = applied_log.kept_from(first, bytes_max=MESSAGE_BYTES_MAX)
+            commands = applied_log.retained_from(first, bytes_max=MESSAGE_BYTES_MAX)
             self._send_mark(node, first - 1)
             self.send(node, Entries(epoch=epoch, first_index=first, commands=commands))
             follower.sent, follower.sent_ms = follower.sent + len(commands), self._context.now_ms

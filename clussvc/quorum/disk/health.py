@@ -30,7 +30,7 @@ class DiskHealth:
     def failed(self, code: str, detail: str) -> None:
         """Record that the disk cannot be used."""
         if self._enabled and (code, detail) != self._status:
-            self._out.put(DiskChecked(trouble=detail))
+            self._out.put(DiskChecked(problem=detail))
         self._status = code, detail
 
     @property

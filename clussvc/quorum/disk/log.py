@@ -36,16 +36,16 @@ from clussvc.quorum.disk.layout import BATCH_BYTES_MAX, Superblock
 from clussvc.quorum.disk.messages import (
     Ack,
     CommandCallback,
-    CommandResult,
     DiskAction,
     DiskFailed,
     DiskStateMachine,
     Entries,
     Forward,
-    ForwardReply,
+    ForwardResult,
     LogMark,
     LogMessage,
     OwnerAnnouncement,
+    ProposalResult,
     SlotWritten,
     SnapshotChunk,
 )
@@ -165,15 +165,15 @@ class QuorumDiskLog:
         leader = self._tracker.leader
         waiting = PendingCommand(command=command, done=done, deadline_ms=now_ms + timeout_ms)
         if self._applied.retired:
-            done(CommandResult.NOT_APPLIED, QUORUM_CHANGED)
+            done(ProposalResult.NOT_APPLIED, QUORUM_CHANGED)
         elif layout.batch_bytes([command]) > BATCH_BYTES_MAX:
-            done(CommandResult.NOT_APPLIED, f"a command of {len(command)} bytes is too long for the log")
+            done(ProposalResult.NOT_APPLIED, f"a command of {len(command)} bytes is too long for the log")
         elif self._lease.role is DiskRole.OWNER:
             self._owner.writer.enqueue(waiting)
         elif leader is None or leader not in self._followers:
-            done(CommandResult.NOT_APPLIED, "no owner of the quorum disk is known")
+            done(ProposalResult.NOT_APPLIED, "no owner of the quorum disk is known")
         elif self._forwarded.full:
-            done(CommandResult.NOT_APPLIED, "too many proposals of this node are pending")
+            done(ProposalResult.NOT_APPLIED, "too many proposals of this node are pending")
         else:
             request = self._forwarded.add(waiting)
             self._followers.send(leader, Forward(boot=self._boot, request=request, command=command))
@@ -214,7 +214,7 @@ class QuorumDiskLog:
                     self._followers.confirm(sender, message)
             case Forward():
                 self._receive_forward(sender, message)
-            case ForwardReply():
+            case ForwardResult():
                 self._forwarded.answered(message, applied_index=self._applied.index)
             case LogMark():
                 if (sender, message.epoch) == (self._tracker.leader, self._tracker.epoch):
@@ -329,16 +329,16 @@ class QuorumDiskLog:
             self._followers.send(sender, Ack(epoch=chunk.epoch, index=self._applied.index))
 
     def _receive_forward(self, sender: NodeId, forward: Forward) -> None:
-        def done(fate: CommandResult, detail: str) -> None:
-            answer = ForwardReply(
+        def done(fate: ProposalResult, detail: str) -> None:
+            answer = ForwardResult(
                 boot=forward.boot, request=forward.request, fate=fate, index=waiting.index, detail=detail
             )
             self._followers.send(sender, answer)
 
         waiting = PendingCommand(command=forward.command, done=done, deadline_ms=self._context.now_ms + FORWARDED_MS)
         if self._lease.role is not DiskRole.OWNER:
-            done(CommandResult.NOT_APPLIED, "this node does not own the quorum disk")
+            done(ProposalResult.NOT_APPLIED, "this node does not own the quorum disk")
         elif layout.batch_bytes([forward.command]) > BATCH_BYTES_MAX:
-            done(CommandResult.NOT_APPLIED, "the command is too long for the log")
+            done(ProposalResult.NOT_APPLIED, "the command is too long for the log")
         else:
             self._owner.writer.enqueue(waiting)

@@ -136,7 +136,7 @@ class Forward:
 
 
 @unique
-class CommandResult(Enum):
+class ProposalResult(Enum):
     """The result of a proposed command."""
 
     COMMITTED = "committed"
@@ -145,12 +145,12 @@ class CommandResult(Enum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ForwardReply:
+class ForwardResult:
     """The result of a forwarded command."""
 
     boot: int
     request: int
-    fate: CommandResult
+    fate: ProposalResult
     index: int
     detail: str
 
@@ -172,7 +172,7 @@ class SlotWritten:
     counter: int
 
 
-LogMessage = OwnerAnnouncement | Ack | Entries | SnapshotChunk | Forward | ForwardReply | LogMark | SlotWritten
+LogMessage = OwnerAnnouncement | Ack | Entries | SnapshotChunk | Forward | ForwardResult | LogMark | SlotWritten
 
 
 # --- actions ----------------------------------------------------------------------------------------------------------
@@ -238,7 +238,7 @@ class DeviceProblem:
 class DiskChecked:
     """Why this node cannot use the quorum disk; empty if it can."""
 
-    trouble: str
+    problem: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -251,7 +251,7 @@ DiskEvent = DiskLeaseRenewed | DiskLost | YieldDisk | DiskChecked | DiskRewritte
 
 DiskAction = Perform | Send | OwnerKnown | DeviceProblem | DiskEvent
 
-CommandCallback = Callable[[CommandResult, str], None]
+CommandCallback = Callable[[ProposalResult, str], None]
 """Callback that is called once with a proposal's result and a description."""
 
 

@@ -48,7 +48,7 @@ from clussvc.quorum.disk.tasks import (
     TaskScheduler,
     Withdrawn,
 )
-from clussvc.quorum.disk.writer import QUORUM_CHANGED, LogWriter
+from clussvc.quorum.disk.writer import QUORUM_CHANGED, DiskLogWriter
 
 if TYPE_CHECKING:
     import random
@@ -108,7 +108,7 @@ class DiskOwner:
             node, context, block, applied_log, self._slots, self._reservation, out, self._health, rng
         )
         self._reader = LogReader(block, applied_log)
-        self.writer = LogWriter(context, lease, applied_log, self._slots, block, log_bytes_max=log_bytes_max)
+        self.writer = DiskLogWriter(context, lease, applied_log, self._slots, block, log_bytes_max=log_bytes_max)
         self._tasks = TaskScheduler(context, out, failed=self._failed)
         self._yielding = False
         """Whether to release the disk at the next renewal."""

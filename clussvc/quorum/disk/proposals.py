@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from clussvc.quorum.disk.messages import CommandCallback, CommandResult, ForwardReply
+from clussvc.quorum.disk.messages import CommandCallback, ForwardResult, ProposalResult
 from clussvc.quorum.disk.tasks import DiskContext
 
 QUEUE_MAX = 4_096
@@ -47,12 +47,12 @@ class ForwardedCommands:
         self._waiting[self._requests] = waiting
         return self._requests
 
-    def answered(self, answer: ForwardReply, *, applied_index: int) -> None:
+    def answered(self, answer: ForwardResult, *, applied_index: int) -> None:
         """Handle the owner's reply. Success is reported only after this node has applied the command too."""
         waiting = self._waiting.get(answer.request)
         if answer.boot != self._boot or waiting is None:
             return
-        if answer.fate is CommandResult.COMMITTED and answer.index > applied_index:
+        if answer.fate is ProposalResult.COMMITTED and answer.index > applied_index:
             waiting.index = answer.index
             return
         del self._waiting[answer.request]
@@ -61,7 +61,7 @@ class ForwardedCommands:
     def applied(self, index: int) -> None:
         """Complete the commands committed up to ``index``, which this node has now applied."""
         for request in [request for request, each in self._waiting.items() if 0 < each.index <= index]:
-            self._waiting.pop(request).done(CommandResult.COMMITTED, "")
+            self._waiting.pop(request).done(ProposalResult.COMMITTED, "")
 
     def expire(self) -> None:
         """Fail the commands whose deadline has passed."""
@@ -78,6 +78,6 @@ class ForwardedCommands:
 
 def _abandon(waiting: PendingCommand, why: str) -> None:
     if waiting.index:
-        waiting.done(CommandResult.COMMITTED, "committed; this node lags behind")
+        waiting.done(ProposalResult.COMMITTED, "committed; this node lags behind")
     else:
-        waiting.done(CommandResult.UNKNOWN, why)
+        waiting.done(ProposalResult.UNKNOWN, why)

@@ -64,7 +64,7 @@ class SlotAccess:
         self._newest_copy = 0
         self._blocked_until_ms: dict[int, int] = {}
         """For each copy with an unanswered write, until when that write may still take effect."""
-        self._copy_under_way: int | None = None
+        self._copy_in_progress: int | None = None
         self._durable: dict[int, int] = {}
         """The counter in each copy whose last write the device acknowledged."""
         self._rolled_back = rolled_back
@@ -109,7 +109,7 @@ class SlotAccess:
         From now on the change counts as written, whatever the device replies.
         """
         copy = self._usable_copy()
-        self._copy_under_way = copy
+        self._copy_in_progress = copy
         if copy is None:
             return max(self._first_write_ms, min(self._blocked_until_ms.values(), default=0))
         self._durable.pop(copy, None)
@@ -130,7 +130,7 @@ class SlotAccess:
 
     def answered(self, answer: bytes | DiskFailed) -> None:
         """Record the device's reply if the outstanding request was a write of this node's slot."""
-        copy, self._copy_under_way = self._copy_under_way, None
+        copy, self._copy_in_progress = self._copy_in_progress, None
         if copy is None:
             return
         if not isinstance(answer, DiskFailed):

@@ -18,7 +18,7 @@ from clussvc.quorum.disk.layout import (
     NodeSlot,
     Superblock,
 )
-from clussvc.quorum.disk.messages import CommandResult, DiskFailed, DiskRequest, Read, Write
+from clussvc.quorum.disk.messages import DiskFailed, DiskRequest, ProposalResult, Read, Write
 from clussvc.quorum.disk.owner_lease import DiskRole, OwnerLease
 from clussvc.quorum.disk.proposals import QUEUE_MAX, PendingCommand
 from clussvc.quorum.disk.slots import SlotAccess
@@ -27,7 +27,7 @@ from clussvc.quorum.disk.tasks import DiskContext, Request, Task
 QUORUM_CHANGED = "the cluster has switched to another quorum"
 
 
-class LogWriter:
+class DiskLogWriter:
     """Appends queued commands in batches. An entry is applied and acknowledged only once it is durable."""
 
     def __init__(
@@ -74,23 +74,23 @@ class LogWriter:
     def enqueue(self, waiting: PendingCommand) -> None:
         """Queue a command, or fail it if the queue is full."""
         if len(self._queue) >= QUEUE_MAX:
-            waiting.done(CommandResult.NOT_APPLIED, "too many commands are waiting for the quorum disk")
+            waiting.done(ProposalResult.NOT_APPLIED, "too many commands are waiting for the quorum disk")
         else:
             self._queue.append(waiting)
 
     def expire(self) -> None:
         """Fail the commands whose deadline has passed."""
         while self._queue and self._context.now_ms >= self._queue[0].deadline_ms:
-            self._queue.popleft().done(CommandResult.NOT_APPLIED, "the quorum disk did not respond in time")
+            self._queue.popleft().done(ProposalResult.NOT_APPLIED, "the quorum disk did not respond in time")
 
     def fail(self, because: str) -> None:
         """Fail all commands because this node has stopped writing. Those being written may still be committed."""
         writing, self._writing = self._writing, []
         queue, self._queue = self._queue, deque()
         for waiting in writing:
-            waiting.done(CommandResult.UNKNOWN, because)
+            waiting.done(ProposalResult.UNKNOWN, because)
         for waiting in queue:
-            waiting.done(CommandResult.NOT_APPLIED, because)
+            waiting.done(ProposalResult.NOT_APPLIED, because)
 
     # --- on the disk ------------------------------------------------------------------------------------------------
 
@@ -124,11 +124,11 @@ class LogWriter:
         written, self._writing = self._writing, []
         for number, waiting in enumerate(written):
             if self._applied.retired:
-                waiting.done(CommandResult.NOT_APPLIED, QUORUM_CHANGED)
+                waiting.done(ProposalResult.NOT_APPLIED, QUORUM_CHANGED)
                 continue
             self._applied.apply(first + number, waiting.command)
             waiting.index = first + number
-            waiting.done(CommandResult.COMMITTED, "")
+            waiting.done(ProposalResult.COMMITTED, "")
 
     def replace_log(self) -> Task:
         """Write a snapshot to the other area of the pair, and continue the log after it."""

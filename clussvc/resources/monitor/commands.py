@@ -11,7 +11,7 @@ from typing import Final, assert_never
 from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import (
     BringOnline,
-    CommandRefused,
+    MonitorCommandRefused,
     MonitorReport,
     ResourceSpec,
     TakeOffline,
@@ -188,4 +188,4 @@ class CommandHandler:
             self._states.terminate(slot, ResourceState.OFFLINE, "terminated, since it was not online")
 
     def _refuse(self, command: StateCommand, why: str, *, ending: bool = False) -> None:
-        self._report(CommandRefused(resource=command.resource, epoch=command.epoch, why=why, ending=ending))
+        self._report(MonitorCommandRefused(resource=command.resource, epoch=command.epoch, why=why, ending=ending))

@@ -341,7 +341,7 @@ def _returns_late(aborted: Call | None, limit_ms: int) -> bool:
     """Wait for an aborted call that is still running, and return whether it has returned. Its last step may have
     created something.
     """
-    if aborted is None or not aborted.begun or aborted.finished.is_set():
+    if aborted is None or not aborted.started or aborted.finished.is_set():
         return False
     return aborted.finished.wait(limit_ms / 1000)
 

@@ -46,7 +46,7 @@ from clussvc.resources.monitor.process.spawner import ManagedProcess, Spawner, S
 from clussvc.resources.monitor.wait import poll_until_true
 from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.sdk.property_bag import PropertyBag, plain_text
-from clussvc.resources.sdk.provider import Provider, provider_in, providers_in
+from clussvc.resources.sdk.provider import ProviderHandle, provider_in, providers_in
 from clussvc.resources.types.base import Copies, LocalCopy, Process
 
 OUTPUT_BYTES_MAX: Final = 65_536
@@ -90,11 +90,13 @@ class HandleSink:
         """Report that a private property was set or removed."""
         raise NotImplementedError
 
-    def tell_copies(self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0) -> Copies:
+    def request_sync_set(
+        self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0
+    ) -> Copies:
         """See ``Resource.tell_copies``. Blocks."""
         raise NotImplementedError
 
-    def tell_standings(
+    def report_replica_status(
         self,
         resource: ResourceId,
         standings: tuple[ReplicaStatus, ...],
@@ -216,11 +218,11 @@ class ResourceHandle:
     def kill_processes(self, limit_ms: int) -> tuple[int, ...]:
         """Kill the whole process tree and reap it. Returns the pids that could not be killed, normally none."""
         left = kill_all(self._tree(), limit_ms, self._origin.kill)
-        self.reap_ended()
+        self.reap_exited()
         self._origin.forget()
         return left
 
-    def reap_ended(self) -> None:
+    def reap_exited(self) -> None:
         """Reap exited processes. Do not call this while the resource still needs to notice their exit."""
         with self._lock:
             ended = [process for process in self._processes.values() if process.ended is not None]
@@ -326,14 +328,14 @@ class ResourceHandle:
     def failed(self, why: str) -> None:
         self._sink.failed(self.id, self._run, plain_text(why))
 
-    def provider(self, type_name: str) -> Provider:
+    def provider(self, type_name: str) -> ProviderHandle:
         return provider_in(self.spec, type_name)
 
-    def providers(self, type_name: str) -> tuple[Provider, ...]:
+    def providers(self, type_name: str) -> tuple[ProviderHandle, ...]:
         return providers_in(self.spec, type_name)
 
     def tell_copies(self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0) -> Copies:
-        return self._sink.tell_copies(self.id, term, nodes, timeline)
+        return self._sink.request_sync_set(self.id, term, nodes, timeline)
 
     def tell_standings(
         self, standings: Iterable[ReplicaStatus], *, position: WalPosition | None = None, term: int = 0
@@ -346,7 +348,7 @@ class ResourceHandle:
             )
             for each in standings
         )
-        self._sink.tell_standings(self.id, tuple(bounded), position, term)
+        self._sink.report_replica_status(self.id, tuple(bounded), position, term)
 
     def local_copy(self, name: str) -> LocalCopy:
         return self._sink.local_copy(name)

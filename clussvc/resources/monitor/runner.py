@@ -341,7 +341,9 @@ class ResourceMonitor(HandleSink):
     def property_changed(self, resource: ResourceId, name: str, value: PropertyValue | None) -> None:
         self._loop.post(lambda: self._link.report(PropertyChanged(resource=resource, name=name, value=value)))
 
-    def tell_copies(self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0) -> Copies:
+    def request_sync_set(
+        self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0
+    ) -> Copies:
         return self._sync_set_client.request(resource, term, nodes, timeline)
 
     def _send_sync_set_request(
@@ -358,7 +360,7 @@ class ResourceMonitor(HandleSink):
 
         self._loop.post(tell)
 
-    def tell_standings(
+    def report_replica_status(
         self,
         resource: ResourceId,
         standings: tuple[ReplicaStatus, ...],

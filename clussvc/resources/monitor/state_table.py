@@ -80,7 +80,7 @@ class StateTable:
             self._closed(slot, outcome)
         elif call.aborted or call.timed_out:
             # Undo whatever its last step created. A running termination has either waited for it or starts again.
-            if call.begun and call.kind is not CallKind.OPEN and slot.state is not ResourceState.ONLINE:
+            if call.started and call.kind is not CallKind.OPEN and slot.state is not ResourceState.ONLINE:
                 self.terminate(slot, None, "")
         else:
             self._finished[call.kind](self, slot, outcome)

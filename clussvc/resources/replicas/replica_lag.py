@@ -38,7 +38,7 @@ class ReplicaTracker:
 
     def __init__(self, *, now_ms: int, down: Collection[str] = ()) -> None:
         """``down`` names the nodes that the cluster knows to be down; they count as lost at once."""
-        self._begun_ms = now_ms
+        self._started_ms = now_ms
         self._down = set(down)
         self._seen: dict[str, tuple[int, int]] = {}
         """For each replica, when it last made progress and what it had acknowledged by then."""
@@ -68,7 +68,7 @@ class ReplicaTracker:
         self._down -= {*confirmed, *connecting}
         lost = set()
         for name in required | agreed | confirmed.keys():
-            since_ms = now_ms - self._seen.get(name, (self._begun_ms, 0))[0]
+            since_ms = now_ms - self._seen.get(name, (self._started_ms, 0))[0]
             if name in self._down or since_ms > (
                 STALLED_TIMEOUT_MS if name in confirmed or name in connecting else DISCONNECTED_TIMEOUT_MS
             ):

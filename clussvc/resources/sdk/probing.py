@@ -18,11 +18,11 @@ from clussvc.model.monitor_messages import ResourceSpec
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.sdk.property_bag import PropertyBag
-from clussvc.resources.sdk.provider import Provider, provider_in, providers_in
+from clussvc.resources.sdk.provider import ProviderHandle, provider_in, providers_in
 from clussvc.resources.sdk.run_command import run_command
 from clussvc.resources.types.base import Resource, ResourceType
 from clussvc.resources.types.catalogue import TypeCatalogue
-from clussvc.resources.types.config_check import Finished
+from clussvc.resources.types.config_check import CheckerResult
 from clussvc.resources.types.signatures import has_parameters
 
 LIMIT_S: Final = 8.0
@@ -51,10 +51,10 @@ class ProbedResource:
         self._spec = cast(ResourceSpec, probe)  # Providers are looked up by the fields that both classes have.
         self._deadline_s = deadline_s
 
-    def provider(self, type_name: str) -> Provider:
+    def provider(self, type_name: str) -> ProviderHandle:
         return provider_in(self._spec, type_name)
 
-    def providers(self, type_name: str) -> Sequence[Provider]:
+    def providers(self, type_name: str) -> Sequence[ProviderHandle]:
         return providers_in(self._spec, type_name)
 
     def run(
@@ -66,7 +66,7 @@ class ProbedResource:
         environment: Mapping[str, str] | None = None,
         user: str | int = "",
         **_: object,
-    ) -> Finished:
+    ) -> CheckerResult:
         """Run a command like ``Resource.run``. Any process that it leaves behind is killed."""
         prefix = ["env", f"--chdir={folder}", "--"]
         if user != "":
@@ -75,7 +75,9 @@ class ProbedResource:
             prefix = ["setpriv", *identity, *prefix, f"HOME={account.pw_dir}", f"USER={account.pw_name}"]
         limit_ms = max(1, min(limit_ms, round(1000 * (self._deadline_s - time.monotonic()))))
         result = run_command([*prefix, *map(str, words)], {**os.environ, **(environment or {})}, limit_ms)
-        return Finished(status=result.status, output=(result.output + result.errors).decode(errors="replace").strip())
+        return CheckerResult(
+            status=result.status, output=(result.output + result.errors).decode(errors="replace").strip()
+        )
 
     def __getattr__(self, name: str) -> Callable[..., None]:
         def forbid(*_: object, **__: object) -> NoReturn:

@@ -10,7 +10,7 @@ from clussvc.model.monitor_messages import PropertyValue, ProviderSpec, Resource
 from clussvc.resources.sdk.property_bag import PropertyView
 
 
-class Provider:
+class ProviderHandle:
     """One provider. Its properties are also attributes: ``resource.provider("IP Address").Address``."""
 
     def __init__(self, spec: ProviderSpec) -> None:
@@ -25,17 +25,17 @@ class Provider:
         raise AttributeError(f"the {self.type} {self.name!r} has no property {name!r}; it has {known or 'none'}")
 
 
-def providers_in(spec: ResourceSpec, type_name: str) -> tuple[Provider, ...]:
+def providers_in(spec: ResourceSpec, type_name: str) -> tuple[ProviderHandle, ...]:
     """Return the providers of a type, nearest first, followed by substitutes such as IPv6 Address for IP Address."""
     folded = resolve_alias("type", type_name, {each.type.casefold() for each in spec.providers}).casefold()
     exactly = [each for each in spec.providers if each.type.casefold() == folded]
     others = [each for each in spec.providers if each.stands_for.casefold() == folded and each not in exactly]
-    return tuple(map(Provider, exactly + others)) if folded else ()
+    return tuple(map(ProviderHandle, exactly + others)) if folded else ()
 
 
-def provider_in(spec: ResourceSpec, type_name: str) -> Provider:
+def provider_in(spec: ResourceSpec, type_name: str) -> ProviderHandle:
     """Return the nearest provider of a type. Raises ClusterError(``no-provider``)."""
-    found: Sequence[Provider] = providers_in(spec, type_name)
+    found: Sequence[ProviderHandle] = providers_in(spec, type_name)
     if not found:
         raise ClusterError(
             "no-provider",

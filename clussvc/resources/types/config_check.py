@@ -33,7 +33,7 @@ PROBLEM_LENGTH_MAX: Final = 1_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Finished:
+class CheckerResult:
     """The exit status of a command, and the end of its standard output and error."""
 
     status: int
@@ -92,7 +92,7 @@ class Trial:
 
     def run(
         self, words: Sequence[str], *, user: str = "", environment: Mapping[str, str] | None = None, folder: str = ""
-    ) -> Finished:
+    ) -> CheckerResult:
         """Run a command and kill whatever it leaves in its process group.
 
         Raises ClusterError(``cannot-check``) if it cannot be started or does not finish in time.
@@ -120,7 +120,7 @@ class Trial:
                     os.killpg(process.pid, signal.SIGKILL)
                 process.wait()
             output.seek(max(0, output.seek(0, os.SEEK_END) - OUTPUT_BYTES_MAX))
-            return Finished(status=status, output=output.read().decode(errors="replace").strip())
+            return CheckerResult(status=status, output=output.read().decode(errors="replace").strip())
 
 
 def _account(user: str) -> pwd.struct_passwd:

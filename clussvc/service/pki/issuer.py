@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 from clussvc.admin.own_certificate import key_of
 from clussvc.comms.authority import Authority, fingerprint
-from clussvc.comms.join_token import JoinToken, make_token, new_secret, secret_sha256
+from clussvc.comms.join_token import ParsedJoinToken, make_token, new_secret, secret_sha256
 from clussvc.comms.key_ring import KeyRing
 from clussvc.global_update.updates import AddJoinToken
 from clussvc.model.reports import Report
@@ -46,7 +46,7 @@ class Issuer:
         up_first = sorted(config.nodes.values(), key=lambda node: (not node.up, node.id))
         contacts = [(address, node.port) for node in up_first for address in node.addresses][:JOIN_CONTACTS_MAX]
         return make_token(
-            JoinToken(
+            ParsedJoinToken(
                 cluster=config.name,
                 contacts=tuple(contacts),
                 authority_sha256=fingerprint(self.authority.pair.certificate),

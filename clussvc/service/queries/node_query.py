@@ -104,7 +104,7 @@ class NodeQueries:
             return {**json.loads(self.answer(made())), "ahead_ms": 0}
         peer = view.peers.get(node.id)
         if peer is None or peer.silent_ms is None or peer.silent_ms > self._access.config().timing.silence_ms():
-            return {"silent": f"it is unreachable: {peer.trouble}" if peer and peer.trouble else "it is unreachable"}
+            return {"silent": f"it is unreachable: {peer.problem}" if peer and peer.problem else "it is unreachable"}
         try:
             reply = query_member(
                 node.id,

@@ -58,7 +58,7 @@ class QuorumQueries:
 
     def _last_check(self, question: Payload) -> Payload:
         view = self._access.view()
-        return {"trouble": view.disk_trouble if self._access.config().quorum.on_disk else view.witness_trouble}
+        return {"trouble": view.disk_problem if self._access.config().quorum.on_disk else view.witness_problem}
 
     def _prepared_disk(self, question: Payload) -> Payload:
         quorum: Quorum = codec.from_plain(Quorum, question["quorum"])

@@ -27,7 +27,7 @@ PAUSE_S: Final = 5.0
 """Configuration changes come in bursts, so they are checked together this long after the first one."""
 REPORTED_MAX: Final = 200
 """Report at most this many unready resources; more will share one cause."""
-WHY_MAX: Final = 300
+REASON_LENGTH_MAX: Final = 300
 
 ReadinessQuery = tuple[str, Mapping[str, PropertyValue]]
 
@@ -96,7 +96,7 @@ class ReadinessChecker:
             return
         answers = self._ready(questions)
         unready = {
-            each.id: "; ".join(problems)[:WHY_MAX]
+            each.id: "; ".join(problems)[:REASON_LENGTH_MAX]
             for each, problems in zip(concerned, answers, strict=True)
             if problems
         }

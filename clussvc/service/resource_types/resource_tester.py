@@ -261,7 +261,7 @@ class _LifecycleTest:
         """Add the resource's warnings and output to the result."""
         warned = [
             report.text
-            for report in self._monitor.seen
+            for report in self._monitor.reports
             if isinstance(report, ResourceLogged) and report.level is not LogLevel.INFORMATION
         ]
         self._outcome.said += dict.fromkeys(warned)

@@ -40,8 +40,8 @@ class StandaloneMonitor:
     """Sends commands as the service would. ``wait_s`` is the timeout for a report."""
 
     def __init__(self, folder: Path, *, hang_ms: int = 5_000, command: Sequence[str] = COMMAND, wait_s: float) -> None:
-        self.folder = folder
-        self.seen: list[MonitorReport] = []
+        self.directory = folder
+        self.reports: list[MonitorReport] = []
         self._wait_s = wait_s
         self._reports: queue.SimpleQueue[MonitorReport] = queue.SimpleQueue()
         self.host = MonitorClient(command, folder, self._reports.put, hang_ms=hang_ms)
@@ -94,9 +94,9 @@ class StandaloneMonitor:
                 report = self._reports.get(timeout=max(deadline_s - time.monotonic(), 0))
             except queue.Empty:
                 raise ClusterError(
-                    "no-report", f"the expected report did not arrive; the last reports were {self.seen[-8:]}"
+                    "no-report", f"the expected report did not arrive; the last reports were {self.reports[-8:]}"
                 ) from None
-            self.seen.append(report)
+            self.reports.append(report)
             if wanted(report):
                 return report
 

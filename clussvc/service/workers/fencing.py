@@ -14,7 +14,7 @@ from clussvc.fencing import agents
 from clussvc.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods, problem_of
 from clussvc.fencing.watchdog import Watchdog, WatchdogClock, WatchdogFeeder
 from clussvc.global_update.updates import FenceStep, RecordFencing
-from clussvc.membership.fencing import WHY_LENGTH_MAX, FenceOrder, agent_parameters, level_name
+from clussvc.membership.fencing import REASON_LENGTH_MAX, FenceOrder, agent_parameters, level_name
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
@@ -149,12 +149,12 @@ class FencingManager:
 
     def fence_node(self, order: FenceOrder, node: str) -> None:
         """Execute a fence order in the background. The result is reported later."""
-        log.warning("fence.begins", node=node, device=level_name(order.devices), because=order.why)
+        log.warning("fence.begins", node=node, device=level_name(order.devices), because=order.reason)
         threading.Thread(target=self._execute_order, args=(order, node), name=f"fence-{node}", daemon=True).start()
 
     def _execute_order(self, order: FenceOrder, node: str) -> None:
         try:
-            self.switch_level_off(order.devices, node, order.why)
+            self.switch_level_off(order.devices, node, order.reason)
         except ClusterError as error:
             self._on_result(FenceFinished(ticket=order.ticket, off=False, detail=error.message))
             return
@@ -218,7 +218,9 @@ class FencingManager:
         self._note(device, "on", why)
 
     def _note(self, device: FenceDevice, step: FenceStep, because: str) -> None:
-        self._record(RecordFencing(node=device.node, device=device.name, step=step, because=because[:WHY_LENGTH_MAX]))
+        self._record(
+            RecordFencing(node=device.node, device=device.name, step=step, because=because[:REASON_LENGTH_MAX])
+        )
 
     def use(self, device: FenceDevice, action: str, node: str, *, timeout_ms: int) -> None:
         """Run a device action for an administrator; see ``ClusterAccess.use_fence_device``. Raises ClusterError."""

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.core.events import HealthProbed
-from clussvc.membership.node_health import HealthProbe
+from clussvc.membership.node_health import NodeProbeResult
 from clussvc.model.ids import NodeId
 
 POLL_INTERVAL_S: Final = 0.25
@@ -78,10 +78,10 @@ class HealthProber:
         self._writer = threading.Thread(target=self._write, name="probe", daemon=True)
         self._poller = threading.Thread(target=self._poll, name="abilities", daemon=True)
 
-    def first_check(self) -> HealthProbe:
+    def first_check(self) -> NodeProbeResult:
         """Check the disk once, before the node asks to be admitted. Blocks on the disk."""
         self._unwritable = try_to_write(self._directory, JOINING_BYTES)
-        return HealthProbe(unwritable=self._unwritable)
+        return NodeProbeResult(unwritable=self._unwritable)
 
     def start(self) -> None:
         """Start both threads."""
@@ -104,7 +104,7 @@ class HealthProber:
             self._stopping.wait(WRITE_INTERVAL_S if member and not self._unwritable else WRITE_RETRY_S)
 
     def _poll(self) -> None:
-        reported: HealthProbe | None = None
+        reported: NodeProbeResult | None = None
         while not self._stopping.wait(POLL_INTERVAL_S):
             began_s = self._began_s
             stuck = began_s is not None and time.monotonic() - began_s > STUCK_S
@@ -114,7 +114,7 @@ class HealthProber:
                 else self._unwritable
             )
             unreached = {NodeId(node): problem for node, problem in self._unreached().items()}
-            seen = HealthProbe(unwritable=why, stuck=stuck, unreachable=unreached)
+            seen = NodeProbeResult(unwritable=why, stuck=stuck, unreachable=unreached)
             if seen != reported:
                 reported = seen
                 self._notify(HealthProbed(probe=seen))

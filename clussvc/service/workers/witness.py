@@ -96,7 +96,7 @@ class WitnessManager:
             if request is not None:
                 self._answer(request)
             elif witness is not None:
-                self._notify(WitnessChecked(trouble=self._check(witness)))
+                self._notify(WitnessChecked(problem=self._check(witness)))
 
     def _answer(self, question: QueryWitness) -> None:
         share = FileShareWitness(question.witness, self._cluster, self._writer)
@@ -111,12 +111,12 @@ class WitnessManager:
             trouble = error.message
         if decision is not None:
             self._known = question.witness.token, decision
-        self._notify(WitnessAnswered(version=question.version, decision=decision, trouble=trouble))
+        self._notify(WitnessAnswered(version=question.version, decision=decision, problem=trouble))
 
     def _check(self, witness: Witness) -> str:
         # A dead file server may block this thread for minutes, and the witness must not be shown as reachable
         # meanwhile.
-        late = WitnessChecked(trouble=f"{witness.path} has not responded for {CHECK_S:.0f} s")
+        late = WitnessChecked(problem=f"{witness.path} has not responded for {CHECK_S:.0f} s")
         alarm = threading.Timer(CHECK_S, self._notify, (late,))
         alarm.daemon = True
         alarm.start()

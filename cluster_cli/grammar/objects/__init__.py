@@ -51,7 +51,7 @@ OBJECTS: Final[Mapping[str, ObjectSpec]] = {
 LATER_OBJECTS: Final = ("import", "monitor", "validate", "diagnose", "stress", "log")
 """Objects added in later releases. An existing cluster may have one of these words as its name."""
 
-OBJECT_WORDS: Final = {
+OBJECT_KEYWORDS: Final = {
     **{f"{spec.name}s": spec for spec in OBJECTS.values() if spec.name in ("node", "group", "resource", "network")},
     **{word: spec for spec in OBJECTS.values() for word in (spec.name, *spec.aliases)},
 }

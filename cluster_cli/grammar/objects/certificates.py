@@ -7,7 +7,7 @@ from cluster_cli.grammar.spec import Argument, ObjectSpec, OptionSpec, action
 
 ADMIN_CERTIFICATE = ObjectSpec(
     name="admincert",
-    words="NAME",
+    args_usage="NAME",
     default="create",
     help="Client certificates for remote administration.",
     options=(

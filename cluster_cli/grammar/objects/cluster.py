@@ -24,8 +24,8 @@ _WINDOWS_OPTIONS = (
 CLUSTER = ObjectSpec(
     name="cluster",
     aliases=("c",),
-    words="",
-    words_max=0,
+    args_usage="",
+    args_max=0,
     help="The cluster as a whole.",
     options=(
         status("Show the cluster's name, quorum and membership (the default)."),

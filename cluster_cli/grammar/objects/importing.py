@@ -7,7 +7,7 @@ from cluster_cli.grammar.spec import ObjectSpec, OptionSpec
 
 IMPORT = ObjectSpec(
     name="import",
-    words="FILE",
+    args_usage="FILE",
     default="list",
     help="Import a Pacemaker configuration (CIB XML) as groups and resources.",
     options=(

@@ -7,9 +7,9 @@ from cluster_cli.grammar.spec import Argument, ObjectSpec, OptionSpec, modifier
 
 SIMULATE = ObjectSpec(
     name="simulate",
-    words="node NAME down|pause|resume|up  |  network|site NAME down  |  any node|network|site down"
+    args_usage="node NAME down|pause|resume|up  |  network|site NAME down  |  any node|network|site down"
     "  |  group NAME moveto [NODE]  |  resource NAME fail",
-    words_max=4,
+    args_max=4,
     default="simulate",
     help="Show what the cluster would do after an event; nothing is changed.",
     options=(OptionSpec(name="simulate", modifier=True, help="(The default.)").of("simulate"), HELP),
@@ -17,8 +17,8 @@ SIMULATE = ObjectSpec(
 
 EXPLAIN = ObjectSpec(
     name="explain",
-    words="[[group|resource|node|network] NAME]",
-    words_max=2,
+    args_usage="[[group|resource|node|network] NAME]",
+    args_max=2,
     default="explain",
     help="Explain an object's current or past state; without a name, the cluster's health.",
     options=(
@@ -36,8 +36,8 @@ _REPORT = modifier("report", ":FILE", "Also write an HTML report with diagrams o
 
 VALIDATE = ObjectSpec(
     name="validate",
-    words="[GROUP ...]",
-    words_max=1_000,
+    args_usage="[GROUP ...]",
+    args_max=1_000,
     default="validate",
     help="Check for faults and weaknesses, without disruption; for groups, check every possible owner.",
     options=(
@@ -52,8 +52,8 @@ VALIDATE = ObjectSpec(
 
 VALIDATE_TIMING = ObjectSpec(
     name="validate-timing",
-    words="",
-    words_max=0,
+    args_usage="",
+    args_max=0,
     default="measure",
     help="Measure heartbeat latency and jitter, and recommend a timing profile.",
     options=(
@@ -71,8 +71,8 @@ VALIDATE_TIMING = ObjectSpec(
 
 DIAGNOSE = ObjectSpec(
     name="diagnose",
-    words="",
-    words_max=0,
+    args_usage="",
+    args_max=0,
     default="diagnose",
     help="Search the event history and all service logs for known failure patterns.",
     options=(
@@ -84,8 +84,8 @@ DIAGNOSE = ObjectSpec(
 
 STRESS = ObjectSpec(
     name="stress",
-    words="GROUP ...",
-    words_max=1_000,
+    args_usage="GROUP ...",
+    args_max=1_000,
     default="stress",
     help="Failover test: repeatedly fail, restart and move groups, and report the recovery times.",
     options=(

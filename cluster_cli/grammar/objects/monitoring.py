@@ -7,8 +7,8 @@ from cluster_cli.grammar.spec import Argument, ObjectSpec, OptionSpec, modifier
 
 LOG = ObjectSpec(
     name="log",
-    words="",
-    words_max=0,
+    args_usage="",
+    args_max=0,
     default="list",
     help="The service logs of all nodes, merged by time.",
     options=(
@@ -45,8 +45,8 @@ LOG = ObjectSpec(
 
 MONITOR = ObjectSpec(
     name="monitor",
-    words="",
-    words_max=0,
+    args_usage="",
+    args_max=0,
     default="monitor",
     help="A live view of group owners and events in the terminal.",
     options=(
@@ -57,8 +57,8 @@ MONITOR = ObjectSpec(
 
 EVENTS = ObjectSpec(
     name="events",
-    words="",
-    words_max=0,
+    args_usage="",
+    args_max=0,
     default="list",
     help="The event history (audit trail).",
     options=(

@@ -25,8 +25,8 @@ NETWORK = ObjectSpec(
 NET_INTERFACE = ObjectSpec(
     name="netinterface",
     aliases=("netint",),
-    words="",
-    words_max=0,
+    args_usage="",
+    args_max=0,
     help="The network interfaces of the nodes.",
     options=(
         status("Show the interfaces (the default)."),

@@ -68,16 +68,16 @@ def test_link_and_address_changes_are_reported(interface: str, address: str, pre
     try:
         wait_until(lambda: watched.link() == LinkStatus(prefix=prefix, adapter=interface), "the link works")
         ip("link", "set", f"{interface}p", "down")
-        wait_until(lambda: (link := watched.link()) and "has no carrier" in link.trouble, "the cable is out")
+        wait_until(lambda: (link := watched.link()) and "has no carrier" in link.problem, "the cable is out")
         ip("link", "set", f"{interface}p", "up")
-        wait_until(lambda: (link := watched.link()) and not link.trouble, "the cable is in")
+        wait_until(lambda: (link := watched.link()) and not link.problem, "the cable is in")
         ip("address", "del", f"{address}/{prefix}", "dev", interface)
-        wait_until(lambda: (link := watched.link()) and "was removed" in link.trouble, "the address is gone")
+        wait_until(lambda: (link := watched.link()) and "was removed" in link.problem, "the address is gone")
         link = watched.link()
         assert link is not None
         assert link.prefix == prefix, "its subnet is still known"
         ip("address", "add", f"{address}/{prefix}", "dev", interface)
-        wait_until(lambda: (link := watched.link()) and not link.trouble, "the address is back")
+        wait_until(lambda: (link := watched.link()) and not link.problem, "the address is back")
     finally:
         watched.watcher.stop()
 
@@ -93,13 +93,13 @@ def test_an_address_that_is_removed_for_a_moment_is_not_reported(interface: str)
         ip("-4", "address", "flush", "dev", interface)
         wait_until(lambda: watched.watcher.missing, "the removal is noticed")
         watched.ages = {2: [900, 0]}
-        wait_until(lambda: (NodeId(2), 1) in watched.told[-1].heard, "the new ages are reported")
+        wait_until(lambda: (NodeId(2), 1) in watched.told[-1].reachable, "the new ages are reported")
         watched.ages = {2: [0, 0]}
         ip("address", "add", f"{ADDRESS}/25", "dev", interface)
         wait_until(lambda: not watched.watcher.missing, "the address is back")
     finally:
         watched.watcher.stop()
-    assert all((NodeId(2), 0) in seen.heard and not seen.links[0].trouble for seen in watched.told)
+    assert all((NodeId(2), 0) in seen.reachable and not seen.links[0].problem for seen in watched.told)
 
 
 @needs_root
@@ -114,12 +114,12 @@ def test_an_address_that_comes_later_is_waited_for(interface: str) -> None:
     try:
         expected = {
             0: LinkStatus(prefix=25, adapter=interface),
-            1: LinkStatus(trouble="the machine does not have the address 192.0.2.78"),
+            1: LinkStatus(problem="the machine does not have the address 192.0.2.78"),
         }
         wait_until(lambda: (seen := watched.last()) and seen.links == expected, "it is missing")
         assert [0] == came
         ip("address", "add", "192.0.2.78/25", "dev", interface)
-        wait_until(lambda: (seen := watched.last()) and not seen.links[1].trouble, "it has come")
+        wait_until(lambda: (seen := watched.last()) and not seen.links[1].problem, "it has come")
         assert [0, 1] == came
         ip("address", "del", "192.0.2.78/25", "dev", interface)
         ip("address", "add", "192.0.2.78/25", "dev", f"{interface}p")
@@ -137,11 +137,11 @@ def test_a_link_that_is_set_down_loses_its_ipv6_addresses(interface: str) -> Non
     try:
         wait_until(lambda: watched.link() == LinkStatus(prefix=71, adapter=interface), "the link works")
         ip("link", "set", interface, "down")
-        wait_until(lambda: (link := watched.link()) and link.trouble, "it is off")
+        wait_until(lambda: (link := watched.link()) and link.problem, "it is off")
         ip("link", "set", interface, "up")
-        wait_until(lambda: (link := watched.link()) and "was removed" in link.trouble, "the address is gone")
+        wait_until(lambda: (link := watched.link()) and "was removed" in link.problem, "the address is gone")
         ip("address", "add", f"{ADDRESS6}/71", "dev", interface, "nodad")
-        wait_until(lambda: (link := watched.link()) and not link.trouble, "the address is back")
+        wait_until(lambda: (link := watched.link()) and not link.problem, "the address is back")
     finally:
         watched.watcher.stop()
 
@@ -156,7 +156,7 @@ def test_a_duplicate_address_is_a_fault(interface: str) -> None:
     watched.watcher.start()
     try:
         expected = f"another host on the network has the address 2001:db8:77::8%{interface}"
-        wait_until(lambda: (link := watched.link()) and link.trouble == expected, "the other one is noticed")
+        wait_until(lambda: (link := watched.link()) and link.problem == expected, "the other one is noticed")
     finally:
         watched.watcher.stop()
 
@@ -171,7 +171,7 @@ def test_link_local_addresses_are_distinguished_by_interface(interface: str) -> 
         expected = {0: LinkStatus(prefix=64, adapter=interface), 1: LinkStatus(prefix=64, adapter=f"{interface}p")}
         wait_until(lambda: (seen := watched.last()) and seen.links == expected, "each is found")
         ip("address", "del", "fe80::77/64", "dev", interface)
-        wait_until(lambda: (link := watched.link()) and "was removed" in link.trouble, "the address is gone")
+        wait_until(lambda: (link := watched.link()) and "was removed" in link.problem, "the address is gone")
         seen = watched.last()
         assert seen is not None and seen.links[1] == expected[1]
     finally:
@@ -185,10 +185,10 @@ def test_changes_in_peer_reachability_are_reported() -> None:
     watched.watcher.start()
     try:
         expected = frozenset({(NodeId(2), 0), (NodeId(2), 1), (NodeId(3), 1), (NodeId(3), 2)})
-        wait_until(lambda: (seen := watched.last()) and seen.heard == expected, "ages are looked at")
-        assert watched.told == [InterfacesChanged(links={}, heard=expected)]
+        wait_until(lambda: (seen := watched.last()) and seen.reachable == expected, "ages are looked at")
+        assert watched.told == [InterfacesChanged(links={}, reachable=expected)]
         watched.watcher.use_timing(600)
-        wait_until(lambda: (seen := watched.last()) and (NodeId(3), 0) in seen.heard, "the limit is another one")
+        wait_until(lambda: (seen := watched.last()) and (NodeId(3), 0) in seen.reachable, "the limit is another one")
         assert len(watched.told) == 2, "only changes are told"
     finally:
         watched.watcher.stop()
@@ -249,11 +249,11 @@ def test_the_watcher_reports_silent_ping_targets(interface: str) -> None:
     watched.watcher.start()
     try:
         wait_until(
-            lambda: (link := watched.link()) and link.trouble == "no ping target replies (192.0.2.100)",
+            lambda: (link := watched.link()) and link.problem == "no ping target replies (192.0.2.100)",
             "nobody answers",
         )
         watched.watcher.ping({})
-        wait_until(lambda: (link := watched.link()) and not link.trouble, "nobody is asked any more")
+        wait_until(lambda: (link := watched.link()) and not link.problem, "nobody is asked any more")
     finally:
         watched.watcher.stop()
 

@@ -114,7 +114,7 @@ def test_an_evicted_node_is_refused_and_backs_off(
         assert one.heard.get(timeout=TIMEOUT_S) == (3, FrameKind.RAFT, b"%d" % turn)
 
     assert count(one, "refused.unknown-member") == 1
-    assert "closed" in two.transport.statistics().troubles[1] or "lost" in two.transport.statistics().troubles[1]
+    assert "closed" in two.transport.statistics().last_errors[1] or "lost" in two.transport.statistics().last_errors[1]
 
 
 def test_an_administrator_certificate_is_not_accepted_as_a_node(
@@ -185,7 +185,7 @@ def test_the_error_for_an_unreachable_peer_names_its_port(make: Callable[[int], 
     one.transport.set_peers({2: (("127.0.0.1", port),)})
     wait_until(lambda: count(one, "dial.failed") > 0)
 
-    assert str(port) in one.transport.statistics().troubles[2]
+    assert str(port) in one.transport.statistics().last_errors[2]
 
 
 def test_a_broken_invariant_ends_the_thread(make: Callable[[int], Member], monkeypatch: pytest.MonkeyPatch) -> None:

@@ -139,7 +139,7 @@ def test_hung_server_passes_tcp_and_times_out_http(selector: selectors.BaseSelec
         assert time.monotonic() < give_up_s, (server.heard, changes)
         for key, _ in selector.select(1):
             key.data()
-    assert [HealthChange(title=f"All {server.port}-{server.port} TCP", answering=True, why="")] == changes
+    assert [HealthChange(title=f"All {server.port}-{server.port} TCP", answering=True, reason="")] == changes
     assert "no probe has finished yet" == probes.failure("All 80-80 TCP")
     assert 100 == probes.deadline_ms
     probes.tick(100)

@@ -33,7 +33,7 @@ from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.ports import QuorumDevice
 from clussvc.quorum.devices import create_file, iscsi, open_device, shared_file
 from clussvc.quorum.devices.block_device import BlockDevice
-from clussvc.quorum.devices.discovery import FileSystem
+from clussvc.quorum.devices.discovery import ContainingFileSystem
 from clussvc.quorum.devices.iscsi import session_number
 from clussvc.quorum.disk.layout import Superblock, encode_superblock
 from clussvc.quorum.disk.messages import DiskFailed, DiskRequest, Preempt, Read, Register, Reserve, Write
@@ -468,7 +468,7 @@ def test_a_share_without_direct_access_is_refused(tmp_path: Path, monkeypatch: p
 
     monkeypatch.setattr(os, "open", no_direct_access)
     open_device(str(place), initiator="", timeout_ms=1_000).close()
-    monkeypatch.setattr(shared_file, "file_system_of", lambda path: FileSystem(kind="9p"))
+    monkeypatch.setattr(shared_file, "file_system_of", lambda path: ContainingFileSystem(kind="9p"))
     with pytest.raises(ClusterError, match="O_DIRECT") as caught:
         open_device(str(place), initiator="", timeout_ms=1_000)
     assert caught.value.code == "device-unsuitable"

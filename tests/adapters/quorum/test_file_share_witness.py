@@ -16,7 +16,7 @@ from clussvc.model.witness import Witness
 from clussvc.quorum.devices import FileShareWitness, WitnessWriter, prepare_witness
 from clussvc.quorum.devices import file_share_witness as module
 from clussvc.quorum.devices.discovery import file_system_of, mount_source_of
-from clussvc.quorum.devices.file_share_witness import server_of, why_not_independent
+from clussvc.quorum.devices.file_share_witness import not_independent_reason, server_of
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import QueryWitness, WitnessAnswered
 from clussvc.service.workers.witness import WitnessManager
@@ -199,12 +199,14 @@ def test_the_server_of_the_share_is_checked(monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setattr(module, "mount_source_of", lambda path: mount_source_of(path, MOUNTS))
     monkeypatch.setattr(module, "_addresses_of", lambda name: {"192.0.2.2"} if name == "node2.example" else set())
 
-    assert why_not_independent("/mnt/nfs/folder", ("NODE1", "192.0.2.1")) == ""
-    assert why_not_independent("/mnt/smb", ("NODE1", "192.0.2.1")) == ""
-    assert "on a local file system (ext4)" in why_not_independent("/srv", ())
-    assert "served by a node of this cluster (192.0.2.90)" in why_not_independent("/mnt/nfs", ("NODE1", "192.0.2.90"))
-    assert "served by a node of this cluster (192.0.2.2)" in why_not_independent("/mnt/own", ("NODE2", "192.0.2.2"))
-    assert "served by a node of this cluster (filer)" in why_not_independent("/mnt/smb", ("FILER",))
+    assert not_independent_reason("/mnt/nfs/folder", ("NODE1", "192.0.2.1")) == ""
+    assert not_independent_reason("/mnt/smb", ("NODE1", "192.0.2.1")) == ""
+    assert "on a local file system (ext4)" in not_independent_reason("/srv", ())
+    assert "served by a node of this cluster (192.0.2.90)" in not_independent_reason(
+        "/mnt/nfs", ("NODE1", "192.0.2.90")
+    )
+    assert "served by a node of this cluster (192.0.2.2)" in not_independent_reason("/mnt/own", ("NODE2", "192.0.2.2"))
+    assert "served by a node of this cluster (filer)" in not_independent_reason("/mnt/smb", ("FILER",))
 
 
 def test_a_share_served_by_this_machine_is_refused_at_any_address(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -212,7 +214,7 @@ def test_a_share_served_by_this_machine_is_refused_at_any_address(monkeypatch: p
     monkeypatch.setattr(module, "file_system_of", lambda path: file_system_of(path, MOUNTS))
     for server, own in (("127.0.0.1", True), ("::1", True), ("192.0.2.77", False), ("2001:db8::7", False)):
         monkeypatch.setattr(module, "mount_source_of", lambda path, server=server: f"[{server}]:/share")
-        assert ("served by this node itself" in why_not_independent("/mnt/nfs", ("NODE1",))) is own
+        assert ("served by this node itself" in not_independent_reason("/mnt/nfs", ("NODE1",))) is own
 
 
 def test_a_local_directory_requires_force(tmp_path: Path) -> None:
@@ -223,7 +225,7 @@ def test_the_worker_answers_queries_and_checks_the_share(witness: Witness) -> No
     inbox: queue.Queue[Event] = queue.Queue()
     keeper = WitnessManager(CLUSTER, writer(1), inbox.put)
     keeper.watch(witness)
-    assert inbox.get(timeout=30) == WitnessChecked(trouble="")
+    assert inbox.get(timeout=30) == WitnessChecked(problem="")
     keeper.submit(QueryWitness(witness=witness, version=7, voters=frozenset({N1, N2}), drop=None))
     assert inbox.get(timeout=30) == WitnessAnswered(version=7, decision=None)
     keeper.submit(QueryWitness(witness=witness, version=7, voters=frozenset({N1, N2}), drop=N2))
@@ -232,10 +234,10 @@ def test_the_worker_answers_queries_and_checks_the_share(witness: Witness) -> No
     keeper.watch(lost)
     seen = inbox.get(timeout=30)
     assert isinstance(seen, WitnessChecked)
-    assert "no witness of this cluster" in seen.trouble
+    assert "no witness of this cluster" in seen.problem
     keeper.submit(QueryWitness(witness=lost, version=7, voters=frozenset({N1, N2}), drop=N2))
     answer = inbox.get(timeout=30)
     assert isinstance(answer, WitnessAnswered)
     assert answer.decision is None
-    assert answer.trouble
+    assert answer.problem
     keeper.stop()

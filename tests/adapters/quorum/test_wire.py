@@ -11,13 +11,13 @@ from clussvc.consensus.disk.wire import decode, encode
 from clussvc.model.errors import ClusterError
 from clussvc.quorum.disk.messages import (
     Ack,
-    CommandResult,
     Entries,
     Forward,
-    ForwardReply,
+    ForwardResult,
     LogMark,
     LogMessage,
     OwnerAnnouncement,
+    ProposalResult,
     SlotWritten,
     SnapshotChunk,
 )
@@ -34,10 +34,10 @@ MESSAGES: st.SearchStrategy[LogMessage] = st.one_of(
     ),
     st.builds(Forward, boot=NUMBERS, request=NUMBERS, command=st.binary()),
     st.builds(
-        ForwardReply,
+        ForwardResult,
         boot=st.integers(1, 2**63 - 1),
         request=NUMBERS,
-        fate=st.sampled_from(CommandResult),
+        fate=st.sampled_from(ProposalResult),
         index=NUMBERS,
         detail=st.text(max_size=9),
     ),

@@ -60,8 +60,8 @@ class Driver(StandaloneMonitor):
     def finish(self) -> None:
         """Stop the monitor, and assert that it has left no process behind."""
         self.stop()
-        assert not marked(self.folder), "processes were left behind"
-        remove_groups(self.folder)
+        assert not marked(self.directory), "processes were left behind"
+        remove_groups(self.directory)
 
 
 def marked(folder: Path) -> list[int]:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.membership.node_health import HealthProbe
+from clussvc.membership.node_health import NodeProbeResult
 from clussvc.service.workers import health_probe
 from clussvc.service.workers.health_probe import JOINING_BYTES, MEMBER_BYTES, HealthProber, try_to_write
 from cluster_cli.lab.lab import eventually
@@ -63,7 +63,7 @@ def test_a_hung_write_and_its_recovery_are_detected(tmp_path: Path, monkeypatch:
     monkeypatch.setattr(health_probe, "WRITE_RETRY_S", 0.05)
     answers = threading.Event()
     monkeypatch.setattr(health_probe.os, "fdatasync", lambda descriptor: answers.wait(60))
-    told: list[HealthProbe] = []
+    told: list[NodeProbeResult] = []
     watcher = HealthProber(
         tmp_path / "run",
         unreached=lambda: {2: "no answer"},

@@ -252,10 +252,10 @@ def test_a_half_cleaned_node_cannot_join(tmp_path: Path) -> None:
 
 
 def token() -> str:
-    from clussvc.comms.join_token import JoinToken, make_token
+    from clussvc.comms.join_token import ParsedJoinToken, make_token
 
     return make_token(
-        JoinToken(
+        ParsedJoinToken(
             cluster="C",
             id="t",
             secret="s" * 32,

@@ -13,7 +13,7 @@ from clussvc.model.ids import HostId
 from clussvc.nlb.protocol import heartbeat
 from clussvc.nlb.protocol.arbitration import Arbiter
 from clussvc.nlb.protocol.convergence import Convergence
-from clussvc.nlb.protocol.handover import Handover
+from clussvc.nlb.protocol.handover import BucketHandover
 from clussvc.nlb.protocol.local_host import LocalHost
 from clussvc.nlb.protocol.messages import ClaimVerdict
 from clussvc.nlb.protocol.negotiation import Negotiation
@@ -37,13 +37,13 @@ class Mutation:
     first_seed: int = 1
 
 
-def _takes_at_once(self: Handover) -> tuple[int, ...]:
+def _takes_at_once(self: BucketHandover) -> tuple[int, ...]:
     if self.adopted is None:
         return ()
     return tuple(own & ~left for own, left in zip(self.adopted.own, self._yielded, strict=True))
 
 
-def _nothing_dirty(self: Handover, peers: object, *, unheard: bool) -> tuple[int, ...]:
+def _nothing_dirty(self: BucketHandover, peers: object, *, unheard: bool) -> tuple[int, ...]:
     return (0,) * len(self.adopted.own) if self.adopted else ()
 
 
@@ -61,7 +61,7 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="takes buckets at once",
         description="A host takes its new buckets before the former owner has announced their release.",
         caught_as=frozenset({"one host per client"}),
-        broken=broken_by((Handover, "taking", _takes_at_once)),
+        broken=broken_by((BucketHandover, "taking", _takes_at_once)),
         seeds_max=20,
     ),
     Mutation(
@@ -96,21 +96,21 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="no yielding after a cut",
         description="After a partition heals, hosts of both sides keep the buckets that both own.",
         caught_as=frozenset({"one host per client", "connections stay"}),
-        broken=broken_by((Handover, "yield_to", lambda *_: None)),
+        broken=broken_by((BucketHandover, "yield_to", lambda *_: None)),
         seeds_max=1_500,
     ),
     Mutation(
         name="no dirty buckets",
         description="The new owner of a bucket responds to packets of another host's connections.",
         caught_as=frozenset({"connections stay"}),
-        broken=broken_by((Handover, "dirty", _nothing_dirty)),
+        broken=broken_by((BucketHandover, "dirty", _nothing_dirty)),
         seeds_max=100,
     ),
     Mutation(
         name="connections not tracked",
         description="The former owner of a bucket forgets its connections in it.",
         caught_as=frozenset({"connections stay"}),
-        broken=broken_by((Handover, "track_connections", lambda *_: None)),
+        broken=broken_by((BucketHandover, "track_connections", lambda *_: None)),
         seeds_max=60,
     ),
     Mutation(
@@ -131,21 +131,21 @@ MUTATIONS: tuple[Mutation, ...] = (
         name="quorum ignored",
         description="A host keeps serving when its node has no quorum.",
         caught_as=frozenset({"no quorum, no traffic"}),
-        broken=broken_by((Convergence, "_why_excluded", _ignore_quorum)),
+        broken=broken_by((Convergence, "_exclusion_reason", _ignore_quorum)),
         seeds_max=60,
     ),
     Mutation(
         name="new rules at once",
         description="A host takes buckets under new rules while another host still uses the old rules.",
         caught_as=frozenset({"one host per client", "connections stay"}),
-        broken=broken_by((Handover, "_uses_same_rules", lambda *_: True)),
+        broken=broken_by((BucketHandover, "_uses_same_rules", lambda *_: True)),
         seeds_max=60,
     ),
     Mutation(
         name="silent member has no map",
         description="A member that agreed to adopt the map and then became unreachable counts as having no map.",
         caught_as=frozenset({"one host per client"}),
-        broken=broken_by((Handover, "may_take", lambda self, peer: peer.heartbeat.generation > 0)),
+        broken=broken_by((BucketHandover, "may_take", lambda self, peer: peer.heartbeat.generation > 0)),
         seeds_max=4_000,
     ),
     Mutation(

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from clussvc.core.events import HealthProbed
-from clussvc.membership.node_health import HealthProbe, withdraw_after_ms
+from clussvc.membership.node_health import NodeProbeResult, withdraw_after_ms
 from clussvc.model.ids import NodeId
 from clussvc.quorum.majority import is_majority
 from tests.simulation.checker import Violation
@@ -41,7 +41,7 @@ class HealthWatchers:
         self._world = world
         self._unreachable_us: dict[tuple[NodeId, NodeId], int] = {}
         self._stalled_us: dict[NodeId, int] = {}
-        self._reported: dict[NodeId, tuple[int, HealthProbe]] = {}
+        self._reported: dict[NodeId, tuple[int, NodeProbeResult]] = {}
         self._unhealthy_us: dict[NodeId, int] = {}
         """Since when each machine has been unhealthy while the others form a cluster without it."""
         self._running_unhealthy_us: dict[NodeId, int] = {}
@@ -55,9 +55,9 @@ class HealthWatchers:
         """Start polling."""
         self._world.scheduler.later(PROBE_INTERVAL_MS, self._poll)
 
-    def at_start(self, machine: Machine) -> HealthProbe:
+    def at_start(self, machine: Machine) -> NodeProbeResult:
         """Return the probe result that a service obtains before its core starts."""
-        probe = HealthProbe(unwritable=self._unwritable(machine))
+        probe = NodeProbeResult(unwritable=self._unwritable(machine))
         self._reported[machine.id] = machine.boots, probe
         return probe
 
@@ -81,7 +81,7 @@ class HealthWatchers:
             self._stalled_us[machine.id] = now_us
         stuck = now_us - self._stalled_us.setdefault(machine.id, now_us) >= STUCK_MS * 1000
         unwritable = "its disk does not answer" if stuck else self._unwritable(machine)
-        probe = HealthProbe(unwritable=unwritable, stuck=stuck, unreachable=unreachable)
+        probe = NodeProbeResult(unwritable=unwritable, stuck=stuck, unreachable=unreachable)
         if self._reported.get(machine.id) != (machine.boots, probe):
             self._reported[machine.id] = machine.boots, probe
             self._world.post(machine, HealthProbed(probe=probe))

@@ -17,12 +17,12 @@ from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import (
     BringOnline,
     CloseResource,
-    CommandRefused,
     CrashCleanupFinished,
     DeadmanFired,
     EverythingTerminated,
     LeaseExtended,
     MonitorCommand,
+    MonitorCommandRefused,
     MonitorReport,
     OpenResource,
     ResourceReported,
@@ -342,7 +342,7 @@ class SimMonitor:
     def _refuse(
         self, command: BringOnline | TakeOffline | TerminateResource, why: str, *, ending: bool = False
     ) -> None:
-        self._report(CommandRefused(resource=command.resource, epoch=command.epoch, why=why, ending=ending))
+        self._report(MonitorCommandRefused(resource=command.resource, epoch=command.epoch, why=why, ending=ending))
 
     def _under_way(self, resource: ResourceId) -> Callable[[], bool]:
         number = self.busy[resource] = self._environment.scheduler.number()

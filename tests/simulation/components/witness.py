@@ -57,7 +57,7 @@ class SharedWitness:
                 # The request may still reach the share.
                 if fate < 0.5:
                     world.scheduler.later(LATE_MS_MAX * fate, lambda: self._write(query))
-                reply = WitnessAnswered(version=query.version, decision=None, trouble="the share does not answer")
+                reply = WitnessAnswered(version=query.version, decision=None, problem="the share does not answer")
             else:
                 self._write(query)
                 reply = WitnessAnswered(version=query.version, decision=self.decisions.get(query.version))

@@ -23,7 +23,7 @@ from clussvc.model.settings import PROFILES, Timing, disk_timing
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, Superblock
 from clussvc.quorum.disk.log import QuorumDiskLog
 from clussvc.quorum.disk.messages import (
-    CommandResult,
+    ProposalResult,
     DeviceProblem,
     DiskChecked,
     DiskEvent,
@@ -173,16 +173,16 @@ class DiskQuorumLog:
     def propose(self, machine: Machine, action: Propose) -> None:
         request, generation = action.proposal.request, machine.generation
 
-        def done(fate: CommandResult, detail: str) -> None:
-            if fate is CommandResult.COMMITTED or machine.generation != generation:
+        def done(fate: ProposalResult, detail: str) -> None:
+            if fate is ProposalResult.COMMITTED or machine.generation != generation:
                 return
-            failed = ProposalFailure.NOT_APPLIED if fate is CommandResult.NOT_APPLIED else ProposalFailure.UNKNOWN
+            failed = ProposalFailure.NOT_APPLIED if fate is ProposalResult.NOT_APPLIED else ProposalFailure.UNKNOWN
             self._notify_core(machine, ProposalFailed(request=request, fate=failed, detail=detail))
 
         try:
             command = codec.encode_proposal(action.proposal)
         except ClusterError as error:
-            done(CommandResult.NOT_APPLIED, error.message)
+            done(ProposalResult.NOT_APPLIED, error.message)
             return
         member = self._members.get(machine.id)
         if member is not None:
@@ -298,7 +298,7 @@ class DiskQuorumLog:
                 case OwnerKnown():
                     if self._members.get(machine.id) is member:
                         leads = action.node == machine.id
-                        event = LeadershipChanged(leader=action.node, leads=leads, members=frozenset())
+                        event = LeadershipChanged(leader=action.node, is_leader=leads, members=frozenset())
                         self._notify_core(machine, event)
                 case DeviceProblem():
                     member.problems.append(action.detail)

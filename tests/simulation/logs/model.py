@@ -201,5 +201,5 @@ class OrderedLog:
     def _notify_leadership(self, machine: Machine) -> None:
         reached = self._leader is not None and self._world.network.connected(machine.id, self._leader)
         leader = self._leader if reached else None
-        event = LeadershipChanged(leader=leader, leads=leader == machine.id, members=self._members)
+        event = LeadershipChanged(leader=leader, is_leader=leader == machine.id, members=self._members)
         self._world.post_later(machine, 0.1, event)

@@ -313,7 +313,7 @@ class RaftLog:
             self._check_leader(machine, member)
         leader = NodeId(now[0]) if now[0] is not None else None
         members = frozenset(NodeId(other) for other in node.members)
-        self._notify_core(machine, LeadershipChanged(leader=leader, leads=leads, members=members))
+        self._notify_core(machine, LeadershipChanged(leader=leader, is_leader=leads, members=members))
 
     def _notify_core(self, machine: Machine, event: LeadershipChanged | ProposalFailed) -> None:
         self.world.post(machine, FromLog(generation=self._generation, event=event))

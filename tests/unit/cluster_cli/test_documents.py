@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cluster_cli import documents
-from cluster_cli.session import Failed
+from cluster_cli.session import CommandFailed
 
 
 @pytest.mark.parametrize(
@@ -71,7 +71,7 @@ def test_values_survive_a_round_trip(value: object) -> None:
 def test_an_invalid_file_names_the_line(tmp_path: Path, data: bytes, words: str) -> None:
     path = tmp_path / "file.yaml"
     path.write_bytes(data)
-    with pytest.raises(Failed) as failed:
+    with pytest.raises(CommandFailed) as failed:
         documents.read(str(path))
     assert words in str(failed.value)
 

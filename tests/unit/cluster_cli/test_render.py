@@ -8,7 +8,7 @@ import pytest
 
 from cluster_cli import render
 from cluster_cli.main import exit_code
-from cluster_cli.session import Failed, Session, WaitState, wait_limit
+from cluster_cli.session import CommandFailed, Session, WaitState, wait_limit
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,7 @@ def test_wait_is_the_default_unlimited_or_the_given_seconds(
 
 @pytest.mark.parametrize("argument", ["soon", "-1", "1.5", "86401"])
 def test_wait_must_be_whole_seconds_up_to_a_day(argument: str) -> None:
-    with pytest.raises(Failed):
+    with pytest.raises(CommandFailed):
         wait_limit(argument, given=True, default_s=None)
 
 

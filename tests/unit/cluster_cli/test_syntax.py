@@ -81,7 +81,7 @@ def test_command_lines_are_parsed(
 ) -> None:
     invocation = understood(line)
 
-    assert (cluster, object_, words) == (invocation.cluster, invocation.object, invocation.words)
+    assert (cluster, object_, words) == (invocation.cluster, invocation.object, invocation.args)
     assert (action, argument) == (invocation.action.name, invocation.action.argument)
     assert not invocation.wants_help
 

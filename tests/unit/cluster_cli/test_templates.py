@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.resources.types.catalogue import built_in_declarations
 from cluster_cli import templates
-from cluster_cli.session import Failed
+from cluster_cli.session import CommandFailed
 
 GOOD = """
 description = "A program at an address."
@@ -72,7 +72,7 @@ def test_an_invalid_template_is_reported_with_its_file_name(added, content, word
     (added / "Mine.toml").unlink()
     (added / "mine.toml").write_text(content)
 
-    with pytest.raises(Failed, match=r"mine\.toml") as refused:
+    with pytest.raises(CommandFailed, match=r"mine\.toml") as refused:
         templates.find("Mine")
     assert words in str(refused.value)
 

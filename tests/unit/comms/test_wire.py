@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clussvc.comms.join_token import JoinToken, make_token, parse_token
+from clussvc.comms.join_token import ParsedJoinToken, make_token, parse_token
 from clussvc.comms.wire import FrameDecoder, FrameKind, encode_frame
 from clussvc.model.errors import ClusterError
 
@@ -48,7 +48,7 @@ def test_any_bytes_are_frames_or_refused(data: bytes) -> None:
     assert sum(len(payload) for _, payload in frames) <= len(data)
 
 
-TOKEN = JoinToken(
+TOKEN = ParsedJoinToken(
     cluster="PAYROLL",
     contacts=(("10.0.0.1", 3343), ("fd00::1", 3343)),
     authority_sha256="ab" * 32,

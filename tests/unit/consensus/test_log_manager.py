@@ -172,7 +172,7 @@ def test_requests_during_the_change_reach_the_next_log(harness: Harness) -> None
     harness.logs.propose(b"x", 1.0, outcomes.append)
     harness.logs.change_members(AddLogMember(node=NodeId(2)), outcomes.append)
     assert [each.kind for each in outcomes] == [OutcomeKind.REFUSED] * 2
-    assert "being opened" in harness.logs.trouble
+    assert "being opened" in harness.logs.problem
     harness.logs.use_timing(WAN)
     harness.logs.contest(SeekQuorumDisk(wanted=True, client_networks=2))
     harness.logs.peer_connected(3)

@@ -77,11 +77,11 @@ from clussvc.model.config import PING_TARGETS, Config, Interface, Node
 from clussvc.model.ids import GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import (
     BringOnline,
-    CommandRefused,
     CrashCleanupFinished,
     DeadmanFired,
     EverythingTerminated,
     LeaseExtended,
+    MonitorCommandRefused,
     MonitorDied,
     MonitorStarted,
     NetworkHealed,
@@ -196,7 +196,7 @@ class NodeHarness:
 
     def receive(self, *heard: ReceivedHeartbeat) -> list[Action]:
         """Deliver heartbeats."""
-        return self.handle(HeartbeatsReceived(heard=heard))
+        return self.handle(HeartbeatsReceived(heartbeats=heard))
 
     def heartbeat(self, peer: NodeId, acknowledged_ms: int | None, received_ms: int) -> ReceivedHeartbeat:
         """Build the next heartbeat of a peer."""
@@ -682,7 +682,7 @@ def test_a_fired_deadman_ends_the_incarnation(bench: NodeHarness) -> None:
 def test_a_command_refused_by_the_deadman_ends_the_incarnation_at_once(bench: NodeHarness) -> None:
     """The deadman's own report comes only after everything is terminated, and nothing may start before that."""
     bench.online()
-    actions = bench.monitor(CommandRefused(resource=APP, epoch=1, why="ended", ending=True))
+    actions = bench.monitor(MonitorCommandRefused(resource=APP, epoch=1, why="ended", ending=True))
 
     assert phase(bench) is NodePhase.RELEASING
     assert [type(command) for command in commands(actions)] == [TerminateEverything]
@@ -1068,7 +1068,7 @@ def test_the_first_leader_creates_the_cluster() -> None:
         found=(RequestId("cluster-id"), found),
     )
     actions = core.handle(
-        LeadershipChanged(leader=N1, leads=True, members=frozenset((N1,))), now_ms=10, wall_ms=WALL_MS
+        LeadershipChanged(leader=N1, is_leader=True, members=frozenset((N1,))), now_ms=10, wall_ms=WALL_MS
     )
     proposals = [action.proposal for action in actions if isinstance(action, Propose)]
 
@@ -1197,7 +1197,7 @@ def test_a_leader_is_forgotten_when_its_last_will_arrives(bench: NodeHarness) ->
     )
     bench.index += 1
     bench.handle(ConfigInstalled(index=bench.index, config=bench.config))
-    bench.handle(LeadershipChanged(leader=N2, leads=False, members=frozenset({N1, N2, N3})))
+    bench.handle(LeadershipChanged(leader=N2, is_leader=False, members=frozenset({N1, N2, N3})))
     bench.lease()
 
     assert forgotten(N3, 1) == []
@@ -1272,8 +1272,8 @@ def interface_reports(actions: list[Action]) -> list[ReportInterfaces]:
 
 
 def report_link(bench: NodeHarness, trouble: str = "") -> list[Action]:
-    link = LinkStatus(prefix=24, adapter="eth0", trouble=trouble)
-    return bench.handle(InterfacesChanged(links={0: link}, heard=frozenset({(N2, 0), (N3, 0)})))
+    link = LinkStatus(prefix=24, adapter="eth0", problem=trouble)
+    return bench.handle(InterfacesChanged(links={0: link}, reachable=frozenset({(N2, 0), (N3, 0)})))
 
 
 def test_a_member_reports_its_interfaces() -> None:

@@ -91,7 +91,7 @@ def test_a_lease_gap_cancels_the_request(asking):
 def test_membership_lasts_as_long_as_the_log_records_it(asking, said, over):
     asking.admitted(3)
 
-    assert bool(asking.why_membership_ended(said)) is over
+    assert bool(asking.membership_end_reason(said)) is over
 
 
 def test_an_overdue_cleanup_is_reported_once():

@@ -244,7 +244,7 @@ def test_a_peer_that_is_silent_everywhere_does_not_change_the_report() -> None:
 
 
 def test_a_link_that_is_down_lists_no_silent_peers() -> None:
-    link = LinkStatus(prefix=24, adapter="eth0", trouble="the link is down")
+    link = LinkStatus(prefix=24, adapter="eth0", problem="the link is down")
     config = cluster(3, networks=2)
     view = own_view(config, N1, links={0: link}, heard=[(N2, 1), (N3, 1)], recently_heard=[N2, N3])
     assert view[0] == Interface(position=0, address="10.0.0.1", prefix=24, adapter="eth0", trouble="the link is down")
@@ -267,10 +267,10 @@ def test_no_peer_is_silent_on_a_network_without_heartbeats() -> None:
     [
         (3, {}, (), 2),
         (1, {}, (), 1),
-        (3, {0: LinkStatus(trouble="the link is down")}, (), 1),
+        (3, {0: LinkStatus(problem="the link is down")}, (), 1),
         # The node's link works, but the others reach only each other.
         (3, {}, ((2, 1), (3, 1), (1, 2), (1, 3)), 1),
-        (2, {1: LinkStatus(trouble="no ping target replies")}, (), 1),
+        (2, {1: LinkStatus(problem="no ping target replies")}, (), 1),
     ],
 )
 def test_client_networks_that_work(

@@ -113,7 +113,7 @@ def test_a_silent_node_is_fenced_after_a_lease_and_not_before() -> None:
     assert harness.run(LAN.lease_ms - STEP_MS) == []
     (order,) = harness.run(4 * STEP_MS)
     assert order.devices[0].name == "ipmi"
-    assert "a majority of the voters had received no heartbeat" in order.why
+    assert "a majority of the voters had received no heartbeat" in order.reason
 
 
 def test_a_node_without_a_device_is_not_fenced() -> None:
@@ -251,7 +251,7 @@ def test_a_reachable_node_that_cannot_release_is_fenced() -> None:
     harness = running_cluster(device("ipmi"))
     assert harness.run(LAN.release_budget_ms + RELEASE_GRACE_MS - STEP_MS, phase=NodePhase.RELEASING) == []
     (order,) = harness.run(3 * STEP_MS, phase=NodePhase.RELEASING)
-    assert "had not terminated its resources" in order.why
+    assert "had not terminated its resources" in order.reason
 
 
 def test_a_node_that_releases_repeatedly_is_not_fenced() -> None:
@@ -266,7 +266,7 @@ def test_a_new_service_that_cannot_clean_up_is_fenced() -> None:
     harness.peers[N3] = HeartbeatPeer(N3, (N1, N2), boot=2)
     assert harness.run(RESTART_GRACE_MS - STEP_MS, phase=NodePhase.STARTING) == []
     (order,) = harness.run(3 * STEP_MS, phase=NodePhase.STARTING)
-    assert "had not cleaned up" in order.why
+    assert "had not cleaned up" in order.reason
 
 
 @pytest.mark.parametrize("required", [False, True])

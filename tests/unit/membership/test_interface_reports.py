@@ -13,7 +13,7 @@ from clussvc.model.settings import WAN
 from .test_connectivity import N1, N2, N3, cluster
 
 EVERYBODY = frozenset({(N2, 0), (N3, 0), (N2, 1), (N3, 1)})
-DOWN = LinkStatus(trouble="the link is down")
+DOWN = LinkStatus(problem="the link is down")
 
 
 class ReporterHarness:
@@ -47,7 +47,7 @@ def test_a_link_failure_is_reported_at_once_and_its_recovery_after_a_delay() -> 
     bench.watch.update({0: DOWN}, EVERYBODY)
     reported = bench.poll()
     assert reported is not None
-    assert reported[0].trouble == DOWN.trouble
+    assert reported[0].trouble == DOWN.problem
     assert bench.poll(CHECK_INTERVAL_MS) is None
 
     bench.watch.update({0: LinkStatus()}, EVERYBODY)

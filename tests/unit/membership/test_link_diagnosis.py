@@ -17,7 +17,7 @@ from clussvc.membership.link_diagnosis import (
     diagnose_self,
     unhealthy_nodes,
 )
-from clussvc.membership.node_health import HealthProbe
+from clussvc.membership.node_health import NodeProbeResult
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import LAN
 from clussvc.model.states import HealthFault, NodePhase
@@ -25,8 +25,8 @@ from tests.unit.groups.samples import cluster, node
 
 N1, N2 = NodeId(1), NodeId(2)
 NODE1, NODE2 = NodeLabel(name="NODE1", port=3343), NodeLabel(name="NODE2", port=3343)
-CLOSED = HealthProbe(unreachable={N2: "TCP port 3343 of 10.0.0.2 does not respond"})
-HEALTHY = HealthProbe()
+CLOSED = NodeProbeResult(unreachable={N2: "TCP port 3343 of 10.0.0.2 does not respond"})
+HEALTHY = NodeProbeResult()
 
 
 def table(**says: object) -> HeartbeatTable:
@@ -41,7 +41,7 @@ def table(**says: object) -> HeartbeatTable:
     return made
 
 
-def diagnosis(known: HeartbeatTable, abilities: HealthProbe, now_ms: int) -> str:
+def diagnosis(known: HeartbeatTable, abilities: NodeProbeResult, now_ms: int) -> str:
     trouble = diagnose_peer(N2, NODE2, N1, "NODE1", known, abilities, LAN, now_ms)
     return trouble.text if trouble is not None else ""
 
@@ -83,7 +83,7 @@ def diagnosis(known: HeartbeatTable, abilities: HealthProbe, now_ms: int) -> str
     ],
 )
 def test_a_diagnosis_names_the_node_and_the_blocked_port(
-    says: dict[str, object], abilities: HealthProbe, passed_ms: int, words: tuple[str, ...]
+    says: dict[str, object], abilities: NodeProbeResult, passed_ms: int, words: tuple[str, ...]
 ) -> None:
     sentence = diagnosis(table(**says), abilities, 1_000 + passed_ms)
 
@@ -92,7 +92,7 @@ def test_a_diagnosis_names_the_node_and_the_blocked_port(
 
 
 def test_this_nodes_own_fault_is_described_with_its_cause() -> None:
-    full = HealthProbe(unwritable="/var/lib/clussvc/run cannot be written: No space left on device")
+    full = NodeProbeResult(unwritable="/var/lib/clussvc/run cannot be written: No space left on device")
 
     assert diagnose_self(NODE1, HealthFault.NONE, full, None) is None
     for ailment, abilities, leader, word in (
@@ -109,7 +109,7 @@ def test_a_problem_is_reported_once() -> None:
     """It is reported after it has lasted, and again only after a long absence."""
     watch, known = LinkDiagnosis(), table()
 
-    def news(abilities: HealthProbe, now_ms: int) -> list[NodeId]:
+    def news(abilities: NodeProbeResult, now_ms: int) -> list[NodeId]:
         known.record(
             ReceivedHeartbeat(
                 heartbeat=Heartbeat(
@@ -145,7 +145,7 @@ def test_a_problem_is_reported_once() -> None:
         ({"fault": HealthFault.UNWRITABLE}, HEALTHY, 5, "its data directory is not writable"),
     ],
 )
-def test_unhealthy_nodes(says: dict[str, object], abilities: HealthProbe, index: int, word: str | None) -> None:
+def test_unhealthy_nodes(says: dict[str, object], abilities: NodeProbeResult, index: int, word: str | None) -> None:
     lag = LogLag()
     for turn in range(1, 4):
         lag.record(index, LAN, turn * LAG_MS)
@@ -178,7 +178,7 @@ def test_a_node_with_keys_from_before_a_rotation_is_named_with_the_remedy(why: s
     never_heard = HeartbeatTable(node=N1, timing=LAN)
     never_heard.set_peers((N2,), 0)
 
-    text = diagnosis(never_heard, HealthProbe(unreachable={N2: why}), 3_000)
+    text = diagnosis(never_heard, NodeProbeResult(unreachable={N2: why}), 3_000)
 
     assert "have different keys" in text
     assert "/rotatekeys" in text

@@ -9,9 +9,9 @@ import pytest
 from clussvc.membership.heartbeat import Heartbeat, HeartbeatTable, PeerReport, ReceivedHeartbeat
 from clussvc.membership.node_health import (
     BEHIND_MS,
-    HealthProbe,
     LogContact,
     NodeHealth,
+    NodeProbeResult,
     SurvivorQuorum,
     report_after_ms,
     withdraw_after_ms,
@@ -23,9 +23,9 @@ from clussvc.model.states import HealthFault, NodePhase
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
 ALL = frozenset({N1, N2, N3})
-WITH_LEADER = LogContact(leader=N2, leads=False, index=10)
+WITH_LEADER = LogContact(leader=N2, is_leader=False, index=10)
 NO_LEADER = replace(WITH_LEADER, leader=None)
-UNWRITABLE = HealthProbe(unwritable="no space left on device")
+UNWRITABLE = NodeProbeResult(unwritable="no space left on device")
 
 
 @dataclass
@@ -75,16 +75,16 @@ class HealthHarness:
 @pytest.mark.parametrize(
     ("abilities", "contact", "ailment"),
     [
-        (HealthProbe(), WITH_LEADER, HealthFault.NONE),
-        (HealthProbe(), NO_LEADER, HealthFault.DEAF),
-        (HealthProbe(unreachable={N3: "no answer"}), WITH_LEADER, HealthFault.NONE),
-        (HealthProbe(unreachable={N2: "no answer"}), WITH_LEADER, HealthFault.MUTE),
+        (NodeProbeResult(), WITH_LEADER, HealthFault.NONE),
+        (NodeProbeResult(), NO_LEADER, HealthFault.DEAF),
+        (NodeProbeResult(unreachable={N3: "no answer"}), WITH_LEADER, HealthFault.NONE),
+        (NodeProbeResult(unreachable={N2: "no answer"}), WITH_LEADER, HealthFault.MUTE),
         (UNWRITABLE, WITH_LEADER, HealthFault.UNWRITABLE),
         (replace(UNWRITABLE, stuck=True), WITH_LEADER, HealthFault.STUCK),
     ],
 )
 def test_a_fault_is_reported_after_a_delay_and_leads_to_withdrawal(
-    abilities: HealthProbe, contact: LogContact, ailment: HealthFault
+    abilities: NodeProbeResult, contact: LogContact, ailment: HealthFault
 ) -> None:
     node = HealthHarness(health=NodeHealth(N1, abilities))
     node.run(report_after_ms(LAN) - 100, contact)
@@ -109,10 +109,10 @@ def test_a_fault_is_reported_after_a_delay_and_leads_to_withdrawal(
     ids=["one", "apart", "nobody"],
 )
 @pytest.mark.parametrize(
-    ("abilities", "contact"), [(HealthProbe(), NO_LEADER), (UNWRITABLE, WITH_LEADER)], ids=["deaf", "full"]
+    ("abilities", "contact"), [(NodeProbeResult(), NO_LEADER), (UNWRITABLE, WITH_LEADER)], ids=["deaf", "full"]
 )
 def test_a_node_does_not_withdraw_unless_the_others_can_continue(
-    says: dict[NodeId, dict[str, object]], abilities: HealthProbe, contact: LogContact
+    says: dict[NodeId, dict[str, object]], abilities: NodeProbeResult, contact: LogContact
 ) -> None:
     node = HealthHarness(health=NodeHealth(N1, abilities), peer_fields=says)
     node.run(60_000, contact)

@@ -9,7 +9,7 @@ import pytest
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.updates import NodeDown, NodeUp, Proposal
 from clussvc.membership.failure_quorum import FailureQuorum
-from clussvc.membership.regroup import RESTART_GRACE_MS, admit, declare_down, why_level_cannot_rise
+from clussvc.membership.regroup import RESTART_GRACE_MS, admit, declare_down, level_blocker
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import ClusterId, NodeId, RequestId
 from clussvc.model.quorum import Quorum, slowest_silence_ms
@@ -238,7 +238,7 @@ def test_the_level_rises_only_when_every_node_supports_it(hearing: RegroupHarnes
     """A node that could not read the new level's entries would be lost."""
 
     def why(level: int = 1) -> str:
-        return why_level_cannot_rise(hearing.config, hearing.coordinator, level, node=N1, now_ms=hearing.now_ms)
+        return level_blocker(hearing.config, hearing.coordinator, level, node=N1, now_ms=hearing.now_ms)
 
     assert why() == "N2 is not up, so its release is unknown; start it or evict it first"
     hearing.config = replace(hearing.config, nodes={n: hearing.config.nodes[n] for n in (N1, N3)})

@@ -89,7 +89,7 @@ def test_invalid_values_are_refused_with_a_reason(kind: str, name: str, value: P
     assert known is not None
     converted = convert(known, value)
     assert isinstance(converted, BadValue)
-    assert converted.why
+    assert converted.reason
 
 
 @pytest.mark.parametrize("thing", [CONFIG, NODE, GROUP, RESOURCE])

@@ -14,7 +14,7 @@ from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LAN
 from clussvc.quorum.disk.messages import DiskLeaseRenewed, DiskLost
 from clussvc.quorum.lease import QuorumLease
-from clussvc.quorum.switch import why_log_cannot_switch
+from clussvc.quorum.switch import log_switch_blocker
 from tests.unit.membership.heartbeat_peer import HeartbeatPeer
 
 N1, N2, N3 = NodeId(1), NodeId(2), NodeId(3)
@@ -180,7 +180,7 @@ def test_the_log_switches_only_when_all_nodes_are_reachable_and_current() -> Non
     others = HeartbeatPeer(N2, ALL), HeartbeatPeer(N3, ALL)
 
     def why(now_ms: int, *, to_majority: bool) -> str:
-        return why_log_cannot_switch(known, judge, node=N1, announced_version=2, to_majority=to_majority, now_ms=now_ms)
+        return log_switch_blocker(known, judge, node=N1, announced_version=2, to_majority=to_majority, now_ms=now_ms)
 
     assert "N2 is unreachable" in why(100, to_majority=False)
     for other in others:

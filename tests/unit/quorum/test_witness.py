@@ -166,7 +166,7 @@ def test_one_query_at_a_time_with_a_pause_before_the_retry() -> None:
     _, query = harness.silence()
     harness.now_ms += 10
     assert harness.ask() is None
-    harness.watch.record_answer(WitnessAnswered(version=3, decision=None, trouble="it hangs"), harness.now_ms)
+    harness.watch.record_answer(WitnessAnswered(version=3, decision=None, problem="it hangs"), harness.now_ms)
     passed_ms, again = harness.silence()
     assert again == query
     assert passed_ms == RETRY_MS

@@ -210,7 +210,7 @@ def test_the_core_gets_turns_between_the_records_of_a_long_entry() -> None:
     def handle(event, **_):
         core.index = 1
         happened.append("turn")
-        return [StopService(why="enough")] if happened.count("turn") == 6 else []
+        return [StopService(reason="enough")] if happened.count("turn") == 6 else []
 
     core = SimpleNamespace(
         index=0, config=CONFIG, deadline_ms=0, view=lambda _: SimpleNamespace(quorum_lease_ms=0), handle=handle

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.comms.join_token import JoinToken, make_token
+from clussvc.comms.join_token import ParsedJoinToken, make_token
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.service.main import main
@@ -70,7 +70,7 @@ def test_a_second_cluster_on_the_same_machine_is_refused(path: Path, file: NodeC
     create_cluster(path, file, profile="lan")
     before = path.read_bytes(), (file.keys / "ca.pem").read_bytes()
     token = make_token(
-        JoinToken(
+        ParsedJoinToken(
             cluster="OTHER",
             contacts=(("127.0.0.1", 1),),
             authority_sha256="",
@@ -97,7 +97,7 @@ def test_a_token_is_not_used_with_an_address_that_the_machine_does_not_have(
     expires_ms = time.time_ns() // 1_000_000 + 60_000
     contacts = (("127.0.0.1", 1),)
     parts = {"cluster": "T", "contacts": contacts, "authority_sha256": "", "id": "x", "secret": "y"}
-    token = make_token(JoinToken(**parts, expires_ms=expires_ms))
+    token = make_token(ParsedJoinToken(**parts, expires_ms=expires_ms))
 
     status = main(["join", token, "--address", "192.0.2.9", "--config", str(path), "--data", str(file.data)])
 
@@ -109,7 +109,9 @@ def test_a_token_is_not_used_with_an_address_that_the_machine_does_not_have(
 def test_a_damaged_token_is_refused_before_anything_is_sent(path: Path, file: NodeConfig) -> None:
     """Expiry is for the cluster to decide, since the clock of a new machine may be wrong."""
     expired = make_token(
-        JoinToken(cluster="O", contacts=(("127.0.0.1", 1),), authority_sha256="", id="x", secret="y", expires_ms=1)
+        ParsedJoinToken(
+            cluster="O", contacts=(("127.0.0.1", 1),), authority_sha256="", id="x", secret="y", expires_ms=1
+        )
     )
     with pytest.raises(ClusterError) as caught:
         join_cluster(path, expired, file)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from clussvc.consensus.raft.persistence.entries import NO_OPERATION
 from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, encode_snapshot
-from clussvc.consensus.raft.persistence.storage import Storage
+from clussvc.consensus.raft.persistence.storage import FileStorage
 
 FIRST_ENTRIES = ((NO_OPERATION, 2, 1), (NO_OPERATION, 3, 1))
 """The entries that precede every log of a later generation, identical on all nodes.
@@ -35,7 +35,7 @@ def initial_snapshot(*, cluster_id: str, members: frozenset[int], index: int, im
 
 
 def store_initial_snapshot(
-    directory: Path, storage: Storage, snapshot: Snapshot, *, node_id: int
+    directory: Path, storage: FileStorage, snapshot: Snapshot, *, node_id: int
 ) -> tuple[frozenset[int], bool]:
     """Durably store the initial snapshot in the empty ``directory``. Returns the members and whether it was stored.
 

@@ -28,7 +28,7 @@ import msgspec
 
 from clussvc.consensus.raft.persistence.entries import Entry, MembershipChange, membership_change
 from clussvc.consensus.raft.persistence.snapshot_file import REJOIN_REMEDY, WRONG_DIRECTORY_REMEDY, Snapshot
-from clussvc.consensus.raft.persistence.storage import Storage
+from clussvc.consensus.raft.persistence.storage import FileStorage
 from clussvc.model.errors import ClusterError
 from clussvc.native import crc32c
 
@@ -71,7 +71,7 @@ class _TermRecord(msgspec.Struct, frozen=True, array_like=True):
 class Journal:
     """Implements the library's journal interface (camel-case methods) and our own. Not thread-safe."""
 
-    def __init__(self, path: Path, identity: JournalIdentity, storage: Storage, *, create: bool) -> None:
+    def __init__(self, path: Path, identity: JournalIdentity, storage: FileStorage, *, create: bool) -> None:
         """Open the journal, or create it when ``create`` is set and there is none.
 
         Raises ClusterError ``journal-missing``, ``journal-damaged`` or ``journal-foreign``.

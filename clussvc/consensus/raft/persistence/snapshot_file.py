@@ -2,7 +2,7 @@
 
 Disk and wire use the same encoding: magic, CRC32C and length, followed by a MessagePack map. A file that fails a check
 is never used in part; the error names it. The caller writes the file, because the library decides when and renames it
-itself. :class:`~clussvc.consensus.raft.persistence.storage.Storage` defines what is durable.
+itself. :class:`~clussvc.consensus.raft.persistence.storage.FileStorage` defines what is durable.
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ class AppendFile(Protocol):
         """Close the file without syncing."""
 
 
-class Storage(Protocol):
+class FileStorage(Protocol):
     """The file operations. Every method raises OSError if the disk fails."""
 
     def read(self, path: Path) -> bytes | None:

@@ -14,7 +14,7 @@ from clussvc.consensus.raft.persistence.entries import command_of
 from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME, store_initial_snapshot
 from clussvc.consensus.raft.persistence.journal import Journal, JournalIdentity, reconcile
 from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot
-from clussvc.consensus.raft.persistence.storage import DiskStorage, Storage
+from clussvc.consensus.raft.persistence.storage import DiskStorage, FileStorage
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -32,7 +32,7 @@ class StoredLog:
     """The commands after the image, in order."""
 
 
-def read_stored_log(directory: Path, *, cluster_id: str, node_id: int, storage: Storage | None = None) -> StoredLog:
+def read_stored_log(directory: Path, *, cluster_id: str, node_id: int, storage: FileStorage | None = None) -> StoredLog:
     """Read the log. A torn write at its end is truncated, as at every start.
 
     Raises ClusterError like RaftNode if files are missing, damaged or belong to another node.
@@ -60,7 +60,9 @@ def read_stored_log(directory: Path, *, cluster_id: str, node_id: int, storage: 
         journal.close()
 
 
-def initialize_offline(directory: Path, snapshot: Snapshot, *, node_id: int, storage: Storage | None = None) -> None:
+def initialize_offline(
+    directory: Path, snapshot: Snapshot, *, node_id: int, storage: FileStorage | None = None
+) -> None:
     """Durably initialise a new log generation in ``directory``, replacing its content.
 
     The node must be a member of the snapshot. It joins the log at its next start.

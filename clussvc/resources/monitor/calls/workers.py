@@ -96,7 +96,7 @@ class Call:
         self.work = work
         self.timeout_ms = timeout_ms
         self.aborted = False
-        self.begun = False
+        self.started = False
         """Part of the call may have run. A call that is aborted before this is set never runs."""
         self.since_ms: int | None = None
         """Start of the timeout: when the call got a thread or last reported progress. None while it is queued."""
@@ -143,7 +143,7 @@ class Call:
         with self._lock:
             if self.aborted:
                 return CallAborted()
-            self.begun = True
+            self.started = True
             self._ident = threading.get_ident()
             self.native_id = threading.get_native_id()
             self._before = children_of_thread(self.native_id)

@@ -109,7 +109,7 @@ class MonitorClient:
             if self._current is not None:
                 raise ClusterError("monitor-runs", f"the resource monitor of {self._run_dir} is already running")
             self._current = _MonitorProcess(
-                self._command, self._run_dir, self._hang_ms, self._on_report, self._ended, descriptors
+                self._command, self._run_dir, self._hang_ms, self._on_report, self._handle_exit, descriptors
             )
         self._current.thread.start()
 
@@ -145,7 +145,7 @@ class MonitorClient:
             return True
         return current.stop(timeout_ms)
 
-    def _ended(self, current: _MonitorProcess) -> None:
+    def _handle_exit(self, current: _MonitorProcess) -> None:
         with self._lock:
             if self._current is current:
                 self._current = None
@@ -168,7 +168,7 @@ class _MonitorProcess:
         self._active_calls_file = run_dir / "calls"
         self._hang_ms = hang_ms
         self._on_report = on_report
-        self._ended = ended
+        self._on_exit = ended
         self._lock = threading.Lock()
         self._outbox: deque[bytes] = deque()
         self._encode = command_codec().encode
@@ -311,10 +311,10 @@ class _MonitorProcess:
             self._receive(chunk)
         else:
             self._hang_up()
-            if not self._stopping and not self._ends_within(HANG_UP_MS):
+            if not self._stopping and not self._exits_within(HANG_UP_MS):
                 self._kill("it closed its connection")
 
-    def _ends_within(self, limit_ms: int) -> bool:
+    def _exits_within(self, limit_ms: int) -> bool:
         """Wait for the process to exit. An exiting process closes its files first, so EOF alone does not
         prove a fault.
         """
@@ -398,7 +398,7 @@ class _MonitorProcess:
         with self._lock:
             was_stopped = self._stopping
             self._outbox.clear()
-        self._ended(self)
+        self._on_exit(self)
         self._gone.set()
         self._selector.close()
         os.close(self._pidfd)

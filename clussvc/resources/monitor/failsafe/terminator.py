@@ -86,7 +86,7 @@ class Terminator:
             for pid in kill_all(everything, KILL_TIMEOUT_MS, self._cgroups.kill):
                 left.add(ResourceId(marker_of(pid, RESOURCE_MARKER) or f"process {pid}"))
             for slot in slots:
-                slot.handle.reap_ended()
+                slot.handle.reap_exited()
             self._cgroups.remove_stale()
             _exit_if_hung(calls)
         return tuple(sorted(left))
@@ -128,7 +128,7 @@ def _exit_if_hung(calls: list[Call]) -> None:
     is left.
     """
     hung = [
-        call.resource for call in calls if call.kind is CallKind.ONLINE and call.begun and not call.finished.is_set()
+        call.resource for call in calls if call.kind is CallKind.ONLINE and call.started and not call.finished.is_set()
     ]
     if hung:
         print(f"everything was terminated, but online of {', '.join(map(str, hung))} hangs", file=sys.stderr)

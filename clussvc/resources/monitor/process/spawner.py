@@ -37,7 +37,7 @@ class ManagedProcess:
     def __init__(self, popen: subprocess.Popen[bytes], words: Sequence[str]) -> None:
         self._popen = popen
         self.pid = popen.pid
-        self.words = tuple(words)
+        self.argv = tuple(words)
         self.pidfd = os.pidfd_open(popen.pid)
 
     @property
@@ -65,12 +65,12 @@ class ManagedProcess:
         """Describe how the process exited."""
         status = self.ended
         if status is None:
-            return f"process {self.pid} ({self.words[0]}) runs"
+            return f"process {self.pid} ({self.argv[0]}) runs"
         if status >= 0:
-            return f"process {self.pid} ({self.words[0]}) ended with exit status {status}"
+            return f"process {self.pid} ({self.argv[0]}) ended with exit status {status}"
         with contextlib.suppress(ValueError):
-            return f"process {self.pid} ({self.words[0]}) was ended by {signal.Signals(-status).name}"
-        return f"process {self.pid} ({self.words[0]}) was ended by signal {-status}"
+            return f"process {self.pid} ({self.argv[0]}) was ended by {signal.Signals(-status).name}"
+        return f"process {self.pid} ({self.argv[0]}) was ended by signal {-status}"
 
     def reap(self) -> bool:
         """Reap the process and close its pidfd. Returns False if it is still running."""

@@ -211,7 +211,7 @@ class NetworkLoadBalancing(ResourceType):
         link = interface.find_link(instance.interface_on(node), instance.address, instance.cluster.mode)
         self._interface = link.name
         self._check_mtu()
-        directory = run_folder_of_node(self.resource)
+        directory = node_run_directory(self.resource)
         self._undo_record = {
             "holder": self.resource.id,
             "folder": str(directory),
@@ -313,7 +313,7 @@ class NetworkLoadBalancing(ResourceType):
         return str(status.get("trouble", ""))
 
     def _query(self, what: str = "health") -> dict[str, Any]:
-        connection = HostConnection(run_folder_of_node(self.resource), self.resource.id)
+        connection = HostConnection(node_run_directory(self.resource), self.resource.id)
         try:
             return connection.request({"ask": what})
         finally:
@@ -331,7 +331,7 @@ class NetworkLoadBalancing(ResourceType):
             self.resource.forget()
 
 
-def run_folder_of_node(resource: Resource) -> Path:
+def node_run_directory(resource: Resource) -> Path:
     """Return the directory of the hosts' control sockets, which is the parent of the monitors' run directories."""
     return resource.run_folder.parent
 

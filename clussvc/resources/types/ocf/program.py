@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.ocf_agents import RUN_UNPROMOTED, why_unsupported
+from clussvc.model.resources.ocf_agents import RUN_UNPROMOTED, unsupported_reason
 from clussvc.resources.sdk.run_command import run_command
 from clussvc.resources.types.ocf.metadata import TIMEOUT_MS, Metadata, parse_metadata
 
@@ -84,7 +84,7 @@ class Agent:
 
     def refusal(self, parameters: Mapping[str, str]) -> str:
         """Return why this cluster cannot use the agent; empty if it can."""
-        reason = why_unsupported(self.type, parameters)
+        reason = unsupported_reason(self.type, parameters)
         return f"the agent {self} does not work in this cluster: {reason}" if reason else ""
 
     def environment(self, instance: str, parameters: Mapping[str, str], node: str, shims: Path) -> dict[str, str]:

@@ -25,7 +25,7 @@ from clussvc.resources.types.base import Copies, Resource, ResourceType
 from clussvc.resources.types.postgresql.replication import promotion
 from clussvc.resources.types.postgresql.replication.sync import SyncStandbyManager, create_slot_sql
 from clussvc.resources.types.postgresql.server import data_directory as data
-from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, Session, driver_problems
+from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, SqlSession, driver_problems
 from clussvc.resources.types.postgresql.server.health import STALL_TIMEOUT_S, WriteProbe, free_connections
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin, origin_of, record_origin
@@ -146,7 +146,7 @@ class PostgreSQLPrimary(ResourceType):
         # If other replicas can be promoted, do not make clients wait for a long recovery here.
         limit_ms = NO_LIMIT_MS if restoring else RECOVERY_TIMEOUT_MS if len(copies.nodes) > 1 else None
 
-        def standby_session() -> Session | None:
+        def standby_session() -> SqlSession | None:
             return self._with_free_connection(layout, lambda: self._standby_session(layout))
 
         problem = f"the replica on {me} must be online, but its server did not accept connections"
@@ -279,7 +279,7 @@ class PostgreSQLPrimary(ResourceType):
         self.resource.properties["Initialize"] = 0
         return self.resource.tell_copies({self.resource.node_name}, term=copies.term)
 
-    def _standby_session(self, layout: ReplicaLayout) -> Session | None:
+    def _standby_session(self, layout: ReplicaLayout) -> SqlSession | None:
         """Return a session if the local server is a standby. One that was promoted outside the cluster is restarted as
         one.
         """

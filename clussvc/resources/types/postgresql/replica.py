@@ -43,7 +43,7 @@ from clussvc.resources.types.postgresql.server.conf_files import listed
 from clussvc.resources.types.postgresql.server.connection import (
     NO_LIMIT_MS,
     SERVER_FULL,
-    Session,
+    SqlSession,
     driver_problems,
     literal,
 )
@@ -424,7 +424,7 @@ class PostgreSQLReplica(ResourceType):
                 elif code == "leader-refuses":  # A new primary refuses briefly, so warn only the second time.
                     self.resource.raise_warning("replication", str(error))
 
-    def _apply_settings(self, session: Session) -> None:
+    def _apply_settings(self, session: SqlSession) -> None:
         """Reload changed settings. A standby restarts if a reload is not enough; the primary never does."""
         pending = ""
         if self._configuration.update_settings(session):
@@ -437,21 +437,21 @@ class PostgreSQLReplica(ResourceType):
             self.resource.log_information(f"the replica restarts to apply {pending}")
             self._stop()
 
-    def _report_position(self, session: Session) -> None:
+    def _report_position(self, session: SqlSession) -> None:
         """Report where the WAL of an idle standby ends. The cluster records it only after a forced start."""
         if session.query("select pg_is_in_recovery()") == [("t",)]:
             self._replay.poll(session)
             if self._replay.ended:
                 self.resource.tell_standings((), position=self._replay.lineage.end)
 
-    def _session(self) -> Session:
+    def _session(self) -> SqlSession:
         session = self._layout.connect()
         session.query(
             f"prepare follows as {REPLICATION_STATE}"
         )  # Planning it would cost several times as much as running it.
         return session
 
-    def _follow(self, session: Session, *, moved: bool) -> None:
+    def _follow(self, session: SqlSession, *, moved: bool) -> None:
         """Put the streamed timeline into the replica's application_name. Only then does the primary count its
         confirmations.
         """

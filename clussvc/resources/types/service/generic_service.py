@@ -187,7 +187,7 @@ def _run(argv: Sequence[str], limit_ms: int) -> Finished:
                 "command-stuck", f"{argv[0]} did not end within {limit_ms} ms", retryable=True
             ) from error
         output.seek(0)
-        return config_check.Finished(
+        return config_check.CheckerResult(
             status=done.returncode, output=output.read(OUTPUT_MAX).decode(errors="replace").strip()
         )
 

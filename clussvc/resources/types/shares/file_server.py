@@ -28,7 +28,7 @@ from clussvc.resources.types.shares.smb_server import (
     PORT,
     PROGRAMS,
     REMEDY,
-    STATE_FOLDER,
+    STATE_DIRECTORY,
     SmbServer,
     server_at,
     smb_responds,
@@ -44,7 +44,7 @@ class FileServer(ResourceType):
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="File Server",
         description="The SMB server (Samba) of one virtual name and address, for the File Shares that depend on it.",
-        private=(STATE_FOLDER,),
+        private=(STATE_DIRECTORY,),
         version=2,
     )
 

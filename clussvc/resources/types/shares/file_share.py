@@ -26,7 +26,7 @@ from clussvc.resources.types.shares import smb_conf
 from clussvc.resources.types.shares.file_server import STOP_GRACE_MS, FileServer
 from clussvc.resources.types.shares.smb_server import (
     PORT,
-    STATE_FOLDER,
+    STATE_DIRECTORY,
     SmbServer,
     run_control_standalone,
     server_at,
@@ -101,7 +101,7 @@ class FileShare(ResourceType):
                 maximum=0x30,
                 doc="Offline caching by clients: 0 chosen by users, 16 documents, 32 programs, 48 none.",
             ),
-            STATE_FOLDER,
+            STATE_DIRECTORY,
         ),
         version=2,
     )
@@ -179,7 +179,7 @@ class FileShare(ResourceType):
         directory, servers = self._directory(), self.resource.providers("File Server")
         if not any(directory.is_relative_to(str(each.MountPoint)) for each in self.resource.providers("Physical Disk")):
             return None
-        state = (servers[0] if servers else self.resource).properties.get("StateFolder") or STATE_FOLDER.default
+        state = (servers[0] if servers else self.resource).properties.get("StateFolder") or STATE_DIRECTORY.default
         return on_disk(self.resource, str(state)) / f"served-{hashlib.sha256(bytes(directory)).hexdigest()[:16]}"
 
     def offline(self) -> None:
@@ -319,7 +319,7 @@ def _as_warnings(problems: Sequence[str]) -> tuple[list[str], Sequence[str]]:
 def _name_conflict(trial: Trial, name: str, directory: Path | None) -> list[str]:
     """Report a running share that is renamed to the name of another. It would fail at its next start."""
     for provider in trial.providers("File Server")[:1] if "ShareName" in trial.changed else ():
-        state = trial.path_on_disk(str(provider.properties.get("StateFolder") or STATE_FOLDER.default))
+        state = trial.path_on_disk(str(provider.properties.get("StateFolder") or STATE_DIRECTORY.default))
         server = SmbServer((state / "smb.conf").resolve().parent) if state is not None else None
         found = server.configured().get(name.casefold()) if server is not None and server.exists else None
         # A section with the same directory is this share's own.

@@ -28,7 +28,7 @@ from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares.nfs_common import (
     PORT,
     ROOT_ACCESS,
-    STATE_FOLDER,
+    STATE_DIRECTORY,
     nfs_responds,
     rights_of,
     server_name,
@@ -73,7 +73,7 @@ class KernelNFSShare(ResourceType):
                 maximum=180,
                 doc="Seconds after a failover in which clients can reclaim their locks, while new locks wait.",
             ),
-            STATE_FOLDER,
+            STATE_DIRECTORY,
             PropertyInfo(
                 name="Threads", kind="D", default=8, minimum=1, maximum=1024, doc="The number of server threads."
             ),

@@ -23,7 +23,7 @@ ROOT_ACCESS: Final = PropertyInfo(
     maximum=1,
     doc="1: root on a client has root's rights here. 0: it is mapped to nobody (root squash).",
 )
-STATE_FOLDER: Final = PropertyInfo(
+STATE_DIRECTORY: Final = PropertyInfo(
     name="StateFolder",
     kind="S",
     default=".nfs",

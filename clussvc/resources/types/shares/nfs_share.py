@@ -36,7 +36,7 @@ from clussvc.resources.types.needs import missing
 from clussvc.resources.types.shares.nfs_common import (
     PORT,
     ROOT_ACCESS,
-    STATE_FOLDER,
+    STATE_DIRECTORY,
     nfs_responds,
     rights_of,
     server_name,
@@ -94,7 +94,7 @@ class NFSShare(ResourceType):
                 doc="Seconds after a failover in which clients can reclaim their locks, while new locks wait; 0: "
                 "locks are lost.",
             ),
-            STATE_FOLDER,
+            STATE_DIRECTORY,
         ),
         version=2,
     )

@@ -43,7 +43,7 @@ from clussvc.resources.types.shares.smb_conf import global_section, problem_with
 
 PORT: Final = 445
 PROGRAMS: Final = ("smbd", "smbcontrol")
-STATE_FOLDER: Final = PropertyInfo(
+STATE_DIRECTORY: Final = PropertyInfo(
     name="StateFolder",
     kind="S",
     default=".samba",
@@ -94,7 +94,7 @@ class SmbServer:
         taken = missing(programs=PROGRAMS, ports=(PORT,), address=where[0])
         if taken:
             raise ClusterError("not-ready", f"{'; '.join(taken)} ({where[0]}): {REMEDY}")
-        state = on_disk(resource, text_property(resource, "StateFolder") or STATE_FOLDER.default)  # type: ignore[arg-type]
+        state = on_disk(resource, text_property(resource, "StateFolder") or STATE_DIRECTORY.default)  # type: ignore[arg-type]
         self._make_directories(state)
         names = resource.providers("Network Name")
         name = str(names[0].Name) if names else resource.name

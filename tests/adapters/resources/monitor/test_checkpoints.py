@@ -123,7 +123,7 @@ def test_a_missing_path_does_not_block_online_or_offline(driver: Driver, tmp_pat
     assert ResourceState.ONLINE is driver.online(follows(tmp_path / "nothing")).state
     driver.send(TakeOffline(resource=SLEEP.resource, epoch=1))
     driver.wait(ResourceReported, lambda report: report.state is ResourceState.OFFLINE)
-    assert not [report for report in driver.seen if isinstance(report, PropertyChanged)]
+    assert not [report for report in driver.reports if isinstance(report, PropertyChanged)]
 
 
 def warning(driver: Driver) -> str:
@@ -159,7 +159,7 @@ def test_an_oversized_checkpoint_is_a_warning_and_its_files_survive_a_restore(dr
 
     assert ((kept / "large").read_bytes(), (kept / "conf").read_text()) == (large, "3")
     assert [(each.name, each.read_text()) for each in directory.iterdir()] == [("conf", "1")]
-    assert any(f"kept in {kept}" in each.text for each in driver.seen if isinstance(each, EventReported))
+    assert any(f"kept in {kept}" in each.text for each in driver.reports if isinstance(each, EventReported))
 
 
 def test_the_warning_ends_with_more_room_or_with_the_checkpoint(driver: Driver, tmp_path: Path) -> None:

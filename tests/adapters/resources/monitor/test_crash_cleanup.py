@@ -10,9 +10,9 @@ import pytest
 
 from clussvc.model.monitor_messages import (
     BringOnline,
-    CommandRefused,
     CrashCleanupFinished,
     EverythingTerminated,
+    MonitorCommandRefused,
     MonitorDied,
     MonitorStarted,
     OpenResource,
@@ -81,13 +81,13 @@ def test_a_slow_cleanup_does_not_delay_other_resources(tmp_path: Path) -> None:
         assert ResourceState.ONLINE is driver.online(app, epoch=2).state
         driver.send(OpenResource(spec=slow))
         driver.send(BringOnline(resource=slow.resource, epoch=2))
-        assert "still being cleaned up" in driver.wait(CommandRefused).why
+        assert "still being cleaned up" in driver.wait(MonitorCommandRefused).why
 
         # A complete termination waits for the cleanup in progress and does not disturb it.
         driver.send(TerminateEverything(ticket=8, why="all of it"))
         go.touch()
         assert EverythingTerminated(ticket=8) == driver.wait(EverythingTerminated)
-        told = [report.trouble for report in driver.seen if isinstance(report, CrashCleanupFinished)]
+        told = [report.trouble for report in driver.reports if isinstance(report, CrashCleanupFinished)]
         assert ["RuntimeError: not today", ""] == told
         assert ResourceState.ONLINE is driver.online(slow, epoch=2).state
     finally:

@@ -17,10 +17,10 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import (
     BringOnline,
-    CommandRefused,
     DeadmanFired,
     EverythingTerminated,
     LeaseExtended,
+    MonitorCommandRefused,
     MonitorDied,
     OpenResource,
     TerminateEverything,
@@ -57,11 +57,11 @@ def test_nothing_starts_without_a_lease(tmp_path: Path) -> None:
         app = spec("app", "Generic Application", CommandLine="sleep 1000")
         driver.send(OpenResource(spec=app))
         driver.send(BringOnline(resource=app.resource, epoch=1))
-        assert "no lease" in driver.wait(CommandRefused).why
+        assert "no lease" in driver.wait(MonitorCommandRefused).why
         driver.send(LeaseExtended(until_ms=boottime_ms() - 10))
         driver.wait(DeadmanFired)
         driver.send(BringOnline(resource=app.resource, epoch=1))
-        assert "no lease" in driver.wait(CommandRefused).why
+        assert "no lease" in driver.wait(MonitorCommandRefused).why
         driver.renew_lease()
         driver.send(TerminateEverything(ticket=1, why="heard"))
         driver.wait(EverythingTerminated)
@@ -103,7 +103,7 @@ def test_a_start_sent_before_the_service_knew_of_the_expiry_is_refused(driver: D
     driver.renew_lease()
 
     driver.send(BringOnline(resource=app.resource, epoch=1))
-    refused = driver.wait(CommandRefused)
+    refused = driver.wait(MonitorCommandRefused)
     assert (refused.resource, refused.ending) == (app.resource, True)
     assert not (tmp_path / "app").exists()
 

@@ -119,7 +119,7 @@ def test_lease_extensions_do_not_wake_the_monitor(tmp_path: Path) -> None:
             time.sleep(0.02)
         # It still wakes a few times a second for pings and housekeeping.
         assert turns_of_main_loop(driver.host.pid) - before < 100
-        assert [] == [report for report in driver.seen if isinstance(report, DeadmanFired)]
+        assert [] == [report for report in driver.reports if isinstance(report, DeadmanFired)]
         fired: MonitorReport = driver.wait(DeadmanFired)
         assert isinstance(fired, DeadmanFired)
     finally:

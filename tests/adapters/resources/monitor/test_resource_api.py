@@ -67,7 +67,7 @@ def test_a_resource_can_look_up_its_providers(driver: Driver, tmp_path: Path) ->
 
     report = driver.online(replace(asking, providers=(near, far)))
 
-    told = [each.text for each in driver.seen if isinstance(each, ResourceLogged)]
+    told = [each.text for each in driver.reports if isinstance(each, ResourceLogged)]
     assert "IP 1 192.0.2.1 24 ['IP 1', 'IP 2']" == told[0]
     assert "the IP Address 'IP 1' has no property 'Adress'; it has Address, SubnetMask" == told[1]
     assert "'svc' depends on no resource of type Network Name" in report.detail
@@ -94,7 +94,7 @@ def test_waiting_outlives_the_pending_timeout(driver: Driver, tmp_path: Path) ->
     report = driver.online(patient)
 
     assert ResourceState.ONLINE is report.state, report
-    assert ["served"] == [each.text for each in driver.seen if isinstance(each, ResourceLogged)]
+    assert ["served"] == [each.text for each in driver.reports if isinstance(each, ResourceLogged)]
 
 
 @pytest.mark.parametrize(
@@ -165,12 +165,12 @@ def run_as(driver: Driver, folder: Path, how: str, command: str) -> str:
             resource.log_information(resource.run(["sh", "-c", {command!r}], {how}).output)
         """,
     )
-    already = len(driver.seen)
+    already = len(driver.reports)
     report = driver.online(running)
     assert ResourceState.ONLINE is report.state, report
     driver.send(TerminateResource(resource=running.resource, epoch=1))
     driver.wait_state(running, ResourceState.OFFLINE)
-    (told,) = [each.text for each in driver.seen[already:] if isinstance(each, ResourceLogged)]
+    (told,) = [each.text for each in driver.reports[already:] if isinstance(each, ResourceLogged)]
     return told
 
 
@@ -310,7 +310,7 @@ def test_script_functions_with_other_signatures_are_not_entry_points(driver: Dri
     assert "this takes effect when it is next brought online: Port" == said(driver)
     driver.send(TakeOffline(resource=store.resource, epoch=1))
     assert "" == driver.wait_state(store, ResourceState.OFFLINE).detail
-    assert not [each for each in driver.seen if isinstance(each, ResourceLogged) and each.text == "called"]
+    assert not [each for each in driver.reports if isinstance(each, ResourceLogged) and each.text == "called"]
 
 
 def test_a_reload_that_hangs_is_a_failure(driver: Driver, tmp_path: Path) -> None:
@@ -341,7 +341,7 @@ def test_a_pending_timeout_changed_while_online_applies_to_the_stop(driver: Driv
     driver.send(TakeOffline(resource=store.resource, epoch=1))
 
     driver.wait_state(store, ResourceState.OFFLINE)
-    assert ["777000"] == [each.text for each in driver.seen if isinstance(each, ResourceLogged)]
+    assert ["777000"] == [each.text for each in driver.reports if isinstance(each, ResourceLogged)]
 
 
 def test_a_service_can_prepare_while_it_still_serves(driver: Driver, tmp_path: Path) -> None:
@@ -365,15 +365,15 @@ def test_a_service_can_prepare_while_it_still_serves(driver: Driver, tmp_path: P
     assert ResourceState.ONLINE is driver.online(store).state
     driver.send(TakeOffline(resource=store.resource, epoch=1))
     assert "" == driver.wait_state(store, ResourceState.OFFLINE).detail
-    told = [each.text for each in driver.seen if isinstance(each, ResourceLogged)]
+    told = [each.text for each in driver.reports if isinstance(each, ResourceLogged)]
     assert ["prepares", "goes offline"] == [told[0], told[-1]]
     assert "prepare_offline failed: prepare_offline of the script failed: OSError: no checkpoint" in told[1]
 
-    already = len(driver.seen)
+    already = len(driver.reports)
     assert ResourceState.ONLINE is driver.online(store).state
     driver.send(TerminateResource(resource=store.resource, epoch=1))
     driver.wait_state(store, ResourceState.OFFLINE)
-    assert not [each for each in driver.seen[already:] if isinstance(each, ResourceLogged)]
+    assert not [each for each in driver.reports[already:] if isinstance(each, ResourceLogged)]
 
 
 # --- Reasons ----------------------------------------------------------------------------------------------------------
@@ -399,7 +399,7 @@ def test_every_entry_point_knows_why_it_is_called(driver: Driver, tmp_path: Path
     driver.send(TerminateEverything(ticket=9, why="a test"))
     driver.wait(EverythingTerminated)
 
-    told = [each.text for each in driver.seen if isinstance(each, ResourceLogged)]
+    told = [each.text for each in driver.reports if isinstance(each, ResourceLogged)]
     start = ["open Failover", "online Failover"]
     stops = [*start, "prepare_offline Move", "offline Move", *start, "terminate Move"]
     assert [*stops, "open Unknown", "online Unknown", "terminate Rundown"] == told[-10:]

@@ -47,7 +47,7 @@ def test_a_slow_termination_fences_the_machine(tmp_path: Path) -> None:
         assert driver.online(slow).state is ResourceState.ONLINE
         driver.expire_lease()
         wait_until(mark.exists, "the machine to be ended")
-        assert not any(isinstance(report, DeadmanFired) for report in driver.seen)
+        assert not any(isinstance(report, DeadmanFired) for report in driver.reports)
         driver.wait(DeadmanFired)
     finally:
         driver.finish()

@@ -7,7 +7,13 @@ import threading
 from pathlib import Path
 
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitor_messages import BringOnline, CommandRefused, OpenResource, ResourceReported, TakeOffline
+from clussvc.model.monitor_messages import (
+    BringOnline,
+    MonitorCommandRefused,
+    OpenResource,
+    ResourceReported,
+    TakeOffline,
+)
 from clussvc.model.states import ResourceState
 from clussvc.resources.monitor.calls.throttle import Throttle
 from clussvc.resources.monitor.calls.workers import POLLS_AT_ONCE, STARTS_AT_ONCE, Latch
@@ -135,7 +141,7 @@ def test_a_queued_start_is_cancelled_at_once(driver: Driver, tmp_path: Path) -> 
     # The calls that had begun were aborted while they waited.
     may.touch()
     assert not ran.exists()
-    assert [] == [seen for seen in driver.seen if isinstance(seen, CommandRefused)]
+    assert [] == [seen for seen in driver.reports if isinstance(seen, MonitorCommandRefused)]
     driver.send(BringOnline(resource=many[-1].resource, epoch=3))
     assert ResourceState.ONLINE is driver.wait_state(many[-1], ResourceState.ONLINE, ResourceState.FAILED).state
     wait_until(ran.exists, "it runs when it is wanted")

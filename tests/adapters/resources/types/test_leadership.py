@@ -91,7 +91,7 @@ def test_a_replica_that_is_not_demoted_is_terminated(driver, copy, tmp_path, how
     (tmp_path / "refuses").touch()
     end(driver, how)
     assert not alive(read_pid(tmp_path / "pid"))
-    assert any(getattr(each, "state", None) is FAILED and each.resource == copy.resource for each in driver.seen)
+    assert any(getattr(each, "state", None) is FAILED and each.resource == copy.resource for each in driver.reports)
 
 
 def test_leadership_fails_with_its_replica_and_spares_the_restarted_one(driver, copy, tmp_path):

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import ResourcesProven, SetResourceProperties
+from clussvc.global_update.updates import ResourcesStable, SetResourceProperties
 from clussvc.groups.owner.unproven import CHANGED_ONLINE_MS
 from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.states import ResourceState
-from clussvc.resources.state_machine import PROVEN_AFTER_MS
+from clussvc.resources.state_machine import STABLE_AFTER_MS
 from tests.unit.global_update.world import APP, SQL, resource, three_nodes
 from tests.unit.groups.owner.test_sequencer import EPOCH, Bench, one
 
@@ -50,7 +50,7 @@ def test_unproven_resource_also_fails_alone_on_the_next_owner():
 
 
 @pytest.mark.parametrize(
-    ("after_ms", "exited", "moves"), [(50, True, False), (50, False, True), (PROVEN_AFTER_MS, True, True)]
+    ("after_ms", "exited", "moves"), [(50, True, False), (50, False, True), (STABLE_AFTER_MS, True, True)]
 )
 def test_a_program_that_exits_at_once_has_not_started(after_ms, exited, moves):
     bench = running(one("server"))
@@ -61,7 +61,7 @@ def test_a_program_that_exits_at_once_has_not_started(after_ms, exited, moves):
     bench.sequencer.handle_report(report, bench.resources["new"], bench.now_ms)
     bench.step()
     assert fails_over(bench) == moves
-    assert bench.last.proven == ({"new": 5} if moves else {})
+    assert bench.last.stable == ({"new": 5} if moves else {})
 
 
 def test_a_new_group_that_is_started_as_a_whole_tries_other_nodes():
@@ -90,12 +90,12 @@ def test_a_changed_resource_fails_alone_while_the_change_is_recent_and_others_se
 
 def test_the_proof_is_reported_once():
     bench = running(one("app", unproven=5))
-    assert (bench.last.proven, bench.last.next_ms) == ({}, bench.now_ms + PROVEN_AFTER_MS)
-    bench.now_ms += PROVEN_AFTER_MS
+    assert (bench.last.stable, bench.last.next_ms) == ({}, bench.now_ms + STABLE_AFTER_MS)
+    bench.now_ms += STABLE_AFTER_MS
     bench.step()
-    assert bench.last.proven == {"app": 5}
+    assert bench.last.stable == {"app": 5}
     bench.step()
-    assert bench.last.proven == {}
+    assert bench.last.stable == {}
 
 
 @pytest.mark.parametrize("level", [1, 2])
@@ -105,7 +105,7 @@ def test_apply_marks_created_and_changed_resources_from_level_2(level):
     world.do(resource("new", SQL), SetResourceProperties(resource=APP, private={"CommandLine": "a"}, because="itself"))
     assert (bool(world.resource("new").unproven), world.resource(APP).unproven) == (level == 2, 0)
     first = world.do(SetResourceProperties(resource=APP, private={"CommandLine": "b"})).resource(APP).unproven
-    world.do(SetResourceProperties(resource=APP, private={"CommandLine": "c"}), ResourcesProven(changes={APP: first}))
+    world.do(SetResourceProperties(resource=APP, private={"CommandLine": "c"}), ResourcesStable(changes={APP: first}))
     second = world.resource(APP).unproven
     assert bool(second) == (level == 2)
-    assert world.do(ResourcesProven(changes={APP: second})).resource(APP).unproven == 0
+    assert world.do(ResourcesStable(changes={APP: second})).resource(APP).unproven == 0

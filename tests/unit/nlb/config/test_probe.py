@@ -177,11 +177,13 @@ def test_one_probe_runs_at_a_time_and_times_out() -> None:
     assert health.finish(WEB, "") is None, "an answer that comes too late counts"
     assert 1_500 == health.deadline_ms
     assert 1 == len(health.begin(1_500))
-    assert HealthChange(title=WEB, answering=True, why="") == health.finish(WEB, "")
+    assert HealthChange(title=WEB, answering=True, reason="") == health.finish(WEB, "")
     assert "" == health.failure(WEB)
     # After a stall, one probe starts, not all that were missed.
     assert 1 == len(health.begin(9_000))
-    assert ((WEB,), (HealthChange(title=WEB, answering=False, why="no answer within 200 ms"),)) == health.expire(9_200)
+    assert ((WEB,), (HealthChange(title=WEB, answering=False, reason="no answer within 200 ms"),)) == health.expire(
+        9_200
+    )
     assert 9_500 == health.deadline_ms
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.nlb.config.properties import claimed_addresses, properties_digest, read_properties, team_id
-from clussvc.nlb.control import HostWish, RuleWish, Wishes
+from clussvc.nlb.control import AdminState, HostAdminState, RuleAdminState
 from clussvc.resources.type_info import check_private, complete_private
 from clussvc.resources.types.network.network_load_balancing import NetworkLoadBalancing
 
@@ -35,10 +35,10 @@ def test_hosts_interfaces_and_desired_states_are_parsed() -> None:
     assert instance is not None
     assert ["NODE1", "NODE2"] == [host.node for host in instance.hosts]
     assert ("eth0", "eth1") == (instance.interface_on("NODE1"), instance.interface_on("NODE2"))
-    wished = Wishes(host=HostWish.DRAINING, rules={"All 80-80 TCP": RuleWish.DRAINING})
+    wished = AdminState(host=HostAdminState.DRAINING, rules={"All 80-80 TCP": RuleAdminState.DRAINING})
     assert wished == instance.desired_state_of("node1")
-    assert HostWish.STOPPED is instance.desired_state_of("NODE2").host
-    assert HostWish.STARTED is instance.desired_state_of("NODE9").host
+    assert HostAdminState.STOPPED is instance.desired_state_of("NODE2").host
+    assert HostAdminState.STARTED is instance.desired_state_of("NODE9").host
     assert None is instance.host("NODE9")
 
 

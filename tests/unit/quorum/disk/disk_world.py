@@ -18,7 +18,6 @@ from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, Superblock,
 from clussvc.quorum.disk.log import QuorumDiskLog
 from clussvc.quorum.disk.messages import (
     Clear,
-    CommandResult,
     DeviceProblem,
     DiskFailed,
     DiskLeaseRenewed,
@@ -27,6 +26,7 @@ from clussvc.quorum.disk.messages import (
     OwnerKnown,
     Perform,
     Preempt,
+    ProposalResult,
     Read,
     Register,
     Release,
@@ -364,10 +364,10 @@ class DiskWorld:
     # --- work and checks --------------------------------------------------------------------------------------------
 
     def propose(self, number: int, command: bytes) -> None:
-        def done(fate: CommandResult, _: str) -> None:
-            if fate is CommandResult.COMMITTED:
+        def done(fate: ProposalResult, _: str) -> None:
+            if fate is ProposalResult.COMMITTED:
                 self.acknowledged.append(command)
-            elif fate is CommandResult.NOT_APPLIED:
+            elif fate is ProposalResult.NOT_APPLIED:
                 self.refused.add(command)
 
         self.nodes[number].act(lambda log: log.propose(command, timeout_ms=2_000, done=done, now_ms=self.now_ms))

@@ -9,7 +9,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.types.config_check import CANNOT_CHECK, Finished, Trial
+from clussvc.resources.types.config_check import CANNOT_CHECK, CheckerResult, Trial
 from clussvc.resources.types.postgresql.config.hba import INVALID_RULES, with_absolute_paths
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, conf_text, listed, read_settings
@@ -136,11 +136,11 @@ def check_running_server(values: Mapping[str, PropertyValue], trial: Trial) -> l
         return []
     programs = data_directory.find_programs(str(values["ProgramFolder"]), data_directory.version_of(data))
 
-    def run(program: str, *argv: str) -> Finished:
+    def run(program: str, *argv: str) -> CheckerResult:
         environment = {"LC_ALL": "C", "PGOPTIONS": "-c default_transaction_read_only=on"}
         return trial.run([str(programs / program), *argv], user=str(values["User"]), environment=environment)
 
-    def query(database: str, text: str) -> Finished:
+    def query(database: str, text: str) -> CheckerResult:
         return run(
             "psql", "-h", str(data), "-p", str(values["Port"]), "-d", database, "-vVERBOSITY=verbose", "-XwAtc", text
         )

@@ -10,7 +10,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from clussvc.resources.types.postgresql.server.connection import Session
+from clussvc.resources.types.postgresql.server.connection import SqlSession
 from clussvc.resources.types.postgresql.server.layout import ACCEPTED_RULES, ReplicaLayout
 
 INVALID_RULES: Final = """
@@ -53,7 +53,7 @@ class HbaRules:
         """The problem if it lies in the property Access, and not in a file of this node."""
         return self.problem if self.problem.startswith("rule ") else ""
 
-    def update(self, talk: Session, *, leads: bool) -> None:
+    def update(self, talk: SqlSession, *, leads: bool) -> None:
         """Check changed rules, and make the server use the last ones that were valid."""
         layout = self._layout
         shared, shared_files = with_absolute_paths((layout.directory / "clients").read_text(), layout.directory)
@@ -65,7 +65,7 @@ class HbaRules:
         if layout.write_access(leads=leads) or changed:
             talk.query("select pg_reload_conf()")
 
-    def _accept(self, session: Session, shared: str, local: str, *, leads: bool) -> bool:
+    def _accept(self, session: SqlSession, shared: str, local: str, *, leads: bool) -> bool:
         """Store the rules to be used. Return False if the check was disturbed and must be repeated."""
         layout, rules = self._layout, shared + local
         verdict = self._first_error(session, rules, leads=leads)
@@ -91,7 +91,7 @@ class HbaRules:
         self.problem = problem
         return True
 
-    def _first_error(self, session: Session, rules: str, *, leads: bool) -> tuple[int, str] | None:
+    def _first_error(self, session: SqlSession, rules: str, *, leads: bool) -> tuple[int, str] | None:
         """Return the first invalid line and the reason, or ``(0, "")``. None if the primary's resource replaced the
         file.
         """

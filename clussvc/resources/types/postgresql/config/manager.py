@@ -13,7 +13,7 @@ from typing import Final
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.postgresql.config.hba import HbaRules
 from clussvc.resources.types.postgresql.config.settings import ServerSettings
-from clussvc.resources.types.postgresql.server.connection import Session, literal
+from clussvc.resources.types.postgresql.server.connection import SqlSession, literal
 from clussvc.resources.types.postgresql.server.layout import DUMMY_STANDBY, ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin
 
@@ -42,20 +42,20 @@ class ConfigManager:
                 self.settings.lower()
             self.settings.starting()
 
-    def update(self, talk: Session, changed: Collection[str] = ()) -> list[str]:
+    def update(self, talk: SqlSession, changed: Collection[str] = ()) -> list[str]:
         """Apply settings and rules, and return the problems with the ``changed`` properties, named in lower case."""
         self.update_settings(talk)
         self.update_access(talk, leads=talk.query(f"select {IS_PRIMARY}") == [("t",)])
         problems = {"settings": self.settings.problem, "access": self._access.property_problem}
         return [problem for name, problem in problems.items() if problem and name in changed]
 
-    def update_access(self, session: Session, *, leads: bool) -> None:
+    def update_access(self, session: SqlSession, *, leads: bool) -> None:
         """Make the server reload changed access rules."""
         with self._lock:
             self._access.update(session, leads=leads)
             self._warn("access", self._access.problem)
 
-    def update_settings(self, session: Session) -> bool:
+    def update_settings(self, session: SqlSession) -> bool:
         """Make the server reload changed settings. Return whether it is a standby."""
         settings = self.settings
         ((standby, paused),) = session.query(RECOVERY_STATE)

@@ -14,7 +14,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 from clussvc.resources.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, STOP_TARGETS, read_settings
-from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, Row, Session
+from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, Row, SqlSession
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.replay import Replay
 from clussvc.resources.types.postgresql.server.timelines import describe, history_name, newest_timeline
@@ -75,7 +75,7 @@ def await_positions(resource: Resource, copies: Copies) -> Copies:
     return resource.tell_copies(None)
 
 
-def finish_restore(resource: Resource, layout: ReplicaLayout, session: Session) -> None:
+def finish_restore(resource: Resource, layout: ReplicaLayout, session: SqlSession) -> None:
     """Wait until a restore has reached its target or, without one, the end of the archive."""
     replay = Replay(layout).wait(resource, session)
     targets = [name for name in STOP_TARGETS if session.query(f"show {name}") != [("",)]]
@@ -88,7 +88,7 @@ def finish_restore(resource: Resource, layout: ReplicaLayout, session: Session) 
     resource.log_information(f"the restore ends at {describe(replay.lineage.end)}")
 
 
-def require_position(resource: Resource, layout: ReplicaLayout, session: Session, recorded: WalPosition) -> None:
+def require_position(resource: Resource, layout: ReplicaLayout, session: SqlSession, recorded: WalPosition) -> None:
     """Raise ClusterError(``data-outdated``) unless the data on this node contain the recorded position."""
     replay = Replay(layout).wait(resource, session, until=recorded)
     if replay.lineage.contains(recorded):

@@ -36,7 +36,7 @@ from clussvc.resources.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.replication.promotion import SkippedTimelines
 from clussvc.resources.types.postgresql.replication.status import remarks, replica_statuses
 from clussvc.resources.types.postgresql.replication.wal_floor import WalFloor
-from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, Row, Session, literal
+from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, Row, SqlSession, literal
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
 from clussvc.resources.types.postgresql.server.origin import unlogged_tables
 
@@ -131,7 +131,7 @@ class SyncStandbyManager:
         self._proposed: Names | None = None
         self._followers = ReplicaTracker(now_ms=_now_ms(), down=copies.down)
         self._on_deposed = on_deposed
-        self._session: Session | None = None
+        self._session: SqlSession | None = None
         self._mark = 0
         self._synchronous = not resource.properties.get("Asynchronous")
         self._required: Names = frozenset()

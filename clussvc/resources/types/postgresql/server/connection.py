@@ -96,7 +96,7 @@ def _load_driver() -> Callable[[int | None, int], int]:
         ) from error
 
 
-class Session:
+class SqlSession:
     """One session with the local server.
 
     Raises ClusterError: ``query-failed`` (the server refuses), ``server-full``, ``no-answer`` (the session is closed;
@@ -120,7 +120,7 @@ class Session:
             self.close()
             raise
 
-    def __enter__(self) -> Session:
+    def __enter__(self) -> SqlSession:
         return self
 
     def __exit__(self, *_: object) -> None:

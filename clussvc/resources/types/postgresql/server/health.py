@@ -13,7 +13,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.server import data_directory
-from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, Session, literal
+from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SqlSession, literal
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout
 
 PROBE_EVERY_S: Final = 1.0
@@ -56,7 +56,7 @@ class WriteProbe:
             self._progress_s = time.monotonic()  # An error is not a stall; other checks deal with it.
             self._stopping.wait(PROBE_EVERY_S)
 
-    def _probe(self, session: Session) -> None:
+    def _probe(self, session: SqlSession) -> None:
         path, before, nudged = self._layout.data / "pg_stat_tmp" / "clussvc.probe", "", False
         while not self._stopping.wait(PROBE_EVERY_S):
             session.query(f"copy (select 1) to {literal(str(path))}")

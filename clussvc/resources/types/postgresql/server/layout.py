@@ -39,7 +39,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import STILL_RUNNING
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, name_in
-from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, Session, literal
+from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, SqlSession, literal
 from clussvc.resources.types.postgresql.server.timelines import remove_unused_placeholders
 
 ROLE: Final = "clussvc"
@@ -75,9 +75,9 @@ class ReplicaLayout:
         """Whether there are data that a server can use."""
         return bool(data_directory.version_of(self.data)) and not (self.directory / "rewinding").exists()
 
-    def connect(self, limit_s: float = 3.0) -> Session:
+    def connect(self, limit_s: float = 3.0) -> SqlSession:
         """Open a session as the server's own user."""
-        return Session(self.directory, self.port, self.user, limit_s=limit_s)
+        return SqlSession(self.directory, self.port, self.user, limit_s=limit_s)
 
     def responds(self) -> bool:
         """Return whether the server answers a query or reports that all connections are in use. Raises ClusterError."""

@@ -8,7 +8,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
 from clussvc.resources.types.base import Resource
-from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, Session
+from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SqlSession
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.timelines import Lineage, lineage_at
 
@@ -37,7 +37,7 @@ class Replay:
         self.ended = False
         """Whether the replay is paused, or has applied all the WAL that it can find."""
 
-    def wait(self, resource: Resource, session: Session, *, until: WalPosition | None = None) -> Replay:
+    def wait(self, resource: Resource, session: SqlSession, *, until: WalPosition | None = None) -> Replay:
         """Wait until the replay has ended or the WAL contains ``until``, however long that takes.
 
         Raises ClusterError if the server does not answer or is not in recovery.
@@ -55,7 +55,7 @@ class Replay:
             raise result
         return self
 
-    def poll(self, session: Session) -> None:
+    def poll(self, session: SqlSession) -> None:
         """Update the attributes once. Raises ClusterError if the server does not answer or is not in recovery."""
         ((system, offset, segment_bytes, paused, waits),) = session.query(REPLAY)
         self.lineage = lineage_at(self._layout.data, system, int(offset), int(segment_bytes))

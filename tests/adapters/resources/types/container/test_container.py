@@ -89,7 +89,7 @@ def database(machine, tmp_path_factory):
 
 
 def warnings(site):
-    return " ".join(each.text for each in site.driver.seen if isinstance(each, ResourceLogged))
+    return " ".join(each.text for each in site.driver.reports if isinstance(each, ResourceLogged))
 
 
 def ask(site, expression, **values):

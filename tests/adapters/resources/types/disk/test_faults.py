@@ -93,7 +93,7 @@ def test_an_unusable_disk_is_refused_with_the_cause_and_released(machine: Machin
     assert said in failed.detail
     assert not machine.mounted()
     machine.terminate(resource)
-    assert not list((machine.driver.folder / "state").iterdir())
+    assert not list((machine.driver.directory / "state").iterdir())
     if bad is mounted_already:
         machine.run("umount", str(machine.folder / "mnt"))
     machine.wait_gone(resource.private["Disk"])
@@ -126,7 +126,7 @@ def test_damage_is_repaired_or_ignored_according_to_the_properties(machine: Mach
     corrupt(disk, "clri a/1")
     assert ResourceState.ONLINE is machine.driver.online(resource).state
     said = next(
-        each.text for each in machine.driver.seen if isinstance(each, ResourceLogged) and "repaired" in each.text
+        each.text for each in machine.driver.reports if isinstance(each, ResourceLogged) and "repaired" in each.text
     )
     assert "has deleted/unused inode" in Path(said.rsplit(" ", 1)[1]).read_text()
     machine.run("mkdir", f"{machine.point}/b", f"{machine.point}/b/c")
@@ -150,7 +150,7 @@ def test_a_full_disk_is_mounted_with_a_warning(machine: Machine) -> None:
     machine.offline(resource)
 
     assert ResourceState.ONLINE is machine.driver.online(resource, epoch=2).state
-    assert any("is full: programs that write to" in str(each) for each in machine.driver.seen)
+    assert any("is full: programs that write to" in str(each) for each in machine.driver.reports)
 
 
 def test_a_disk_without_a_reservation_needs_a_stored_signature(machine: Machine) -> None:
@@ -162,7 +162,7 @@ def test_a_disk_without_a_reservation_needs_a_stored_signature(machine: Machine)
         resource = machine.spec(device)
         failed = machine.driver.online(resource)
         assert f"the cluster did not accept {device} as the disk of this resource" in failed.detail
-        noted = next(each for each in machine.driver.seen if isinstance(each, PropertyChanged))
+        noted = next(each for each in machine.driver.reports if isinstance(each, PropertyChanged))
         machine.terminate(resource)
         assert not machine.mounted()
 

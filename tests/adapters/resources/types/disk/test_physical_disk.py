@@ -65,7 +65,7 @@ def test_a_remaining_user_is_logged_and_killed(machine: Machine) -> None:
     assert "" == machine.offline(resource).detail
 
     said = next(
-        each.text for each in machine.driver.seen if isinstance(each, ResourceLogged) and "still used" in each.text
+        each.text for each in machine.driver.reports if isinstance(each, ResourceLogged) and "still used" in each.text
     )
     assert f"(process {user.pid})" in said
     assert -signal.SIGKILL == user.wait(10)
@@ -130,7 +130,7 @@ def test_a_mount_that_vanishes_is_a_failure(machine: Machine) -> None:
     machine.run("umount", str(machine.point))
 
     assert ResourceState.FAILED is machine.driver.wait_state(resource, ResourceState.FAILED).state
-    assert any("was unmounted outside the cluster" in str(each) for each in machine.driver.seen)
+    assert any("was unmounted outside the cluster" in str(each) for each in machine.driver.reports)
 
 
 def test_a_file_system_that_turns_read_only_is_a_failure(machine: Machine) -> None:
@@ -140,7 +140,7 @@ def test_a_file_system_that_turns_read_only_is_a_failure(machine: Machine) -> No
     machine.run("mount", "-o", "remount,ro", str(machine.point))
 
     assert ResourceState.FAILED is machine.driver.wait_state(resource, ResourceState.FAILED).state
-    assert any("read-only, because" in str(each) for each in machine.driver.seen)
+    assert any("read-only, because" in str(each) for each in machine.driver.reports)
 
 
 def test_the_disk_is_identified_by_its_signature(machine: Machine) -> None:
@@ -148,7 +148,7 @@ def test_the_disk_is_identified_by_its_signature(machine: Machine) -> None:
     disk = machine.disk()
     resource = machine.spec(disk)
     machine.driver.online(resource)
-    noted = next(each.value for each in machine.driver.seen if isinstance(each, PropertyChanged))
+    noted = next(each.value for each in machine.driver.reports if isinstance(each, PropertyChanged))
     machine.offline(resource)
     machine.disk()  # Replaced by a new one.
 

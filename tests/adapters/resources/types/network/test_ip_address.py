@@ -141,7 +141,7 @@ def test_address_is_added_announced_and_removed(cable: Cable) -> None:
     cable.driver.send(TakeOffline(resource=ADDRESS.resource, epoch=1))
     assert "" == cable.driver.wait_state(ADDRESS, ResourceState.OFFLINE).detail
     assert not cable.has_address()
-    assert not list((cable.driver.folder / "state").iterdir())
+    assert not list((cable.driver.directory / "state").iterdir())
 
 
 def test_duplicate_on_the_network_is_refused(cable: Cable) -> None:
@@ -243,7 +243,9 @@ def test_several_interfaces_on_one_segment(tmp_path: Path, second: str) -> None:
 
         wait_until(lambda: cable.who_answers() == {cable.mac("eth0")}, "only the card with the address answers")
         # It may have been logged before the address was reported online.
-        early = [each for each in cable.driver.seen if isinstance(each, ResourceLogged) and "arp_ignore" in each.text]
+        early = [
+            each for each in cable.driver.reports if isinstance(each, ResourceLogged) and "arp_ignore" in each.text
+        ]
         said = early[0] if early else cable.driver.wait(ResourceLogged, lambda report: "arp_ignore" in report.text)
         assert f"eth1, which is on the same segment as eth0, answered for {VIP} too" in said.text
 
@@ -273,7 +275,7 @@ def test_link_down_is_a_failure_at_once(cable: Cable) -> None:
 def wait_restored(cable: Cable) -> None:
     """Wait for the event about a restored address, and check that the resource has not failed."""
     assert "has been added again" in cable.driver.wait(EventReported).text
-    reports = [each for each in cable.driver.seen if isinstance(each, ResourceReported)]
+    reports = [each for each in cable.driver.reports if isinstance(each, ResourceReported)]
     assert ResourceState.FAILED not in [each.state for each in reports]
 
 

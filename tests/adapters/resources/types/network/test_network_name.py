@@ -56,7 +56,7 @@ def where(server: NameServer) -> str:
 
 def log_text(driver: Driver) -> str:
     """Return everything that has been logged so far."""
-    return "\n".join(report.text for report in driver.seen if isinstance(report, ResourceLogged))
+    return "\n".join(report.text for report in driver.reports if isinstance(report, ResourceLogged))
 
 
 def offline(driver: Driver, resource: ResourceSpec, reason: StateChangeReason) -> None:
@@ -133,7 +133,7 @@ def test_a_taken_alias_is_a_warning_until_it_is_free(driver: Driver, server: Nam
     change_by_hand(server, "*", "A", "10.77.0.98")
     assert ResourceState.ONLINE is driver.online(named(where(server), Aliases=("free", "taken"), RequireDNS=1)).state
 
-    (warning,) = [each for each in driver.seen if isinstance(each, WarningChanged)]
+    (warning,) = [each for each in driver.reports if isinstance(each, WarningChanged)]
     assert "the name taken.corp.test is already in use (A 10.77.0.99)" in warning.text
     assert ["10.77.0.99"] == server.query("taken.corp.test")
     assert ["fs1.corp.test."] == server.query("free.corp.test", "CNAME")

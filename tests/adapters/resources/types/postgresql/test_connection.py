@@ -14,7 +14,7 @@ import time
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, Session
+from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, SqlSession
 from tests.adapters.resources.types.postgresql.test_shared_disk import PROGRAMS, new_data, pytestmark  # noqa: F401
 
 PORT = 5432
@@ -35,7 +35,7 @@ def server(new_data):
 
 
 def test_rows_of_all_statements_are_returned_as_text(server):
-    with Session(server, PORT, "postgres") as session:
+    with SqlSession(server, PORT, "postgres") as session:
         assert session.query("select 1, null, 'é'; select true") == [("1", "", "é"), ("t",)]
         assert session.query(f"select length('{'x' * 3_000_000}')", limit_s=60) == [("3000000",)]
 
@@ -44,13 +44,13 @@ def test_the_environment_does_not_change_a_session(server, monkeypatch):
     monkeypatch.setenv("PGHOSTADDR", "127.0.0.1")
     monkeypatch.setenv("PGOPTIONS", "-c synchronous_commit=on")
     monkeypatch.setenv("PGTARGETSESSIONATTRS", "standby")
-    with Session(server, PORT, "postgres") as session:
+    with SqlSession(server, PORT, "postgres") as session:
         rows = session.query("show synchronous_commit; show default_transaction_isolation")
     assert rows == [("local",), ("read committed",)]
 
 
 def test_a_failed_query_leaves_the_session_usable(server):
-    with Session(server, PORT, "postgres") as session:
+    with SqlSession(server, PORT, "postgres") as session:
         with pytest.raises(ClusterError) as raised:
             session.query("select 1/0")
         assert (raised.value.code, raised.value.message) == ("query-failed", "division by zero")
@@ -60,7 +60,7 @@ def test_a_failed_query_leaves_the_session_usable(server):
 def test_refused_connections_have_distinct_codes(server):
     def refusal(directory, user):
         with contextlib.ExitStack() as sessions, pytest.raises(ClusterError) as raised:
-            [sessions.enter_context(Session(directory, PORT, user)) for _ in range(11)]
+            [sessions.enter_context(SqlSession(directory, PORT, user)) for _ in range(11)]
         return raised.value.code, raised.value.message
 
     assert refusal(server / "none", "postgres")[0] == "no-answer"
@@ -79,7 +79,7 @@ def stopped(pid):
 
 @pytest.mark.parametrize("padding", [0, 10_000_000], ids=["receiving", "sending"])
 def test_a_query_to_a_stopped_backend_times_out_and_closes_the_session(server, padding):
-    with Session(server, PORT, "postgres") as session:
+    with SqlSession(server, PORT, "postgres") as session:
         ((pid,),) = session.query("select pg_backend_pid()")
         with stopped(int(pid)), pytest.raises(ClusterError, match="does not answer: timed out"):
             session.query("select 1" + " " * padding, limit_s=0.2)
@@ -91,7 +91,7 @@ def test_a_connection_to_a_stopped_server_times_out(server):
     postmaster = int((server / "postmaster.pid").read_text().split()[0])
     began_s = time.monotonic()
     with stopped(postmaster), pytest.raises(ClusterError, match="does not answer: timed out"):
-        Session(server, PORT, "postgres", limit_s=0.2)
+        SqlSession(server, PORT, "postgres", limit_s=0.2)
     assert time.monotonic() - began_s >= 0.2
 
 
@@ -99,6 +99,6 @@ def test_psycopg_is_loaded_on_first_use_and_its_absence_is_reported():
     code = (
         "import sys; from clussvc.resources.types.catalogue import built_in_declarations; built_in_declarations();"
         "assert 'psycopg' not in sys.modules; sys.modules['psycopg'] = None;"
-        f"from {Session.__module__} import driver_problems; print(driver_problems())"
+        f"from {SqlSession.__module__} import driver_problems; print(driver_problems())"
     )
     assert "install the package libpq5" in subprocess.check_output([sys.executable, "-c", code], text=True)

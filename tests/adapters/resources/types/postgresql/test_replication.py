@@ -132,7 +132,7 @@ class Pair:
             return "".join(talk.query(query)[0]) if query.startswith("select") else str(talk.query(query))
 
     def log_text(self) -> str:
-        return "\n".join(each.text for each in self.driver.seen if isinstance(each, ResourceLogged))
+        return "\n".join(each.text for each in self.driver.reports if isinstance(each, ResourceLogged))
 
 
 @pytest.fixture
@@ -160,7 +160,7 @@ def test_the_first_primary_creates_the_database(home: ReplicaLayout, driver: Dri
     """Only its node is in sync. After an offline the server is a standby again, and the next term continues."""
     pair = start_primary(home, driver)
     assert ("NODE1",) == pair.in_sync
-    changed = {each.name: each.value for each in pair.driver.seen if isinstance(each, PropertyChanged)}
+    changed = {each.name: each.value for each in pair.driver.reports if isinstance(each, PropertyChanged)}
     assert {"Initialize": 0} == changed
     pair.query("create table t as select 7 as seven")
     pair.driver.send(TakeOffline(resource=pair.leader.resource, epoch=1))
@@ -190,7 +190,7 @@ def test_a_terminated_primary_accepts_no_more_writes(pair: Pair) -> None:
         with pytest.raises(ClusterError, match="does not answer"):
             session.query("insert into t values (1)")
     wait_until(lambda: is_standby(pair), "it is a copy")
-    assert not [one for one in pair.driver.seen if getattr(one, "state", None) is ResourceState.FAILED]
+    assert not [one for one in pair.driver.reports if getattr(one, "state", None) is ResourceState.FAILED]
 
 
 def test_commits_wait_for_no_standby_on_a_lone_primary(pair: Pair) -> None:

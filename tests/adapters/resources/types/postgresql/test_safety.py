@@ -80,7 +80,7 @@ class Node(Pair):
 
     def down(self) -> None:
         self.stop(self.leader, self.copy)
-        reports = [each for each in self.driver.seen if isinstance(each, ReplicaStatusReported) and each.position]
+        reports = [each for each in self.driver.reports if isinstance(each, ReplicaStatusReported) and each.position]
         reports = [each for each in reports if each.resource == self.leader.resource]
         self.history = replace(self.history, position=reports[-1].position)
 
@@ -308,7 +308,7 @@ def test_a_server_without_free_connections_is_promoted_and_stays_online(node: No
         session.query("create table t()")
         written = int(session.query("select pg_current_wal_flush_lsn() - '0/0'")[0][0])
         node.driver.wait(ReplicaStatusReported, lambda each: each.position and each.position.offset >= written)
-    assert not [each for each in node.driver.seen if getattr(each, "state", None) is FAILED]
+    assert not [each for each in node.driver.reports if getattr(each, "state", None) is FAILED]
 
 
 def test_wal_that_is_not_flushed_is_a_stall_but_an_open_transaction_is_not(node: Node, monkeypatch) -> None:

@@ -165,7 +165,7 @@ def test_a_script_can_run_a_database(driver: Driver, tmp_path: Path, folder: Pat
 
     driver.send(TakeOffline(resource=database.resource, epoch=1))
     assert "" == driver.wait_state(database, ResourceState.OFFLINE).detail
-    told = [each for each in driver.seen if isinstance(each, ResourceLogged)]
+    told = [each for each in driver.reports if isinstance(each, ResourceLogged)]
     assert "checkpoint written" == told[-1].text
     assert not [each for each in told if each.level is not LogLevel.INFORMATION]
     assert not (folder / "data" / "postmaster.pid").exists(), "it was not ended in order"
@@ -197,7 +197,7 @@ def stop(driver: Driver, wanted: ResourceSpec, epoch: int = 1) -> None:
 
 def log_text(driver: Driver) -> str:
     """Return everything that the resource has logged so far."""
-    return "\n".join(each.text for each in driver.seen if isinstance(each, ResourceLogged))
+    return "\n".join(each.text for each in driver.reports if isinstance(each, ResourceLogged))
 
 
 def test_a_killed_server_restarts_with_all_commits(driver: Driver, folder: Path) -> None:
@@ -207,7 +207,7 @@ def test_a_killed_server_restarts_with_all_commits(driver: Driver, folder: Path)
     assert () == call_ready(TYPE, wanted.private).problems
 
     assert ResourceState.ONLINE is driver.online(wanted).state, log_text(driver)
-    changed = {each.name: each.value for each in driver.seen if isinstance(each, PropertyChanged)}
+    changed = {each.name: each.value for each in driver.reports if isinstance(each, PropertyChanged)}
     assert {"Initialize": 0, "Version": PROGRAMS.parent.name} == changed
     port = wanted.private["Port"]
     ask(folder, port, "create table t as select 7 as seven")

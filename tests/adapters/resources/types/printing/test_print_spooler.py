@@ -45,9 +45,9 @@ def test_clients_can_use_tls_and_a_printer_that_is_off_does_not_delay_a_move(sit
 
     site.run("lp", "-h", FIRST, "-d", "hall", "-o", "raw", input="a page")
     wait_until(lambda: "now printing" in site.run("lpstat", *local, "-p"), "the job has begun")
-    seen = len(site.driver.seen)
+    seen = len(site.driver.reports)
     site.offline(spooler)
-    assert not [each for each in site.driver.seen[seen:] if "prepare_offline" in getattr(each, "text", "")]
+    assert not [each for each in site.driver.reports[seen:] if "prepare_offline" in getattr(each, "text", "")]
 
     # Once the printer is on and takes the job, a move waits for it.
     paper = site.disk / "paper"
@@ -56,7 +56,7 @@ def test_clients_can_use_tls_and_a_printer_that_is_off_does_not_delay_a_move(sit
     site.online(replace(spooler, private={"JobCompletionTimeout": 1}))
     wait_until(paper.exists, "the printer has the job")
     site.offline(spooler)
-    assert [each for each in site.driver.seen[seen:] if "prepare_offline" in getattr(each, "text", "")]
+    assert [each for each in site.driver.reports[seen:] if "prepare_offline" in getattr(each, "text", "")]
 
 
 def test_two_spoolers_share_a_node_and_refuse_remote_administration(site):

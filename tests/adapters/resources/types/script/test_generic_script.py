@@ -14,8 +14,8 @@ import pytest
 from clussvc.model.monitor_messages import (
     BringOnline,
     CloseResource,
-    CommandRefused,
     LogLevel,
+    MonitorCommandRefused,
     OpenResource,
     PropertyChanged,
     ResourceLogged,
@@ -49,7 +49,7 @@ def test_template_script_starts_fails_and_stops(driver: Driver, tmp_path: Path) 
     state = tmp_path / "state"
     res = spec("t", "Generic Script", ScriptFilepath=str(SCRIPTS / "template.py"), StateFile=str(state), DelayMs=300)
     assert ResourceState.ONLINE is driver.online(res).state
-    progress = [report.detail for report in driver.seen if isinstance(report, ResourceReported)]
+    progress = [report.detail for report in driver.reports if isinstance(report, ResourceReported)]
     assert {"checkpoint 1", "checkpoint 3"} <= set(progress)
 
     state.unlink()
@@ -136,9 +136,9 @@ def online(resource):
         ResourceState.ONLINE is driver.online(spec("s", "Generic Script", ScriptFilepath=script(tmp_path, text))).state
     )
 
-    changes = [(r.name, r.value) for r in driver.seen if isinstance(r, PropertyChanged)]
+    changes = [(r.name, r.value) for r in driver.reports if isinstance(r, PropertyChanged)]
     assert [("Count", 1), ("Count", 2), ("Count", None)] == changes
-    assert [("s 2", LogLevel.WARNING)] == [(r.text, r.level) for r in driver.seen if isinstance(r, ResourceLogged)]
+    assert [("s 2", LogLevel.WARNING)] == [(r.text, r.level) for r in driver.reports if isinstance(r, ResourceLogged)]
 
 
 def test_a_script_that_was_edited_is_read_again(driver: Driver, tmp_path: Path) -> None:
@@ -148,7 +148,7 @@ def test_a_script_that_was_edited_is_read_again(driver: Driver, tmp_path: Path) 
         os.utime(path, (0, 0))
         assert ResourceState.ONLINE is driver.online(spec(word, "Generic Script", ScriptFilepath=path)).state
 
-    assert ["old", "new"] == [each.text for each in driver.seen if isinstance(each, ResourceLogged)]
+    assert ["old", "new"] == [each.text for each in driver.reports if isinstance(each, ResourceLogged)]
 
 
 def test_a_hang_in_online_does_not_affect_other_resources(driver: Driver, tmp_path: Path) -> None:
@@ -248,9 +248,9 @@ def test_old_epochs_are_refused(driver: Driver) -> None:
     driver.send(OpenResource(spec=two))
 
     driver.send(BringOnline(resource=two.resource, epoch=4))
-    assert "epoch 4 is older than epoch 5" in driver.wait(CommandRefused).why
+    assert "epoch 4 is older than epoch 5" in driver.wait(MonitorCommandRefused).why
     driver.send(TerminateResource(resource=one.resource, epoch=4))
-    assert one.resource == driver.wait(CommandRefused).resource
+    assert one.resource == driver.wait(MonitorCommandRefused).resource
     driver.send(BringOnline(resource=one.resource, epoch=6))
     assert (6, ResourceState.ONLINE) == _epoch_and_state(driver.wait_state(one, ResourceState.ONLINE))
 
@@ -263,7 +263,7 @@ def test_unknown_resource_and_type(driver: Driver) -> None:
     """Commands for a resource that is not open are refused, and a type that is not installed is named."""
     res = spec("x", "Flux Capacitor")
     driver.send(BringOnline(resource=res.resource, epoch=1))
-    assert "not open" in driver.wait(CommandRefused).why
+    assert "not open" in driver.wait(MonitorCommandRefused).why
     assert "'Flux Capacitor' is not installed" in driver.online(res).detail
 
 
@@ -279,7 +279,7 @@ def test_closed_resource_is_terminated_and_forgotten(driver: Driver, tmp_path: P
     driver.wait_state(app, ResourceState.OFFLINE)
     assert not alive(pid)
     driver.send(BringOnline(resource=app.resource, epoch=1))
-    driver.wait(CommandRefused)
+    driver.wait(MonitorCommandRefused)
 
 
 def test_web_server_serves_and_its_death_is_noticed(driver: Driver, tmp_path: Path) -> None:
@@ -303,7 +303,7 @@ def test_web_server_serves_and_its_death_is_noticed(driver: Driver, tmp_path: Pa
     assert f"{socket.gethostname()} web\n" == _fetch(port, "/whoami")
     assert "hello" == _fetch(port, "/hello.txt")
 
-    server = next(pid for pid in marked(driver.folder) if _is_server(pid))
+    server = next(pid for pid in marked(driver.directory) if _is_server(pid))
     os.kill(server, signal.SIGKILL)
     assert "SIGKILL" in driver.wait_state(web, ResourceState.FAILED).detail
     assert ResourceState.ONLINE is driver.online(web).state
@@ -357,7 +357,7 @@ def online(resource):
     failed = driver.online(spec("s", "Generic Script", ScriptFilepath=script(tmp_path, text)))
 
     assert "ValueError: \\udc80" in failed.detail
-    assert [("a", "b")] == [r.value for r in driver.seen if isinstance(r, PropertyChanged)]
+    assert [("a", "b")] == [r.value for r in driver.reports if isinstance(r, PropertyChanged)]
     assert driver.host.pid is not None
 
 
@@ -416,5 +416,7 @@ def test_a_script_that_always_reports_alive_can_go_online_and_offline(driver: Dr
         assert ResourceState.ONLINE is driver.online(res, epoch).state
         driver.send(TakeOffline(resource=res.resource, epoch=epoch))
         assert "" == driver.wait_state(res, ResourceState.OFFLINE, ResourceState.FAILED).detail
-    warned = [report for report in driver.seen if isinstance(report, ResourceLogged) and "cannot tell" in report.text]
+    warned = [
+        report for report in driver.reports if isinstance(report, ResourceLogged) and "cannot tell" in report.text
+    ]
     assert 1 == len(warned)

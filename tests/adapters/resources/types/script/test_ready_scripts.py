@@ -56,7 +56,7 @@ def test_nginx_behind_haproxy(site):
     # A backend that is down or hangs does not fail nginx.
     for problem in ("502", "does not answer"):
         proxy = site.online(script(site, "nginx", settings, at=SECOND, Port=81))
-        assert any(problem in getattr(each, "text", "") for each in site.driver.seen if is_of(each, proxy))
+        assert any(problem in getattr(each, "text", "") for each in site.driver.reports if is_of(each, proxy))
         site.kill(proxy)
         if problem == "502":
             code = f"import socket, signal; s = socket.create_server(('{SECOND}', 82)); signal.pause()"
@@ -105,7 +105,7 @@ def test_redis_never_destroys_a_snapshot(site, name):
     (folder / name).write_bytes(three_keys)  # A backup is copied in beside the append-only file.
     site.offline(site.online(redis))
     assert [each.read_bytes() for each in folder.glob("*.ignored-*")] == [three_keys]
-    assert any("To load it" in each.text for each in site.driver.seen if is_of(each, redis))
+    assert any("To load it" in each.text for each in site.driver.reports if is_of(each, redis))
 
 
 @needs(mariadbd="mariadb-server")
@@ -154,7 +154,7 @@ def test_synced_folder_is_copied_to_the_other_nodes(site):
     site.offline(on_a)
     site.online(on_b)
     assert ((b / "page").read_text(), (b / "old").exists(), (b / ".replaced/old").exists()) == ("2", False, True)
-    assert any(isinstance(each, ResourceLogged) and "GONE falls behind" in each.text for each in site.driver.seen)
+    assert any(isinstance(each, ResourceLogged) and "GONE falls behind" in each.text for each in site.driver.reports)
 
 
 @needs(curl="curl")

@@ -159,8 +159,8 @@ def test_shares_are_added_and_removed_without_disturbing_others(site: Site) -> N
 
     offline(site, docs)
     offline(site, server)
-    assert [] == [path.name for path in site.driver.folder.parent.iterdir() if path.name.startswith("smb-")]
-    assert not list((site.driver.folder / "state").iterdir())
+    assert [] == [path.name for path in site.driver.directory.parent.iterdir() if path.name.startswith("smb-")]
+    assert not list((site.driver.directory / "state").iterdir())
 
 
 def test_only_a_second_share_at_one_address_needs_a_file_server(site: Site) -> None:
@@ -216,7 +216,7 @@ def test_subdirectory_shares_are_added_and_removed_automatically(site: Site) -> 
         (site.disk / "data" / name).mkdir()
     online(site, site.server(), site.share("homes-of-all", ShareSubDirs=1, HideSubDirShares=1))
     site.add_user("games")
-    told = [each.text for each in site.driver.seen if isinstance(each, ResourceLogged)]
+    told = [each.text for each in site.driver.reports if isinstance(each, ResourceLogged)]
     assert ["the directory '50%' is not shared: the name of a share cannot have '%' in it"] == told
 
     assert "blocks available" in site.client("anna$", "ls")
@@ -244,7 +244,7 @@ def test_no_subdirectory_name_harms_the_server(site: Site, homes_first: bool) ->
     assert {"data": "", **dict.fromkeys(("all", "anna", "otto"), "two  blanks")} == listed
     assert "real" in site.client("data", "ls")
     assert "globals" not in (site.disk / f".samba-{FIRST}" / "smb.conf").read_text()
-    if not any("'Data' is not shared: another share" in getattr(each, "text", "") for each in site.driver.seen):
+    if not any("'Data' is not shared: another share" in getattr(each, "text", "") for each in site.driver.reports):
         site.driver.wait(ResourceLogged, lambda each: "'Data' is not shared: another share" in each.text)
 
     running = {"disk": site.disk, "online": True, "Path": "data"}
@@ -287,7 +287,7 @@ def test_every_subdirectory_that_is_not_shared_is_reported(site: Site) -> None:
     online(site, site.server(), site.share("all", ShareSubDirs=1))
 
     def logged() -> list[str]:
-        return [each.text for each in site.driver.seen if isinstance(each, ResourceLogged)]
+        return [each.text for each in site.driver.reports if isinstance(each, ResourceLogged)]
 
     if not any("more directories" in each for each in logged()):
         site.driver.wait(ResourceLogged, lambda each: "more directories" in each.text)
@@ -357,7 +357,7 @@ def test_a_share_that_cannot_be_served_fails_with_the_cause(site: Site) -> None:
 def test_the_next_monitor_stops_the_server_of_a_killed_one(site: Site) -> None:
     server, docs = site.server(), site.share("docs")
     online(site, server, docs)
-    main = int((site.driver.folder.parent / f"smb-{FIRST}" / "smbd.pid").read_text())
+    main = int((site.driver.directory.parent / f"smb-{FIRST}" / "smbd.pid").read_text())
     monitor = site.driver.host.pid
     assert monitor is not None
     os.kill(monitor, signal.SIGKILL)
@@ -365,14 +365,14 @@ def test_the_next_monitor_stops_the_server_of_a_killed_one(site: Site) -> None:
     site.driver.start()
 
     assert not alive(main)
-    assert not (site.driver.folder.parent / f"smb-{FIRST}").exists()
+    assert not (site.driver.directory.parent / f"smb-{FIRST}").exists()
     online(site, server, docs)
 
 
 def test_a_hung_server_fails(site: Site) -> None:
     server = replace(site.server(), is_alive_interval_ms=500)
     online(site, server)
-    main = int((site.driver.folder.parent / f"smb-{FIRST}" / "smbd.pid").read_text())
+    main = int((site.driver.directory.parent / f"smb-{FIRST}" / "smbd.pid").read_text())
     os.kill(main, signal.SIGSTOP)
     site.driver.wait_state(server, ResourceState.FAILED)
 

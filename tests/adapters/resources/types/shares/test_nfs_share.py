@@ -139,7 +139,7 @@ def test_a_client_with_locks_has_its_grace_period(site: Site) -> None:
     online(site, share)
     assert "" == site.write("data/new")
 
-    process = int((site.driver.folder / "own" / share.resource / "pid").read_text())
+    process = int((site.driver.directory / "own" / share.resource / "pid").read_text())
     os.kill(process, signal.SIGKILL)
     site.driver.wait_state(share, ResourceState.FAILED)
     online(site, share)

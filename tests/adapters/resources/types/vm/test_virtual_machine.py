@@ -42,7 +42,7 @@ COLD = ["booted", "shut down", "booted"]
 
 def qemus(monitor):
     found = []
-    for pid in marked(monitor.folder):
+    for pid in marked(monitor.directory):
         with contextlib.suppress(OSError):
             found += [pid] if Path(f"/proc/{pid}/comm").read_text().startswith("qemu") else []
     return found
@@ -75,7 +75,7 @@ class Move:
         self.vm = replace(self.vm, private={**self.vm.private, said.name: said.value})
 
     def ask(self, monitor, command):
-        return qmp_command(monitor.folder / "own" / self.vm.resource, command).get("status")
+        return qmp_command(monitor.directory / "own" / self.vm.resource, command).get("status")
 
     def send(self):
         self.tell(self.old, LEAVES)
