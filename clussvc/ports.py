@@ -370,7 +370,7 @@ class ClusterAccess(Protocol):
         as off). ``validate-all`` has the agent check the parameters (``fence-parameters`` if they are invalid).
         """
 
-    def fence_level(self, devices: Sequence[FenceDevice], why: str) -> None:
+    def fence_level(self, devices: Sequence[FenceDevice], reason: str) -> None:
         """Power off a node with all devices of one fencing level, and record it. Rebooting devices power it on later.
 
         Raises ClusterError if any device fails or this node has no quorum.

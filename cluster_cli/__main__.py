@@ -10,9 +10,9 @@ LOADING_OBJECTS = 50_000
 def start() -> None:
     """Run the command line. click is loaded only if an argument starts with a dash."""
     gc.set_threshold(LOADING_OBJECTS)
-    words = tuple(sys.argv[1:])
+    args = tuple(sys.argv[1:])
     try:
-        if any(word.startswith("-") for word in words):
+        if any(arg.startswith("-") for arg in args):
             from cluster_cli.main import main
 
             main()
@@ -20,7 +20,7 @@ def start() -> None:
             from cluster_cli import execution, streams
 
             streams.prepare()
-            sys.exit(execution.execute(words, json=False))
+            sys.exit(execution.execute(args, json=False))
     finally:
         gc.freeze()  # The final garbage collection would take a tenth of a short command's run time.
 

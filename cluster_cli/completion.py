@@ -18,10 +18,10 @@ NAMED: Final = {"node": "Node", "group": "Group", "resource": "Resource", "netwo
 GROUP_COMMANDS: Final = ("explain", "validate", "stress")
 
 
-def candidates(words: Sequence[str], socket_path: str | None) -> list[str]:
+def candidates(args: Sequence[str], socket_path: str | None) -> list[str]:
     """Return the completions of the last word. Object names come from the local service, if it answers promptly."""
-    *before, prefix = [word.replace("\\", "").replace('"', "").replace("'", "") for word in words] or [""]
-    spec = next((OBJECT_KEYWORDS[word.casefold()] for word in before[:2] if word.casefold() in OBJECT_KEYWORDS), None)
+    *before, prefix = [arg.replace("\\", "").replace('"', "").replace("'", "") for arg in args] or [""]
+    spec = next((OBJECT_KEYWORDS[arg.casefold()] for arg in before[:2] if arg.casefold() in OBJECT_KEYWORDS), None)
     head, colon, _ = prefix.partition(":")
     if prefix.startswith("/") and colon:
         option = (spec or CLUSTER).option(head[1:])

@@ -104,18 +104,18 @@ def _describe_error(problem: yaml.MarkedYAMLError, lines: list[str]) -> str:
     line = mark.line if mark is not None else 0
     first = max(0, line - 1)
     around = lines[first : line + 1]
-    why = problem.problem or problem.context or ""
+    reason = problem.problem or problem.context or ""
     if any("\t" in each[: len(each) - len(each.lstrip())] for each in around):
-        why = "it is indented with a tab; YAML requires spaces"
+        reason = "it is indented with a tab; YAML requires spaces"
     elif odd := _odd_space(around, first):
         return odd
     elif any(re.search(r"[:-] +\*\s*(#.*)?$", each) for each in around):
-        why = "YAML gives a bare * another meaning; write '*' with the quotes"
+        reason = "YAML gives a bare * another meaning; write '*' with the quotes"
     elif any(each.lstrip().startswith("```") for each in around):
-        why = "this is the fence of a Markdown code block; keep only the lines inside the block"
-    elif "another document" in why:
-        why = "a second YAML document starts here; remove the '---' and merge the sections, or apply two files"
-    return f"line {line + 1}: {why}"
+        reason = "this is the fence of a Markdown code block; keep only the lines inside the block"
+    elif "another document" in reason:
+        reason = "a second YAML document starts here; remove the '---' and merge the sections, or apply two files"
+    return f"line {line + 1}: {reason}"
 
 
 def _odd_space(lines: list[str], first: int) -> str:

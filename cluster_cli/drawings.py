@@ -58,24 +58,27 @@ def to_svg(boxes: Mapping[Any, Box]) -> str:
     """Render boxes as SVG; an empty string if there are none."""
     if not boxes:
         return ""
-    places = _positions(boxes)
-    shapes, words = list[str](), []
+    positions = _positions(boxes)
+    shapes, label = list[str](), []
     for key, box in boxes.items():
-        x, y = places[key]
-        for other_x, other_y in (places[each] for each in box.depends_on):
+        x, y = positions[key]
+        for other_x, other_y in (positions[each] for each in box.depends_on):
             start, end, middle = x + WIDTH // 2, other_x + WIDTH // 2, other_y - GAP // 2
             shapes.insert(0, f'<path d="M{start} {y + HEIGHT}C{start} {middle} {end} {middle} {end} {other_y}"/>')
         remark = ", ".join(filter(None, (box.state, box.caption)))
         below = " and ".join(boxes[each].name for each in box.depends_on)
-        words.append(f"{box.name} ({remark})" + (f" needs {below}" if below else ""))
+        label.append(f"{box.name} ({remark})" + (f" needs {below}" if below else ""))
         shapes.append(
-            f'<g class="{TONES.get(box.state, "busy")}" transform="translate({x} {y})"><title>{text(words[-1])}</title>'
+            f'<g class="{TONES.get(box.state, "busy")}" transform="translate({x} {y})"><title>{text(label[-1])}</title>'
             f'<rect width="{WIDTH}" height="{HEIGHT}" rx="8"/><text x="12" y="20">{_short(box.name, 0)}</text>'
             f'<text class="remark" x="12" y="38">{_short(remark, 5)}</text></g>'
         )
-    width, height = max(x for x, _ in places.values()) + WIDTH + 2, max(y for _, y in places.values()) + HEIGHT + 2
+    width, height = (
+        max(x for x, _ in positions.values()) + WIDTH + 2,
+        max(y for _, y in positions.values()) + HEIGHT + 2,
+    )
     return (
-        f'<svg xmlns="http://www.w3.org/2000/svg" class="drawing" role="img" aria-label="{text("; ".join(words))}"'
+        f'<svg xmlns="http://www.w3.org/2000/svg" class="drawing" role="img" aria-label="{text("; ".join(label))}"'
         f' width="{width}" height="{height}" viewBox="-1 -1 {width} {height}">{"".join(shapes)}</svg>'
     )
 
@@ -95,10 +98,10 @@ def _positions(boxes: Mapping[Any, Box]) -> dict[Any, tuple[int, int]]:
     }
 
 
-def _short(words: str, more: int) -> str:
-    return text(words if len(words) <= CHARACTERS_MAX + more else f"{words[: CHARACTERS_MAX + more - 1]}…")
+def _short(label: str, more: int) -> str:
+    return text(label if len(label) <= CHARACTERS_MAX + more else f"{label[: CHARACTERS_MAX + more - 1]}…")
 
 
-def text(words: str) -> str:
+def text(label: str) -> str:
     """Escape user-supplied text for HTML or SVG."""
-    return escape(sanitize(words))
+    return escape(sanitize(label))

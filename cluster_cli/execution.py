@@ -82,13 +82,13 @@ class _Commands(Protocol):
     def run(self, invocation: Invocation, session: Session) -> render.Screen: ...
 
 
-def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = None, yaml: bool = False) -> int:
+def execute(args: tuple[str, ...], *, json: bool, socket_path: str | None = None, yaml: bool = False) -> int:
     """Run one command, print its output, and return the exit code. ``json`` prints data; ``yaml`` formats it
     as YAML.
     """
     formatter = _as_yaml if yaml else render.as_json if json else None
     try:
-        invocation = parse(words)
+        invocation = parse(args)
     except SyntaxProblem as problem:
         where = "" if problem.object == "cluster" else f" {problem.object}"
         hint = f"'cluster{where} /?' shows the syntax."
@@ -103,7 +103,7 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
             only = [each.name for each in invocation.options]
             general = invocation.object == "cluster" and not only
             streams.print_progress(
-                usage(None) if not words else _general_usage() if general else usage(invocation.object, only)
+                usage(None) if not args else _general_usage() if general else usage(invocation.object, only)
             )
             return 0
         invocation = secret_options.with_files_read(invocation)

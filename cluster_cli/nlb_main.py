@@ -37,10 +37,10 @@ def main(output: str, socket_path: str | None, words: tuple[str, ...]) -> None:
     sys.exit(execute(words, json=output == "json", socket_path=socket_path))
 
 
-def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = None) -> int:
+def execute(args: tuple[str, ...], *, json: bool, socket_path: str | None = None) -> int:
     """Run one command, print its output, and return the exit code."""
     try:
-        invocation = parse(words)
+        invocation = parse(args)
     except SyntaxProblem as problem:
         message = f"{problem.message}\n'nlb help' shows the syntax."
         return _fail(Report(code="bad-syntax", status=BAD_SYNTAX, message=message), json=json)

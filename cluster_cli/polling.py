@@ -72,8 +72,8 @@ def _progress(group: Mapping[str, Any], wanted: str) -> WaitState:
 def _failures(session: Session, group: Mapping[str, Any]) -> str:
     """Describe which resources of the group failed, and why."""
     shown = session.call("Resource", "status")
-    why = {row["name"]: row["detail"] for one in shown for row in (one, *one["instances"])}
-    failed = [f"{name} ({why[name]})" if why.get(name) else name for name in group["failed"]]
+    reason = {row["name"]: row["detail"] for one in shown for row in (one, *one["instances"])}
+    failed = [f"{name} ({reason[name]})" if reason.get(name) else name for name in group["failed"]]
     return f"Group '{group['name']}' on {group['node']} has failed resources: {', '.join(failed)}."
 
 

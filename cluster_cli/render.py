@@ -48,15 +48,15 @@ class Table(NamedTuple):
 
     def _line(self, cells: Sequence[str], *, header: bool = False) -> str:
         padded = [
-            _padded(cell, column.width, right=column.align_right and not header)
+            _padded(cell, column.width, align_right=column.align_right and not header)
             for cell, column in zip(cells, self.columns, strict=True)
         ]
         return " ".join(padded).rstrip()
 
 
-def _padded(text: str, columns: int, *, right: bool = False) -> str:
+def _padded(text: str, columns: int, *, align_right: bool = False) -> str:
     blanks = " " * (columns - width(text))
-    return blanks + text if right else text + blanks
+    return blanks + text if align_right else text + blanks
 
 
 def _table(*columns: tuple[str, int]) -> Table:

@@ -60,9 +60,9 @@ def _read(name: str, source: str) -> str:
                 raise _bad(f"The value for {name} is longer than {PROPERTY_BYTES_MAX} bytes; check the file name.")
             text = content.decode("utf-8-sig").removesuffix("\n").removesuffix("\r")
         except (OSError, RuntimeError) as error:
-            why = getattr(error, "strerror", "no such home directory")
+            reason = getattr(error, "strerror", "no such home directory")
             raise CommandFailed(
-                2, f"The file for {name} cannot be read: {why}. Write /secretfile:{name}=FILE.", "no-file"
+                2, f"The file for {name} cannot be read: {reason}. Write /secretfile:{name}=FILE.", "no-file"
             ) from None
         except UnicodeDecodeError:
             raise _bad(f"The value for {name} is not UTF-8 text; encode a binary key first, as base64.") from None

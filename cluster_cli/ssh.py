@@ -22,9 +22,9 @@ LINE_MAX: Final = 1 << 20
 SurveyQuery = Callable[[Mapping[str, Any]], dict[str, Any]]
 
 
-def run(host: str, *words: str, stdin_text: str = "") -> str:
+def run(host: str, *args: str, stdin_text: str = "") -> str:
     """Run a command on a host and return its output. Pass secrets as ``stdin_text``, which ``ps`` does not show."""
-    with _started(host, words) as process:
+    with _started(host, args) as process:
         output = process.communicate(stdin_text)[0]
     if process.returncode:
         raise _failed(host, output)
@@ -54,12 +54,12 @@ def open_survey(host: str) -> Iterator[SurveyQuery]:
 
 
 @contextlib.contextmanager
-def _started(host: str, words: tuple[str, ...]) -> Iterator[subprocess.Popen[str]]:
+def _started(host: str, args: tuple[str, ...]) -> Iterator[subprocess.Popen[str]]:
     if host.startswith("-"):
         raise CommandFailed(87, f"{host!r} is not a valid host name.", "bad-argument")
     try:
         process = subprocess.Popen(
-            [*shlex.split(os.environ.get("CLUSSVC_SSH") or SSH), host, shlex.join(words)],
+            [*shlex.split(os.environ.get("CLUSSVC_SSH") or SSH), host, shlex.join(args)],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,

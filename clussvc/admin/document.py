@@ -324,8 +324,8 @@ class _Planner:
             yield from (("Resource", "set_private", [name, given, []], {}) for given in later)
             return
         if entry.get(TYPE) and self._type(entry[TYPE]).casefold() != resource.type.casefold():
-            why = f"is of type {resource.type}; delete it before creating it as {entry[TYPE]}"
-            raise BadDocument(f"resource {name!r} {why}")
+            reason = f"is of type {resource.type}; delete it before creating it as {entry[TYPE]}"
+            raise BadDocument(f"resource {name!r} {reason}")
         current_group = self._config.groups[resource.group].name
         if current_group.casefold() != group.casefold():
             yield "Resource", "move", [name, group], {}
@@ -438,8 +438,12 @@ class _Planner:
                 if name.casefold() in present:
                     yield name, None
                 continue
-            made = values.private_changes("", item.private, info, [one], [], marked_names(self._config, item))
-            if isinstance(made, Report) or any(present.get(key.casefold()) != each for key, each in made.items()):
+            private_changes = values.private_changes(
+                "", item.private, info, [one], [], marked_names(self._config, item)
+            )
+            if isinstance(private_changes, Report) or any(
+                present.get(key.casefold()) != each for key, each in private_changes.items()
+            ):
                 yield name, one
         named = {name.casefold() for name in entry} | hidden
         secret = {name.removeprefix(PRIVATE).casefold() for name in secrets_of(self._config, item)}

@@ -167,12 +167,12 @@ class Fenced:
 
 def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Author) -> Report | Fenced:
     """Power off a node with the first fencing level that succeeds, or report why all failed."""
-    why = f"{author.who} requested it"
+    reason = f"{author.who} requested it"
     failures: list[str] = []
     for level in fence_levels(config, node.id):
         name = level_name(level)
         # Only a commit proves quorum: a node that was just cut off still holds its lease for a moment.
-        intent = RecordFencing(node=node.id, device=name, step="requested", because=why)
+        intent = RecordFencing(node=node.id, device=name, step="requested", because=reason)
         refusal = access.execute(intent if config.level >= 2 else Batch(updates=()), author=author)
         if refusal is not None and not failures:
             return _not_started(node, refusal)
@@ -181,7 +181,7 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
             break
         try:
             access.fence_level(
-                [replace(each, timeout_ms=min(each.timeout_ms, MANUAL_TIMEOUT_MS)) for each in level], why
+                [replace(each, timeout_ms=min(each.timeout_ms, MANUAL_TIMEOUT_MS)) for each in level], reason
             )
         except ClusterError as error:
             failures.append(f"{name}: {error.message}")

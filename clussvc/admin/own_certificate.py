@@ -54,11 +54,11 @@ def renew(directory: Path, request_renewal: Callable[[], Mapping[str, str]], nod
     if left >= RENEW_BELOW and not is_behind:
         return ""
     try:
-        made = request_renewal()
-        if is_behind or _expiry(made["certificate"].encode()) > end + timedelta(days=1):
+        renewed = request_renewal()
+        if is_behind or _expiry(renewed["certificate"].encode()) > end + timedelta(days=1):
             for name, key in ((CERTIFICATE, "certificate"), (AUTHORITY, "ca")):
                 temporary = directory / f".{name}.{os.getpid()}"  # Several commands may renew at the same time.
-                replace_file(directory / name, made[key].encode(), mode=0o600, durable=True, temporary=temporary)
+                replace_file(directory / name, renewed[key].encode(), mode=0o600, durable=True, temporary=temporary)
         return ""
     except (OSError, ValueError, KeyError) as problem:
         if left >= WARN_BELOW:

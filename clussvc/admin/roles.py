@@ -41,9 +41,9 @@ class Role(IntEnum):
         return self.name.lower().replace("_", "-")
 
 
-def find_role(word: str) -> Role | None:
+def find_role(name: str) -> Role | None:
     """Return the role with that name, ignoring case."""
-    return next((role for role in Role if role.word == word.casefold()), None)
+    return next((role for role in Role if role.word == name.casefold()), None)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

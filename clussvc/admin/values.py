@@ -82,8 +82,8 @@ def private_changes(
     there = [*dict.fromkeys((*(one.name for one in info.private), *present))] if info else [*changes]
     for name in changes:
         if name not in there:
-            why = f"there is no such property to reset; there are: {', '.join(there)}"
-            return reports.bad_property(owner, name, why)
+            reason = f"there is no such property to reset; there are: {', '.join(there)}"
+            return reports.bad_property(owner, name, reason)
     for one in assigned:
         name = _canonical_name(one.name, present, info)
         if one.format is not None and one.format not in _KINDS:
@@ -118,8 +118,8 @@ def private_changes(
             return reports.bad_property(owner, name, f"{MASK} stands for a secret that is not stored; give the secret")
         quoted = "the value" if secret else repr(one.text)
         if declared is not None and isinstance(value, str) and _WINDOWS_PATH.match(value):
-            why = f"{quoted} is a Windows path; give a Linux path, such as /usr/local/lib/x"
-            return reports.bad_property(owner, name, why)
+            reason = f"{quoted} is a Windows path; give a Linux path, such as /usr/local/lib/x"
+            return reports.bad_property(owner, name, reason)
         if kind == "D" and not isinstance(value, int):
             return reports.bad_property(owner, name, f"it must be a number, and {quoted} is not")
         changes[name] = value

@@ -79,7 +79,7 @@ def parse_heartbeat(entry: HeartbeatTuple) -> ReceivedHeartbeat:
         voters_version,
         grants,
         level,
-        heard,
+        received,
         marks,
     ) = entry
     return ReceivedHeartbeat(
@@ -96,7 +96,7 @@ def parse_heartbeat(entry: HeartbeatTuple) -> ReceivedHeartbeat:
             healthy=bool(marks & 1),
             fault=FAULTS[marks >> 1] if marks >> 1 < len(FAULTS) else HealthFault.OTHER,
             level=level,
-            reports=tuple(map(PeerReport._make, heard)),
+            reports=tuple(map(PeerReport._make, received)),
         ),
         received_ms=received_ms,
         acknowledged_ms=acknowledged_ms if acknowledged_ms >= 0 else None,

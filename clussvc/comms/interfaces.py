@@ -58,7 +58,7 @@ class InterfaceWatcher:
         ages: Callable[[], Mapping[int, list[int]]],
         notify: Callable[[InterfacesChanged], None],
         lost_ms: int,
-        on_added: Callable[[int], None] = lambda place: None,
+        on_added: Callable[[int], None] = lambda position: None,
     ) -> None:
         """``ages`` returns, for each peer and address, the milliseconds since its last heartbeat, or -1.
 
@@ -167,10 +167,10 @@ class InterfaceWatcher:
             self._on_added(position)
         link = links.get(found.index)
         name = link.name if link is not None else ""
-        trouble = "" if link is not None and link.works else f"the link {name} is down or has no carrier"
-        if found.duplicate and not trouble:
-            trouble = f"another host on the network has the address {address}"
-        return LinkStatus(prefix=found.prefix, adapter=name, problem=trouble)
+        problem = "" if link is not None and link.works else f"the link {name} is down or has no carrier"
+        if found.duplicate and not problem:
+            problem = f"another host on the network has the address {address}"
+        return LinkStatus(prefix=found.prefix, adapter=name, problem=problem)
 
     def _missing_address_status(
         self, position: int, address: str, wanted: IPv4Address | IPv6Address, links: Mapping[int, Link]
@@ -187,16 +187,16 @@ class InterfaceWatcher:
                 if self._in_grace(position, now_s):
                     return before
             self._graces.pop(position, None)
-            trouble = f"{address} was removed from {before.adapter}"
+            problem = f"{address} was removed from {before.adapter}"
         else:
             with contextlib.suppress(OSError):
                 route = rtnetlink.route_to(wanted)
                 if route is not None and route.local:
                     return None
-            trouble = f"the machine does not have the address {address}"
-        log.warning("address.missing", because=trouble)
+            problem = f"the machine does not have the address {address}"
+        log.warning("address.missing", because=problem)
         return LinkStatus(
-            prefix=before.prefix if before else 0, adapter=before.adapter if before else "", problem=trouble
+            prefix=before.prefix if before else 0, adapter=before.adapter if before else "", problem=problem
         )
 
     def _in_grace(self, position: int, now_s: float) -> bool:
@@ -221,9 +221,9 @@ class InterfaceWatcher:
         for position, targets in self._pinger.silent(now_s).items():
             link = links.get(position, LinkStatus())
             if not link.problem:
-                trouble = f"no ping target replies ({', '.join(targets)})"
-                links[position] = LinkStatus(prefix=link.prefix, adapter=link.adapter, problem=trouble)
-        heard = frozenset(
+                problem = f"no ping target replies ({', '.join(targets)})"
+                links[position] = LinkStatus(prefix=link.prefix, adapter=link.adapter, problem=problem)
+        reachable = frozenset(
             (NodeId(node), position)
             for node, ages in self._ages().items()
             for position, age_ms in enumerate(ages[: len(self._addresses)])
@@ -231,8 +231,8 @@ class InterfaceWatcher:
         )
         if self._last is not None:
             # No heartbeats arrive while the address is missing, which would also make the interface count as failed.
-            heard |= {each for each in self._last.reachable if self._in_grace(each[1], now_s)}
-        status = InterfacesChanged(links=links, reachable=heard)
+            reachable |= {each for each in self._last.reachable if self._in_grace(each[1], now_s)}
+        status = InterfacesChanged(links=links, reachable=reachable)
         if status != self._last:
             self._last = status
             self._notify(status)

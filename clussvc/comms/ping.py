@@ -118,13 +118,13 @@ class Pinger:
     def _open(self, number: int, source: _Source, now_s: float) -> None:
         address, interface, targets = source
         family = _IPV6 if ":" in address else _IPV4
-        why = "no target has an address of the same family"
+        reason = "no target has an address of the same family"
         where = _socket_addresses(family, interface or address.partition("%")[2], targets)
         for kind in (socket.SOCK_RAW, socket.SOCK_DGRAM) if where else ():
             try:
                 opened = socket.socket(family.number, kind | socket.SOCK_CLOEXEC, family.protocol)
             except OSError as error:
-                why = error.strerror or str(error)
+                reason = error.strerror or str(error)
                 continue
             try:
                 if interface:
@@ -137,7 +137,7 @@ class Pinger:
                 opened.setblocking(False)
             except OSError as error:
                 opened.close()
-                why = error.strerror or str(error)
+                reason = error.strerror or str(error)
                 continue
             self._failed.pop(source, None)
             has_ip_header = family is _IPV4 and kind == socket.SOCK_RAW
@@ -146,7 +146,7 @@ class Pinger:
             )
             return
         if source not in self._failed:
-            log.warning("ping.impossible", address=address, because=why)
+            log.warning("ping.impossible", address=address, because=reason)
         self._failed[source] = now_s + REOPEN_S
 
     def _send_requests(self, network: _NetworkState) -> None:

@@ -261,8 +261,8 @@ class StreamTransport:
         """Return the counters and the connection states."""
         with self._lock:
             connected = tuple(sorted(peer.node_id for peer in self._peers.values() if peer.connected))
-            troubles = {peer.node_id: peer.last_error for peer in self._peers.values() if not peer.connected}
-            return StreamStatistics(counts=dict(self._counts), connected=connected, last_errors=troubles)
+            problems = {peer.node_id: peer.last_error for peer in self._peers.values() if not peer.connected}
+            return StreamStatistics(counts=dict(self._counts), connected=connected, last_errors=problems)
 
     def unreachable(self) -> Mapping[int, str]:
         """Return the peers that have been unreachable for some time, each with the reason."""
@@ -449,10 +449,10 @@ class StreamTransport:
             peer.writer = None
             await close(writer)
 
-    def _record_failure(self, peer: _Peer, what: str, trouble: str) -> None:
+    def _record_failure(self, peer: _Peer, what: str, problem: str) -> None:
         with self._lock:
             self._counts[what] += 1
-            peer.last_error = trouble
+            peer.last_error = problem
 
     def _check_identity(self, writer: asyncio.StreamWriter, expected: int | None) -> int:
         tls = writer.get_extra_info("ssl_object")

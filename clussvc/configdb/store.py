@@ -158,12 +158,12 @@ class SqliteConfigStore:
                 mark = connection.execute(select(tables.applied)).mappings().one_or_none()
                 if mark is None:
                     return None
-                config, kept, row = self._read_config(connection)
+                config, cached, row = self._read_config(connection)
                 head = _head_of(config, row)
             # A migration that changes the configuration's content clears the digest. The next save writes a new one.
-            if mark["digest"] not in ("", _digest(head, kept)):
+            if mark["digest"] not in ("", _digest(head, cached)):
                 raise self._damaged("the stored configuration does not match its digest")
-            self._cache, self._head, self._index = kept, head, mark["log_index"]
+            self._cache, self._head, self._index = cached, head, mark["log_index"]
             return self._index, config
 
     def save(self, index: int, config: Config, entries: Sequence[HistoryEntry]) -> None:
@@ -177,7 +177,7 @@ class SqliteConfigStore:
             if index < self._index:
                 return
             changes = [_compare(section, config, self._cache) for section in SECTIONS]
-            kept = {each.section.table.name: each.after for each in changes}
+            cached = {each.section.table.name: each.after for each in changes}
             before = self._head if self._cache is not None else None
             head = _head_of(config, cluster_row(config), before)
             fresh = [event_row(entry) for entry in entries if entry.cursor > self._last_cursor]
@@ -193,12 +193,12 @@ class SqliteConfigStore:
                     connection.execute(insert(tables.cluster), head.row)
                 if before is None or head.later != before.later:
                     _write_later(connection, tables.cluster.name, {"": head.later})
-                mark = {"id": 1, "log_index": index, "digest": _digest(head, kept)}
+                mark = {"id": 1, "log_index": index, "digest": _digest(head, cached)}
                 connection.execute(_REPLACE_MARK, mark)
                 inserting(tables.events, known=True).run(connection, fresh)
                 inserting(tables.event_details, known=True).run(connection, details)
                 dropped = self._drop_old_events(connection, len(fresh))
-            self._cache, self._head, self._index = kept, head, index
+            self._cache, self._head, self._index = cached, head, index
             self._event_count += len(fresh) - dropped
             self._last_cursor = max([self._last_cursor, *(each["cursor"] for each in fresh)])
 
@@ -275,12 +275,12 @@ class SqliteConfigStore:
         later: dict[str, dict[str, Row]] = {}
         for section_name, key, values in connection.execute(select(tables.later_fields)):
             later.setdefault(section_name, {})[key] = values
-        kept = {
+        cached = {
             section.table.name: _read(connection, section, later.get(section.table.name, {})) for section in SECTIONS
         }
-        config = make_config(row, {name: each.objects for name, each in kept.items()})
+        config = make_config(row, {name: each.objects for name, each in cached.items()})
         of_cluster = later.get(tables.cluster.name, {}).get("", {})
-        return with_later(config, of_cluster), kept, row
+        return with_later(config, of_cluster), cached, row
 
     # --- Writing ------------------------------------------------------------------------------------------------------
 
@@ -296,9 +296,9 @@ class SqliteConfigStore:
             .limit(1)
             .scalar_subquery()
         )
-        oldest_kept = select(func.min(tables.events.c.cursor)).scalar_subquery()
+        oldest_retained = select(func.min(tables.events.c.cursor)).scalar_subquery()
         dropped = connection.execute(delete(tables.events).where(tables.events.c.cursor <= newest_dropped)).rowcount
-        connection.execute(delete(tables.event_details).where(tables.event_details.c.cursor < oldest_kept))
+        connection.execute(delete(tables.event_details).where(tables.event_details.c.cursor < oldest_retained))
         return dropped
 
     # --- Errors -------------------------------------------------------------------------------------------------------
@@ -308,10 +308,10 @@ class SqliteConfigStore:
             raise ClusterError("database-closed", f"the configuration database {self._path} is already closed")
         return connection
 
-    def _damaged(self, why: str) -> ClusterError:
+    def _damaged(self, reason: str) -> ClusterError:
         return ClusterError(
             "database-damaged",
-            f"the configuration database {self._path} is damaged ({why[:300]}): {_REMEDY.format(path=self._path)}",
+            f"the configuration database {self._path} is damaged ({reason[:300]}): {_REMEDY.format(path=self._path)}",
         )
 
     @contextmanager
@@ -335,10 +335,10 @@ class SqliteConfigStore:
                 raise
             raise self._damaged(f"a row is invalid: {error}") from error
 
-    def _unusable(self, what: str, why: str, *, retryable: bool = False) -> ClusterError:
+    def _unusable(self, what: str, reason: str, *, retryable: bool = False) -> ClusterError:
         return ClusterError(
             "database-unusable",
-            f"the configuration database {self._path} cannot be {what}: {why}; make sure that it is a file in a "
+            f"the configuration database {self._path} cannot be {what}: {reason}; make sure that it is a file in a "
             "directory that the service may write to and that the disk is not full",
             retryable=retryable,
         )
@@ -471,10 +471,10 @@ def _head_of(config: Config, row: Row, before: _Head | None = None) -> _Head:
     return _Head(row, later, values, codec.digest_of(sorted({**row, **later}.items())))
 
 
-def _digest(head: _Head, kept: Mapping[str, _SectionCache]) -> str:
+def _digest(head: _Head, cached: Mapping[str, _SectionCache]) -> str:
     """Return the digest of the whole stored configuration, including its order."""
     whole = hashlib.sha256(head.digest)
-    for name, each in kept.items():
+    for name, each in cached.items():
         if not each.objects and name == tables.checkpoints.name:
             continue  # Older releases do not know checkpoints.
         whole.update(f"{name} {len(each.objects)} ".encode())
@@ -482,31 +482,31 @@ def _digest(head: _Head, kept: Mapping[str, _SectionCache]) -> str:
     return whole.hexdigest()
 
 
-def _compare(section: Section, config: Config, all_kept: Mapping[str, _SectionCache] | None) -> _Changes:
+def _compare(section: Section, config: Config, all_cached: Mapping[str, _SectionCache] | None) -> _Changes:
     """Compare the stored state of a section with the new configuration."""
-    kept = _SectionCache() if all_kept is None else all_kept[section.table.name]
+    cached = _SectionCache() if all_cached is None else all_cached[section.table.name]
     objects = section.objects(config)
-    if objects is kept.objects:
-        return _Changes(section=section, after=kept, gone=[], changed=[], new=[], moved=[], relisted=[], later=[])
-    gone = [key for key in kept.objects if key not in objects]
+    if objects is cached.objects:
+        return _Changes(section=section, after=cached, gone=[], changed=[], new=[], moved=[], relisted=[], later=[])
+    gone = [key for key in cached.objects if key not in objects]
     changed: list[Any] = []
     new: list[Any] = []
     relisted: list[Any] = []
     later: list[Any] = []
-    digests = dict(kept.digests)
+    digests = dict(cached.digests)
     for key in gone:
         del digests[key]
     for key, value in objects.items():
-        known = key in kept.digests
-        if known and ((old := kept.objects[key]) is value or old == value):
+        known = key in cached.digests
+        if known and ((old := cached.objects[key]) is value or old == value):
             continue
         (changed if known else new).append(key)
-        if known and section.lists and section.members(kept.objects[key]) != section.members(value):
+        if known and section.lists and section.members(cached.objects[key]) != section.members(value):
             relisted.append(key)
-        if section.has_later_fields and later_values(value) != (later_values(kept.objects[key]) if known else {}):
+        if section.has_later_fields and later_values(value) != (later_values(cached.objects[key]) if known else {}):
             later.append(key)
         digests[key] = codec.digest_of(key, value)
-    positions, moved = _assign_positions(objects, kept.positions)
+    positions, moved = _assign_positions(objects, cached.positions)
     after = _SectionCache(objects=objects, positions=positions, digests=digests)
     touched = {*changed, *new}
     return _Changes(
@@ -548,8 +548,8 @@ def _write(connection: Connection, changes: _Changes) -> None:
     if changes.gone:
         connection.execute(delete(table).where(where), [{"wanted": each} for each in changes.gone])
     if changes.moved:
-        places = [{"wanted": each, "position": after.positions[each]} for each in changes.moved]
-        connection.execute(update(table).where(where), places)
+        positions = [{"wanted": each, "position": after.positions[each]} for each in changes.moved]
+        connection.execute(update(table).where(where), positions)
     if changes.changed:
         rows = [{"wanted": each, **_full_row(section, after, each)} for each in changes.changed]
         updating(table, key).run(connection, rows)
@@ -599,16 +599,16 @@ def _read(connection: Connection, section: Section, later: Mapping[str, Row]) ->
         ):
             found.setdefault(owner, []).append(member)
     objects: dict[Any, Any] = {}
-    kept = _SectionCache(objects=objects)
+    cached = _SectionCache(objects=objects)
     table: Table = section.table
     for mapping in connection.execute(select(table).order_by(table.c.position)).mappings():
         row = _plain(mapping)
         key = row[section.key]
         members = {name: tuple(found.get(key, ())) for name, found in lists.items()}
         objects[key] = with_later(section.from_row(key, row, members), later.get(str(key), {}))
-        kept.positions[key] = row["position"]
-        kept.digests[key] = codec.digest_of(key, objects[key])
-    return kept
+        cached.positions[key] = row["position"]
+        cached.digests[key] = codec.digest_of(key, objects[key])
+    return cached
 
 
 def _clear(connection: Connection) -> None:

@@ -60,9 +60,9 @@ class EnumText(TypeDecorator[Enum]):
     impl = Text
     cache_ok = True
 
-    def __init__(self, words: type[Enum]) -> None:
+    def __init__(self, enum_type: type[Enum]) -> None:
         super().__init__()
-        self.enum_type = words
+        self.enum_type = enum_type
 
     def process_bind_param(self, value: Enum | None, dialect: Dialect) -> str | None:
         return None if value is None else str(value.value)

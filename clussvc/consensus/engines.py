@@ -132,10 +132,10 @@ class LostLogEngine(NoEngine):
     new log.
     """
 
-    def __init__(self, applied_index: int, why: str) -> None:
+    def __init__(self, applied_index: int, reason: str) -> None:
         super().__init__(applied_index, "resetquorumlog")
         self.problem = (
-            f"this node has lost its Raft log ({why}) and is waiting for a new one: run 'cluster /quorum /renewlog' "
+            f"this node has lost its Raft log ({reason}) and is waiting for a new one: run 'cluster /quorum /renewlog' "
             "on another node"
         )
 
@@ -186,8 +186,12 @@ class RaftEngine:
 
     @property
     def problem(self) -> str:
-        why = self._revert_reason()
-        return f"this node has no vote until a majority that does not include it has admitted it: {why}" if why else ""
+        reason = self._revert_reason()
+        return (
+            f"this node has no vote until a majority that does not include it has admitted it: {reason}"
+            if reason
+            else ""
+        )
 
 
 class DiskEngine:

@@ -229,21 +229,21 @@ class LogManager:
     def _send_generation(self, node: int) -> None:
         self._send_message(node, GenerationNotice(generation=self._quorum.generation))
 
-    def _send_message(self, node: int, word: GenerationNotice | StateChunk) -> None:
-        self._send(node, FrameKind.QUORUM, codec.encode_value(word, max_bytes=MESSAGE_BYTES_MAX))
+    def _send_message(self, node: int, message: GenerationNotice | StateChunk) -> None:
+        self._send(node, FrameKind.QUORUM, codec.encode_value(message, max_bytes=MESSAGE_BYTES_MAX))
 
-    def _receive_message(self, sender: int, word: GenerationNotice | StateChunk) -> None:
+    def _receive_message(self, sender: int, message: GenerationNotice | StateChunk) -> None:
         own = self._quorum.generation
-        if isinstance(word, GenerationNotice):
-            if word.generation != own:
-                self._handle_other_generation(sender, word.generation)
+        if isinstance(message, GenerationNotice):
+            if message.generation != own:
+                self._handle_other_generation(sender, message.generation)
             return
         with self._lock:
-            whole = self._reader.add(NodeId(sender), word)
-        if whole is None or word.generation < own or (word.generation == own and word.snapshot):
+            whole = self._reader.add(NodeId(sender), message)
+        if whole is None or message.generation < own or (message.generation == own and message.snapshot):
             return
-        image, index, beginning = whole, word.index, b""
-        if word.snapshot:
+        image, index, beginning = whole, message.index, b""
+        if message.snapshot:
             snapshot = decode_snapshot(whole, cluster_id=self._cluster_id, source=f"from node {sender}")
             image, index, beginning = snapshot.image, snapshot.applied, whole
         self._notify(QuorumChangeReceived(index=index, config=codec.decode_config(image), initial_snapshot=beginning))

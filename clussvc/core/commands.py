@@ -49,7 +49,7 @@ class CommandChecks:
     def _switches_log_too_early(self, config: Config, update: Update) -> Report | None:
         if not isinstance(update, SetQuorum) or update.quorum is None:
             return None
-        why = log_switch_blocker(
+        reason = log_switch_blocker(
             config,
             self._context.table,
             node=self._context.node,
@@ -57,7 +57,9 @@ class CommandChecks:
             to_majority=update.quorum.replicated,
             now_ms=self._context.now_ms,
         )
-        return reports.quorum_cannot_become(config.quorum.kind.value, update.quorum.kind.value, why) if why else None
+        return (
+            reports.quorum_cannot_become(config.quorum.kind.value, update.quorum.kind.value, reason) if reason else None
+        )
 
     def _exceeds_level(self, config: Config, update: Update) -> Report | None:
         """Refuse an update that some node could not read, or a functional level that some node does not support."""
@@ -66,12 +68,12 @@ class CommandChecks:
         if not isinstance(update, SetLevel):
             return None
         context = self._context
-        why = level_blocker(config, context.table, update.level, node=context.node, now_ms=context.now_ms)
-        return reports.cannot_raise_level(why) if why else None
+        reason = level_blocker(config, context.table, update.level, node=context.node, now_ms=context.now_ms)
+        return reports.cannot_raise_level(reason) if reason else None
 
     def _moves_to_unhealthy_node(self, config: Config, update: Update) -> Report | None:
         """Refuse a move to an unhealthy node, because the group would be stopped only to go elsewhere."""
         if not isinstance(update, MoveGroup) or update.to is None:
             return None
-        why, target = self._health.unhealthy_nodes(config).get(update.to), config.nodes.get(update.to)
-        return reports.node_is_unhealthy(target.name, why) if why and target is not None and target.up else None
+        reason, target = self._health.unhealthy_nodes(config).get(update.to), config.nodes.get(update.to)
+        return reports.node_is_unhealthy(target.name, reason) if reason and target is not None and target.up else None

@@ -104,7 +104,7 @@ class CoordinatorRole:
             node=context.node,
             own_request=(context.boot, request) if context.phase is NodePhase.ASKING and request else None,
             log_members=context.leader.members if quorum.disk is None else frozenset(config.nodes),
-            jury=quorum.failure_quorum(),
+            failure_quorum=quorum.failure_quorum(),
             reported_version=self._heartbeats.announced_version if context.phase is NodePhase.MEMBER else 0,
             decision=quorum.witness.decision,
             now_ms=now_ms,

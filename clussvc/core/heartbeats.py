@@ -78,13 +78,13 @@ class HeartbeatControl:
         context, trial = self._context, self._trial
         if not trial.running:
             return
-        why = f"{context.name} cannot keep its lease with timing profile {context.timing.profile}, so it is reverted"
+        reason = f"{context.name} cannot keep its lease with timing profile {context.timing.profile}, so it is reverted"
         if trial.observe(context.timing, self._quorum.until_ms(), context.now_ms):
-            context.log("timing.reverting", f"{why}.", 0, Severity.WARNING)
+            context.log("timing.reverting", f"{reason}.", 0, Severity.WARNING)
             context.actions.append(UseTiming(timing=trial.log_timing(context.timing)))
         if profile := trial.profile_to_propose(context.now_ms):
             updates = (
-                ReportNodeFault(node=context.node, because=why),
+                ReportNodeFault(node=context.node, because=reason),
                 SetClusterProperties(common={"TimingProfile": profile}),
             )
             allowed = tuple(each for each in updates if allowed_at_level(context.config, each))

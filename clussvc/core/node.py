@@ -151,8 +151,8 @@ class NodeCore:
             # Without the majority's leases the node may have no quorum left.
             self._check_lease(now_ms)
         self._resources.update_monitors()
-        if why := self._health.evaluate():
-            self._release(why)
+        if reason := self._health.evaluate():
+            self._release(reason)
         self._check_membership()
         self._advance()
         actions, context.actions = context.actions, []
@@ -259,8 +259,8 @@ class NodeCore:
         unsettled = log_switch_blocker(
             config, context.table, node=context.node, announced_version=version, to_majority=False, now_ms=now_ms
         )
-        if why := unsupported_reason(config) or unsettled or self._health.diagnosis.summary():
-            return why
+        if reason := unsupported_reason(config) or unsettled or self._health.diagnosis.summary():
+            return reason
         # Whatever resources report is proposed while handling the same event, so these conditions cover it too.
         if groups is None or not resources.monitors.clean or not context.proposals.idle or resources.report_due:
             return "it has operations in progress"
@@ -310,8 +310,8 @@ class NodeCore:
             case ProposalFailed():
                 self._proposal_failed(event)
             case MonitorReported():
-                if why := self._resources.handle_report(event):
-                    self._release(why)
+                if reason := self._resources.handle_report(event):
+                    self._release(reason)
             case ResourcesReported():
                 self._resources.handle_resource_reports(event)
             case CommandArrived():
@@ -329,8 +329,8 @@ class NodeCore:
             case WitnessChecked():
                 self._quorum.witness_checked(event.problem)
             case StopRequested():
-                if why := self._stop.request():
-                    self._release(why)
+                if reason := self._stop.request():
+                    self._release(reason)
             case DiskLeaseRenewed() | DiskLost() | YieldDisk():
                 self._disk_ownership_changed(event)
             case DiskChecked() | DiskRewritten():
@@ -483,16 +483,16 @@ class NodeCore:
             self._context.admission.cancel_request()
 
     def _check_deadmen(self) -> None:
-        if self._context.admission.active and (why := self._resources.deadman_expiry_reason()):
-            self._release(why)
+        if self._context.admission.active and (reason := self._resources.deadman_expiry_reason()):
+            self._release(reason)
 
     def _check_membership(self) -> None:
         """Start or end an incarnation according to this node's entry in the configuration."""
         context, member = self._context, self._context.member
         if context.config is None:
             return
-        if why := context.admission.membership_end_reason(member):
-            self._release(why)
+        if reason := context.admission.membership_end_reason(member):
+            self._release(reason)
         elif (
             member is not None and self._resources.monitors.clean and context.admission.is_granted(member, context.boot)
         ):
@@ -509,15 +509,15 @@ class NodeCore:
         context.actions.append(PrepareLastWill(incarnation=incarnation))
         context.log("node.admitted", f"{context.name} is a member of the cluster as incarnation {incarnation}.", 1062)
 
-    def _release(self, why: str) -> None:
+    def _release(self, reason: str) -> None:
         """End this incarnation and terminate all resources. The node then requests admission again, or stops."""
         context = self._context
         context.log(
-            "node.releasing", f"{context.name} is terminating all its resources: {why}.", 1177, Severity.WARNING
+            "node.releasing", f"{context.name} is terminating all its resources: {reason}.", 1177, Severity.WARNING
         )
-        context.admission.released(why, context.now_ms + context.timing.release_budget_ms)
-        self._resources.end_incarnation(why)
-        self._conclude(context.proposals.released(why))
+        context.admission.released(reason, context.now_ms + context.timing.release_budget_ms)
+        self._resources.end_incarnation(reason)
+        self._conclude(context.proposals.released(reason))
         self._resources.drop_sync_set_requests()
 
     def _advance_phase(self) -> None:

@@ -226,14 +226,14 @@ class QuorumState:
         if decision is not None:
             self._context.actions.append(UseWitnessDecision(decision=decision))
 
-    def witness_checked(self, trouble: str) -> None:
+    def witness_checked(self, problem: str) -> None:
         """Log that the witness has become unreachable or reachable again."""
-        if trouble == self.witness_problem or self._watched_witness is None:
+        if problem == self.witness_problem or self._watched_witness is None:
             return
         context, path = self._context, self._watched_witness.path
-        before, self.witness_problem = self.witness_problem, trouble
-        if trouble:
-            message = f"{context.name} cannot use the witness {path}: {trouble}."
+        before, self.witness_problem = self.witness_problem, problem
+        if problem:
+            message = f"{context.name} cannot use the witness {path}: {problem}."
             context.log("witness.lost", message, 1562, Severity.WARNING)
         elif before is not None:
             context.log("witness.reached", f"The witness {path} is reachable from {context.name} again.", 1561)

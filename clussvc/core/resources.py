@@ -80,10 +80,10 @@ class LocalResources:
         self.groups.update_config(config)
         self.report_due = True
 
-    def end_incarnation(self, why: str) -> None:
+    def end_incarnation(self, reason: str) -> None:
         """Drop all groups and have the monitors terminate everything."""
         self.groups = self._no_groups()
-        self._context.actions += self.monitors.terminate_everything(why)
+        self._context.actions += self.monitors.terminate_everything(reason)
 
     def drop_sync_set_requests(self) -> None:
         """Discard the synchronous set requests of an incarnation that has ended."""

@@ -56,13 +56,13 @@ class StopSequence:
                 context.actions.append(FenceSelf(reason="resources were not terminated while the service stopped"))
             self.finish("some resources could not be terminated")
 
-    def finish(self, why: str) -> None:
+    def finish(self, reason: str) -> None:
         """Exit the service, releasing the quorum disk first if no resources are left."""
         self._context.admission.ended()
         disk = self._quorum.disk
         if disk is not None and disk.owns and self._resources.holds_nothing:
             self._quorum.release_disk()
-        self._context.actions.append(StopService(reason=why))
+        self._context.actions.append(StopService(reason=reason))
 
     def _hand_over(self, member: Node) -> None:
         context = self._context

@@ -244,9 +244,9 @@ def configure(
         cache_logger_on_first_use=False,
     )
     _configured[:] = [(level, file, max_bytes)]
-    made = ServiceLog(writer)
-    made.attach_libraries()
-    return made
+    service_log = ServiceLog(writer)
+    service_log.attach_libraries()
+    return service_log
 
 
 def adjust(level: str | None, max_bytes: int) -> None:

@@ -125,13 +125,13 @@ def _communicate(process: subprocess.Popen[bytes], given: bytes, end_s: float) -
     assert stdin is not None
     assert stdout is not None
     assert stderr is not None
-    kept: dict[int, bytearray] = {stdout.fileno(): bytearray(), stderr.fileno(): bytearray()}
+    buffers: dict[int, bytearray] = {stdout.fileno(): bytearray(), stderr.fileno(): bytearray()}
     for stream in (stdin, stdout, stderr):
         os.set_blocking(stream.fileno(), False)
     pidfd, feeding = os.pidfd_open(process.pid), stdin.fileno()
     poller = select.poll()
     poller.register(pidfd, select.POLLIN)
-    for number in kept:
+    for number in buffers:
         poller.register(number, select.POLLIN)
     poller.register(feeding, select.POLLOUT)
     ended = False
@@ -145,13 +145,13 @@ def _communicate(process: subprocess.Popen[bytes], given: bytes, end_s: float) -
                     if not given:
                         poller.unregister(number)
                         stdin.close()
-                elif not _drain(number, kept[number]):
+                elif not _drain(number, buffers[number]):
                     poller.unregister(number)
     finally:
         os.close(pidfd)
-    for number, buffer in kept.items():
+    for number, buffer in buffers.items():
         _drain(number, buffer)
-    outputs = [bytes(buffer) for buffer in kept.values()]
+    outputs = [bytes(buffer) for buffer in buffers.values()]
     return outputs[0], outputs[1], ended
 
 

@@ -82,11 +82,11 @@ def problem_of(means: SelfFenceMethod, *, sysrq: Path = SYSRQ) -> str:
         return f"{sysrq} is not writable; the service must run as root on a kernel with sysrq"
     if means.kind == "command":
         try:
-            words = list(shlex.shlex(means.command, posix=True, punctuation_chars=True))
+            argv = list(shlex.shlex(means.command, posix=True, punctuation_chars=True))
         except ValueError as error:
             return f"it is not a valid shell command ({error})"
-        if words and "=" not in words[0] and shutil.which(words[0]) is None and words[0] not in _BUILT_IN:
-            return f"program {words[0]!r} was not found"
+        if argv and "=" not in argv[0] and shutil.which(argv[0]) is None and argv[0] not in _BUILT_IN:
+            return f"program {argv[0]!r} was not found"
     return ""
 
 

@@ -92,12 +92,12 @@ def replicas_of(config: Config, primary: Resource) -> list[Resource]:
 
 def primary_resources_of(config: Config, parent: Resource) -> Iterator[tuple[Resource, str]]:
     """Yield the primary resources that manage the replicas of a resource, each with the property that names it."""
-    leads = {known.name: known.declaration.leads for known in config.types.values() if known.declaration.leads}
-    for each in config.resources.values() if leads else ():
-        if each.type in leads:
-            named = config.resource_named(str(each.private.get(leads[each.type], "")))
+    replica_types = {known.name: known.declaration.leads for known in config.types.values() if known.declaration.leads}
+    for each in config.resources.values() if replica_types else ():
+        if each.type in replica_types:
+            named = config.resource_named(str(each.private.get(replica_types[each.type], "")))
             if named is not None and named.id == parent.id:
-                yield each, leads[each.type]
+                yield each, replica_types[each.type]
 
 
 def primary_resource_of(config: Config, counterpart: Resource) -> Resource | None:
@@ -274,15 +274,15 @@ def _inherit(config: Config, parent: Group, resources: list[Resource]) -> Config
         number = instance.instance
         values = {name: getattr(parent, name) for name in _GROUP_FIELDS}
         copied = replace(instance, name=f"{parent.name}{INSTANCE_SIGN}{number}", **values)
-        made = [_instance_of(config, resource, instance.id, number) for resource in resources]
-        known = {each.id for each in made}
+        created = [_instance_of(config, resource, instance.id, number) for resource in resources]
+        known = {each.id for each in created}
         left = [each.id for each in config.resources_of(instance.id) if each.id not in known]
         lost.update(left)
         if copied.failover is not None and copied.failover.resource in left:
             copied = replace(copied, failover=None)
         if copied != instance:
             groups.append(copied)
-        inherited += [each for each in made if each != config.resources.get(each.id)]
+        inherited += [each for each in created if each != config.resources.get(each.id)]
     config = with_resources(with_groups(config, groups), inherited)
     if not lost:
         return config

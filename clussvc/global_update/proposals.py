@@ -152,7 +152,7 @@ class ProposalTracker:
                 self._own[purpose] = RequestId(""), now_ms + REFUSED_REPORT_PAUSE_MS
         return [Decided(request=request, purpose=purpose, refusal=refusal)]
 
-    def failed(self, request: RequestId, why: str, *, certain: bool, node: str, now_ms: int) -> list[ProposalResult]:
+    def failed(self, request: RequestId, reason: str, *, certain: bool, node: str, now_ms: int) -> list[ProposalResult]:
         """Handle a proposal that the log did not take. ``certain`` means it never will. ``node`` is this
         node's name.
         """
@@ -166,12 +166,12 @@ class ProposalTracker:
             return []
         del self._commands[request]
         undone = certain and not command.uncertain
-        refusal = reports.no_quorum(node, why) if undone else reports.outcome_unknown(why)
+        refusal = reports.no_quorum(node, reason) if undone else reports.outcome_unknown(reason)
         return [Reply(request=request, refusal=refusal)]
 
-    def unencodable(self, request: RequestId, why: str, now_ms: int) -> list[ProposalResult]:
+    def unencodable(self, request: RequestId, reason: str, now_ms: int) -> list[ProposalResult]:
         """Refuse a proposal that cannot be encoded. The same purpose pauses before it is proposed again."""
-        refusal = reports.bad_argument(f"The change cannot be stored: {why}.")
+        refusal = reports.bad_argument(f"The change cannot be stored: {reason}.")
         if self._commands.pop(request, None) is not None:
             return [Reply(request=request, refusal=refusal)]
         purposes = [purpose for purpose, (waiting, _) in self._own.items() if waiting == request]
@@ -196,13 +196,13 @@ class ProposalTracker:
                 results.append(Propose(proposal=command.proposal, timeout_ms=remaining_ms))
         return results
 
-    def released(self, why: str) -> list[ProposalResult]:
+    def released(self, reason: str) -> list[ProposalResult]:
         """Abandon all proposals because the node is no longer a member. Answers may still arrive, but that is not
         guaranteed.
         """
         self._own.clear()
         abandoned, self._commands = self._commands, {}
-        return [Reply(request=request, refusal=reports.outcome_unknown(why)) for request in abandoned]
+        return [Reply(request=request, refusal=reports.outcome_unknown(reason)) for request in abandoned]
 
     # --- Snapshots and log changes ------------------------------------------------------------------------------------
 

@@ -66,12 +66,12 @@ def different_owners(resource: str, group: str, owner: str, target: str, target_
     )
 
 
-def replica_out_of_sync(group: str, node: str, why: str) -> Report:
+def replica_out_of_sync(group: str, node: str, reason: str) -> Report:
     """The replica on the node may lack commits, so it cannot become the primary."""
     return Report(
         code="not-in-step",
         status=5071,
-        message=f"Group {group!r} cannot go to {node}: {why}.",
+        message=f"Group {group!r} cannot go to {node}: {reason}.",
     )
 
 
@@ -125,12 +125,12 @@ def last_internal_network(network: str) -> Report:
     )
 
 
-def network_needed(network: str, why: str) -> Report:
+def network_needed(network: str, reason: str) -> Report:
     """Some nodes can reach each other only over this network."""
     return Report(
         code="network-needed",
         status=5066,
-        message=f"Network {network!r} must stay internal: {why}. Repair that first, or give another network the role 1"
+        message=f"Network {network!r} must stay internal: {reason}. Repair that first, or give another network the role 1"
         " or 3.",
     )
 
@@ -197,12 +197,12 @@ def too_long_for_instances(kind: str, name: str) -> Report:
     )
 
 
-def group_type_in_use(name: str, wanted: str, why: str) -> Report:
+def group_type_in_use(name: str, wanted: str, reason: str) -> Report:
     """The GroupType can change only while the group is offline."""
     return Report(
         code="group-in-use",
         status=5016,
-        message=f"Group {name!r} cannot become {wanted} now: {why}. Take it offline first"
+        message=f"Group {name!r} cannot become {wanted} now: {reason}. Take it offline first"
         f" ('cluster group \"{name}\" /offline').",
     )
 

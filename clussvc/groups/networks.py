@@ -84,8 +84,8 @@ def failed_network_nodes(config: Config, resources: Iterable[Resource]) -> dict[
     for network in _needed(config, resources):
         for node, state in interface_states(config, network).items():
             if state is InterfaceState.FAILED:
-                why = failure_reason(config, network, node)
-                found.setdefault(node, f"{config.node_name(node)} has lost {network.name} ({why})")
+                reason = failure_reason(config, network, node)
+                found.setdefault(node, f"{config.node_name(node)} has lost {network.name} ({reason})")
     return found
 
 

@@ -94,8 +94,8 @@ def conflicts(config: Config, resources: Iterable[Resource], answers: ProbeResul
     """Interpret the probe results. ``config`` is the configuration in which the resources would start."""
     for resource in resources:
         managed = managed_on(config, resource)
-        asked = (node for node in probed_on(config, resource) if node in answers and node not in managed)
-        found = {node: answers[node].get(resource.id) for node in asked}
+        answered = (node for node in probed_on(config, resource) if node in answers and node not in managed)
+        found = {node: answers[node].get(resource.id) for node in answered}
         reported = [each for each in found.values() if each is not None and each.evidence in _WEAK]
         discriminates = len(reported) <= list(found.values()).count(None)
         doubtful = []

@@ -85,15 +85,15 @@ def of_group(config: Config, view: LiveView, group: Group, operation: Operation)
         stage = _online_stage(status)
     if stage is Stage.DONE:
         return Progress(stage=stage, why=f"Group '{group.name}' on {status.node} is {status.state.value}.")
-    failed = [f"{one.name} ({why})" if (why := detail_of(one, view)) else one.name for one in status.failed]
+    failed = [f"{one.name} ({reason})" if (reason := detail_of(one, view)) else one.name for one in status.failed]
     if failed:
-        why = f"Group '{group.name}' on {status.node} has failed resources: {', '.join(failed)}."
+        reason = f"Group '{group.name}' on {status.node} has failed resources: {', '.join(failed)}."
     elif status.moving:
         target = f" to {config.node_name(group.move.to)}" if group.move and group.move.to is not None else ""
-        why = f"Group '{group.name}' is still moving{target} ({status.because or 'waiting for its owner'})."
+        reason = f"Group '{group.name}' is still moving{target} ({status.because or 'waiting for its owner'})."
     else:
-        why = f"Group '{group.name}' on {status.node} is still {status.state.value}."
-    return Progress(stage=stage, why=why, waits_for=_group_waits_for(status) if stage is Stage.PENDING else "")
+        reason = f"Group '{group.name}' on {status.node} is still {status.state.value}."
+    return Progress(stage=stage, why=reason, waits_for=_group_waits_for(status) if stage is Stage.PENDING else "")
 
 
 def _online_stage(status: GroupSummary) -> Stage:
@@ -117,17 +117,17 @@ def of_resource(config: Config, view: LiveView, resource: Resource, operation: O
     status = resource_summary(config, resource, view)
     state = ResourceState.ONLINE_PENDING.value if status.state is GroupState.PENDING else status.state.value
     detail = f" ({status.detail})" if status.detail else ""
-    why = f"Resource '{resource.name}' on {status.node} is {state}{detail}."
+    reason = f"Resource '{resource.name}' on {status.node} is {state}{detail}."
     wanted = ResourceState.ONLINE if operation is Operation.RESOURCE_ONLINE else ResourceState.OFFLINE
     if state == wanted.value:
-        return Progress(stage=Stage.DONE, why=why)
+        return Progress(stage=Stage.DONE, why=reason)
     if state == ResourceState.FAILED.value and not status.moving:
-        return Progress(stage=Stage.FAILED, why=why)
+        return Progress(stage=Stage.FAILED, why=reason)
     group = config.groups[resource.group].name
     waits_for = (
         f"group {group} to get an owner" if status.moving else f"{status.node} to report that it is {wanted.value}"
     )
-    return Progress(stage=Stage.PENDING, why=why, waits_for=waits_for)
+    return Progress(stage=Stage.PENDING, why=reason, waits_for=waits_for)
 
 
 def of_node(config: Config, name: str, node: Node | None, operation: Operation) -> Progress:
@@ -135,10 +135,10 @@ def of_node(config: Config, name: str, node: Node | None, operation: Operation) 
     if node is None:
         stage = Stage.FAILED if operation in (Operation.NODE_PAUSE, Operation.NODE_DRAIN) else Stage.DONE
         return Progress(stage=stage, why=f"Node '{name}' is not in the cluster.")
-    why = f"Node '{node.name}' is {node.state.value}."
+    reason = f"Node '{node.name}' is {node.state.value}."
     match operation:
         case Operation.NODE_PAUSE:
-            return Progress(stage=Stage.DONE if node.paused else Stage.FAILED, why=why)
+            return Progress(stage=Stage.DONE if node.paused else Stage.FAILED, why=reason)
         case Operation.NODE_DRAIN:
             leaving = [
                 each.name
@@ -146,19 +146,19 @@ def of_node(config: Config, name: str, node: Node | None, operation: Operation) 
                 if node.up and each.owner == node.id and each.move and not _is_parked(config, each)
             ]
             if node.paused and leaving:
-                return Progress(stage=Stage.PENDING, why=why, waits_for=f"its groups to move: {', '.join(leaving)}")
-            return Progress(stage=Stage.DONE if node.paused else Stage.FAILED, why=why)
+                return Progress(stage=Stage.PENDING, why=reason, waits_for=f"its groups to move: {', '.join(leaving)}")
+            return Progress(stage=Stage.DONE if node.paused else Stage.FAILED, why=reason)
         case Operation.NODE_STOP if node.up and node.stopping:
             left = ", ".join(group.name for group in config.groups_owned_by(node.id))
             waits_for = f"its groups to move: {left}" if left else "its service to stop"
-            return Progress(stage=Stage.PENDING, why=why, waits_for=waits_for)
+            return Progress(stage=Stage.PENDING, why=reason, waits_for=waits_for)
         case Operation.NODE_STOP:
-            return Progress(stage=Stage.FAILED if node.up else Stage.DONE, why=why)
+            return Progress(stage=Stage.FAILED if node.up else Stage.DONE, why=reason)
         case _ if node.evicting:
             waits_for = "the nodes that are up to agree on the voters"
-            return Progress(stage=Stage.PENDING, why=why, waits_for=waits_for)
+            return Progress(stage=Stage.PENDING, why=reason, waits_for=waits_for)
         case _:
-            return Progress(stage=Stage.FAILED, why=why)
+            return Progress(stage=Stage.FAILED, why=reason)
 
 
 def _is_parked(config: Config, group: Group) -> bool:
@@ -170,11 +170,11 @@ def of_quorum(config: Config, view: LiveView) -> Progress:
     unsettled = ", ".join(node.name for node in config.nodes.values() if node.unsettled)
     name = config.quorum.kind.value
     if unsettled:
-        why = f"The quorum is a {name}, but {unsettled} may still use the previous quorum."
-        return Progress(stage=Stage.PENDING, why=why, waits_for=f"{unsettled} to switch to the new quorum")
+        reason = f"The quorum is a {name}, but {unsettled} may still use the previous quorum."
+        return Progress(stage=Stage.PENDING, why=reason, waits_for=f"{unsettled} to switch to the new quorum")
     if not view.holds_quorum:
-        why = f"The quorum is a {name}, and {config.node_name(view.node)} does not hold it."
-        return Progress(stage=Stage.PENDING, why=why, waits_for=view.note or "a lease")
+        reason = f"The quorum is a {name}, and {config.node_name(view.node)} does not hold it."
+        return Progress(stage=Stage.PENDING, why=reason, waits_for=view.note or "a lease")
     return Progress(stage=Stage.DONE, why=f"The quorum is a {name}.")
 
 

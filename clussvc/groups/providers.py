@@ -58,7 +58,7 @@ def _walk_providers(config: Config, resource: Resource, node: NodeId, runs: IsOn
     replica = _local_replica(config, resource, node)
     if replica is not None:
         yield replica
-    seen = {resource.id}
+    visited = {resource.id}
     level = [resource]
     count = 0
     while level:
@@ -66,11 +66,11 @@ def _walk_providers(config: Config, resource: Resource, node: NodeId, runs: IsOn
         for upper in level:
             for lower_id in upper.depends_on:
                 lower = config.resources.get(lower_id)
-                if lower is None or lower_id in seen or (is_optional(upper, lower_id) and not runs(lower_id)):
+                if lower is None or lower_id in visited or (is_optional(upper, lower_id) and not runs(lower_id)):
                     continue
                 if count >= PROVIDERS_MAX:
                     return
-                seen.add(lower_id)
+                visited.add(lower_id)
                 count += 1
                 following.append(lower)
                 yield lower

@@ -20,8 +20,8 @@ def unready_nodes(config: Config, resources: Iterable[Resource]) -> dict[NodeId,
     found: dict[NodeId, str] = {}
     for node in reporting:
         for resource in needed:
-            why = node.unready.get(resource.id)
-            if why is not None:
-                found[node.id] = f"{node.name} is not ready for {resource.name}: {why.rstrip('.')}"
+            reason = node.unready.get(resource.id)
+            if reason is not None:
+                found[node.id] = f"{node.name} is not ready for {resource.name}: {reason.rstrip('.')}"
                 break
     return found

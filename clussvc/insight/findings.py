@@ -86,8 +86,10 @@ def machine_findings(node: str, facts: Mapping[str, Any], timing: Timing) -> Ite
 def reservation_findings(answers: Answers) -> Iterator[Finding]:
     """Report SCSI persistent reservation support for each disk that a node sees."""
     disks = {node: facts.get("disks", {}) for node, facts in answers.items()}
-    for disk in sorted({disk for seen in disks.values() for disk, supported in seen.items() if supported is not None}):
-        if without := ", ".join(node for node, seen in disks.items() if seen.get(disk) is False):
+    for disk in sorted(
+        {disk for support in disks.values() for disk, supported in support.items() if supported is not None}
+    ):
+        if without := ", ".join(node for node, support in disks.items() if support.get(disk) is False):
             text = (
                 f"{disk} offers no persistent reservations to {without}, so it cannot block writes of a former owner."
             )
@@ -106,8 +108,8 @@ def node_findings(config: Config, answers: Answers) -> Iterator[Finding]:
         for each in facts["shortcomings"]:
             text, _, remedy = each.partition("; ")
             yield Finding(WARNING, "system", f"{node}: {text}.", remedy)
-        for device, why in facts["mute_devices"].items():
-            yield Finding(FAIL, "fencing", f"{node} cannot use {device}: {why}", f"cluster fence {device} /priv")
+        for device, reason in facts["mute_devices"].items():
+            yield Finding(FAIL, "fencing", f"{node} cannot use {device}: {reason}", f"cluster fence {device} /priv")
     yield from reservation_findings(reachable)
     fenced = {config.node_name(each.node) for each in config.fence_devices.values()}
     if unfenced := [node for node, facts in reachable.items() if not facts["self_fence"] and node not in fenced]:

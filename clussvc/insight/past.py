@@ -55,7 +55,7 @@ def outage_steps(outage: Outage, others: Iterable[HistoryEntry], lines: Iterable
     steps = [(each.at_ms, each.cursor, each.record.author.who or "cluster", each.record.message) for each in decided]
     steps += [(each.at_ms, 0, each.node, f"{each.message}.") for each in lines if "cursor" not in each.fields]
     near = sorted(each for each in steps if began_ms - 1_000 <= each[0] <= last_ms)
-    sentences = [f"{(at_ms - began_ms) / 1000:+7.2f} s  {who}: {words}" for at_ms, _, who, words in near]
+    sentences = [f"{(at_ms - began_ms) / 1000:+7.2f} s  {who}: {text}" for at_ms, _, who, text in near]
     half = STEPS_MAX // 2
     return (
         sentences
@@ -112,8 +112,10 @@ def describe_change(entry: HistoryEntry, change: ValueChange) -> str:
     """Describe who changed what, when and why, with the command that undoes it."""
     author, name = entry.record.author, change.name.removeprefix(PRIVATE)
     old, new = ("nothing" if each in (None, ()) else repr(each).strip("(,)") for each in (change.old, change.new))
-    why = f": {author.why}" if author.why else ", without giving a reason"
-    sentence = f"{author.who} changed {name} of {change.object} from {old} to {new} at {format_time(entry.at_ms)}{why}."
+    reason = f": {author.why}" if author.why else ", without giving a reason"
+    sentence = (
+        f"{author.who} changed {name} of {change.object} from {old} to {new} at {format_time(entry.at_ms)}{reason}."
+    )
     known = find_property(change.kind, name)
     if change.partial or isinstance(change.old, tuple) or (name == change.name and (known is None or known.read_only)):
         return sentence

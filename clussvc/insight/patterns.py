@@ -40,12 +40,14 @@ KNOWN_PATTERNS: Final[Mapping[str, tuple[int, str, str]]] = {
 
 def diagnose(history: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> Iterator[Finding]:
     """Search the event history and the nodes' service log ``lines`` for known patterns."""
-    seen: defaultdict[tuple[str, str], list[tuple[int, str, str]]] = defaultdict(list)
+    occurrences: defaultdict[tuple[str, str], list[tuple[int, str, str]]] = defaultdict(list)
     for entry in history:
-        seen[entry.record.name, entry.record.object].append((entry.at_ms, entry.record.node, entry.record.message))
+        occurrences[entry.record.name, entry.record.object].append(
+            (entry.at_ms, entry.record.node, entry.record.message)
+        )
     for line in lines:
-        seen[line.event, line.node].append((line.at_ms, line.node, f"{line.message}."))
-    for (name, subject), times in seen.items():
+        occurrences[line.event, line.node].append((line.at_ms, line.node, f"{line.message}."))
+    for (name, subject), times in occurrences.items():
         threshold, symptom, remedy = KNOWN_PATTERNS.get(name, (0, "", ""))
         nodes, (last_ms, node, words) = {node for _, node, _ in times}, max(times)
         if name == "group.failover_wanted" and len(nodes) == 1:
@@ -56,7 +58,7 @@ def diagnose(history: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> Itera
         if 0 < threshold <= len(times):
             often = "once, at" if len(times) == 1 else f"{len(times)} times, last at"
             yield Finding(WARNING, "history", f"{subject} {symptom} ({often} {format_time(last_ms)}): {words}", remedy)
-    lost = sorted(each for (name, _), times in seen.items() if name == "node.releasing" for each in times)
+    lost = sorted(each for (name, _), times in occurrences.items() if name == "node.releasing" for each in times)
     together = [(a, b) for a, b in pairwise(lost) if b[0] - a[0] < TOGETHER_MS and a[1] != b[1]]
     for one, other in together[-1:]:
         text = f"{one[1]} and {other[1]} lost their leases at the same moment ({format_time(one[0])})."

@@ -133,8 +133,8 @@ def _is_special(found: os.stat_result) -> bool:
 
 def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result]]:
     """Yield the path and everything below it in a deterministic order."""
-    if why := _unsuitable(path):
-        raise ClusterError("cannot-follow", why)
+    if reason := _unsuitable(path):
+        raise ClusterError("cannot-follow", reason)
     left, waiting = ENTRIES_MAX, [path]
     while waiting:
         each = waiting.pop()

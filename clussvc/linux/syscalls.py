@@ -104,7 +104,7 @@ def private_host_name(name: str) -> Iterator[None]:
     if not name:
         yield
         return
-    home = os.open("/proc/thread-self/ns/uts", os.O_RDONLY | os.O_CLOEXEC)
+    original = os.open("/proc/thread-self/ns/uts", os.O_RDONLY | os.O_CLOEXEC)
     try:
         if _libc.unshare(_CLONE_NEWUTS) < 0:
             yield
@@ -113,6 +113,6 @@ def private_host_name(name: str) -> Iterator[None]:
             socket.sethostname(name)
             yield
         finally:
-            _check(_libc.setns(home, _CLONE_NEWUTS), "setns")
+            _check(_libc.setns(original, _CLONE_NEWUTS), "setns")
     finally:
-        os.close(home)
+        os.close(original)

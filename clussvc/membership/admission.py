@@ -185,9 +185,9 @@ class Admission:
             return ""
         return f"the other nodes declared this node down ({member.down_because or 'it was readmitted'})"
 
-    def released(self, why: str, until_ms: int) -> None:
+    def released(self, reason: str, until_ms: int) -> None:
         """End the incarnation. All resources must be terminated by ``until_ms``."""
-        self._transition(Trigger.OVER, f"it terminated its resources because {why}")
+        self._transition(Trigger.OVER, f"it terminated its resources because {reason}")
         self.until_ms = until_ms
 
     def overdue(self, now_ms: int) -> str:

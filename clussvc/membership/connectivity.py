@@ -106,8 +106,8 @@ def no_problems_reported(config: Config) -> bool:
 def failure_reason(config: Config, network: Network, node: NodeId) -> str:
     """Return why an interface has failed, as a clause."""
     member = config.nodes[node]
-    trouble = reported_interface(member, network.position).trouble
-    return trouble or f"{member.name} reaches no other node on {network.name}, although the others reach each other"
+    problem = reported_interface(member, network.position).trouble
+    return problem or f"{member.name} reaches no other node on {network.name}, although the others reach each other"
 
 
 def connected_pairs(config: Config) -> frozenset[frozenset[NodeId]]:
@@ -152,13 +152,13 @@ def own_view(
     node: NodeId,
     *,
     links: Mapping[int, LinkStatus],
-    heard: Collection[tuple[NodeId, int]],
-    recently_heard: Collection[NodeId],
+    reachable: Collection[tuple[NodeId, int]],
+    recently_reachable: Collection[NodeId],
 ) -> tuple[Interface, ...]:
     """Build this node's report about its addresses.
 
-    ``links`` is the kernel's view by address position, ``heard`` lists whose heartbeats arrive at which position, and
-    ``recently_heard`` lists the peers whose heartbeats arrive anywhere. The report on a peer that is silent everywhere
+    ``links`` is the kernel's view by address position, ``reachable`` lists whose heartbeats arrive at which position, and
+    ``recently_reachable`` lists the peers whose heartbeats arrive anywhere. The report on a peer that is silent everywhere
     stays unchanged: it is about to be declared down, which is not a network problem. A peer that reports a local fault
     on a network is never listed as silent there.
     """
@@ -174,8 +174,8 @@ def own_view(
             for other in others
             if position < len(other.addresses)
             and not reported_interface(other, position).trouble
-            and (other.id, position) not in heard
-            and (other.id in recently_heard or other.id in before)
+            and (other.id, position) not in reachable
+            and (other.id in recently_reachable or other.id in before)
         ]
         view.append(
             Interface(
@@ -204,7 +204,7 @@ def working_client_networks(config: Config, node: NodeId, links: Mapping[int, Li
     count = 0
     for network in config.all_networks:
         if network.client and network.position < len(member.addresses):
-            trouble = links[network.position].problem if network.position in links else ""
-            failed = not trouble and interface_states(config, network)[node] is InterfaceState.FAILED
-            count += not trouble and not (failed and not reported_interface(member, network.position).trouble)
+            problem = links[network.position].problem if network.position in links else ""
+            failed = not problem and interface_states(config, network)[node] is InterfaceState.FAILED
+            count += not problem and not (failed and not reported_interface(member, network.position).trouble)
     return count

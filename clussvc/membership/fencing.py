@@ -135,10 +135,10 @@ class FenceCoordinator:
             self._track_releasing(member, table, now_ms)
             attempt = self._attempts.get(member.id)
             if attempt is None:
-                why = self._fence_reason(config, table, member, now_ms, silence=node == coordinator)
-                if not why or not config.fence_devices_of(member.id):
+                reason = self._fence_reason(config, table, member, now_ms, silence=node == coordinator)
+                if not reason or not config.fence_devices_of(member.id):
                     continue
-                attempt = self._attempts[member.id] = _Attempt(incarnation=member.incarnation, reason=why)
+                attempt = self._attempts[member.id] = _Attempt(incarnation=member.incarnation, reason=reason)
             order = self._next_order(config, table, member, attempt, now_ms)
             if order is not None:
                 orders.append(order)
@@ -240,11 +240,11 @@ class FenceCoordinator:
         if attempt.retry_ms is not None:
             if now_ms < attempt.retry_ms:
                 return None
-            if not (why := self._fence_reason(config, table, member, now_ms)):
+            if not (reason := self._fence_reason(config, table, member, now_ms)):
                 # The node has recovered on its own.
                 del self._attempts[member.id]
                 return None
-            attempt.retry_ms, attempt.reason = None, why
+            attempt.retry_ms, attempt.reason = None, reason
             attempt.tried.clear()
             attempt.failures.clear()
         levels = fence_levels(config, member.id)
@@ -290,9 +290,9 @@ def declare_waiting_down(config: Config, blocked: Mapping[NodeId, str]) -> list[
             node=node,
             incarnation=config.nodes[node].incarnation,
             voters_version=config.voters_version,
-            because=f"it has stopped all its resources, and {why}",
+            because=f"it has stopped all its resources, and {reason}",
         )
-        for node, why in blocked.items()
+        for node, reason in blocked.items()
         if config.nodes[node].up
     ]
 

@@ -172,9 +172,9 @@ class HeartbeatTable:
 
     # --- receiving ----------------------------------------------------------------------------------------------------
 
-    def record(self, heard: ReceivedHeartbeat) -> bool:
+    def record(self, received: ReceivedHeartbeat) -> bool:
         """Record a heartbeat. Return False if it was ignored because its sender is unknown or it is out of date."""
-        heartbeat = heard.heartbeat
+        heartbeat = received.heartbeat
         peer = self._peers.get(heartbeat.sender)
         if peer is None or (heartbeat.boot, heartbeat.seq) <= (peer.boot, peer.seq):
             return False
@@ -183,13 +183,13 @@ class HeartbeatTable:
             peer.boot, peer.seq, peer.last = heartbeat.boot, heartbeat.seq, heartbeat
             return True
         if heartbeat.boot != peer.boot:
-            peer.boot_from_ms = heard.received_ms
+            peer.boot_from_ms = received.received_ms
         peer.boot, peer.seq = heartbeat.boot, heartbeat.seq
         peer.ever_received = True
-        peer.quiet_from_ms = max(peer.quiet_from_ms, heard.received_ms)
+        peer.quiet_from_ms = max(peer.quiet_from_ms, received.received_ms)
         peer.last = heartbeat
-        self._extend_lease(peer, heard)
-        self._record_silences(peer, heard)
+        self._extend_lease(peer, received)
+        self._record_silences(peer, received)
         return True
 
     def _extend_lease(self, peer: _Peer, received: ReceivedHeartbeat) -> None:

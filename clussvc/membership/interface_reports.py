@@ -37,9 +37,9 @@ class InterfaceReporter:
         """Since when the observed state has differed from the reported one."""
         self._next_ms = 0
 
-    def update(self, links: dict[int, LinkStatus], heard: Collection[tuple[NodeId, int]]) -> None:
+    def update(self, links: dict[int, LinkStatus], reachable: Collection[tuple[NodeId, int]]) -> None:
         """Record the link states and whose heartbeats recently arrived at which address."""
-        self._links, self._reachable, self._watched = links, heard, True
+        self._links, self._reachable, self._watched = links, reachable, True
         self._next_ms = 0
 
     def pending_report(
@@ -50,7 +50,7 @@ class InterfaceReporter:
             return None
         self._next_ms = now_ms + CHECK_INTERVAL_MS
         reported = config.nodes[self._node].interfaces
-        view = own_view(config, self._node, links=self._links, heard=self._reachable, recently_heard=lately())
+        view = own_view(config, self._node, links=self._links, reachable=self._reachable, recently_reachable=lately())
         if view == reported:
             self._since_ms = None
             return None

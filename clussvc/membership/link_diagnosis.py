@@ -70,15 +70,15 @@ def diagnose_peer(
     """Return what makes a peer unhealthy or unreachable, as this node sees it."""
     heartbeat, silent_ms = table.last(peer), table.silent_ms(peer, now_ms)
     fault = heartbeat.fault if heartbeat is not None else HealthFault.NONE
-    why = probe.unreachable.get(peer)
+    reason = probe.unreachable.get(peer)
     if heartbeat is None or silent_ms is None or silent_ms > timing.lease_ms:
         if fault is not HealthFault.NONE:
             return LinkProblem(
                 kind=fault.value,
-                text=f"{_describe_fault(label.name, fault, why)}; it has stopped all its resources until it recovers",
+                text=f"{_describe_fault(label.name, fault, reason)}; it has stopped all its resources until it recovers",
             )
-        if why is not None:
-            return _key_mismatch(label.name, my_name, why)
+        if reason is not None:
+            return _key_mismatch(label.name, my_name, reason)
         if table.unheard_ms(peer, now_ms) < max(NO_HEARTBEAT_MS, 2 * timing.lease_ms):
             return None
         return LinkProblem(
@@ -88,9 +88,9 @@ def diagnose_peer(
             f"service on {label.name} hangs",
         )
     if fault is not HealthFault.NONE:
-        return LinkProblem(kind=fault.value, text=_describe_fault(label.name, fault, why))
-    if why is not None:
-        text = f"{label.name} sends heartbeats, but its TCP connection fails: {why}"
+        return LinkProblem(kind=fault.value, text=_describe_fault(label.name, fault, reason))
+    if reason is not None:
+        text = f"{label.name} sends heartbeats, but its TCP connection fails: {reason}"
         return LinkProblem(kind="no connection", text=text)
     if not _receives_from(heartbeat, me, timing):
         return LinkProblem(
@@ -101,26 +101,26 @@ def diagnose_peer(
     return None
 
 
-def _key_mismatch(name: str, my_name: str, why: str) -> LinkProblem | None:
+def _key_mismatch(name: str, my_name: str, reason: str) -> LinkProblem | None:
     """Return a problem if a node sends no valid heartbeats and its TCP connection fails because of its keys."""
-    if "certificate" in why:
+    if "certificate" in reason:
         problem = f"{name} and {my_name} have different keys"
-    elif "closed the connection" in why:
+    elif "closed the connection" in reason:
         # In TLS 1.3 the client finishes its handshake before the server has verified its certificate.
         problem = f"{name} does not accept {my_name}, probably because they have different keys"
     else:
         return None
     return LinkProblem(
         kind="different keys",
-        text=f"{problem} ({why}). A node that was restored to a state before 'cluster /rotatekeys' cannot rejoin: evict"
+        text=f"{problem} ({reason}). A node that was restored to a state before 'cluster /rotatekeys' cannot rejoin: evict"
         " it, run 'cluster node /forcecleanup' on it, and add it again",
     )
 
 
-def _describe_fault(name: str, fault: HealthFault, why: str | None) -> str:
+def _describe_fault(name: str, fault: HealthFault, reason: str | None) -> str:
     """Describe a fault, with the connection error that this node sees if it is relevant."""
-    seen = f" ({why})" if why is not None and fault in (HealthFault.DEAF, HealthFault.MUTE) else ""
-    return f"{name} is unhealthy: {fault.value}{seen}"
+    suffix = f" ({reason})" if reason is not None and fault in (HealthFault.DEAF, HealthFault.MUTE) else ""
+    return f"{name} is unhealthy: {fault.value}{suffix}"
 
 
 def _receives_from(heartbeat: Heartbeat, node: NodeId, timing: Timing) -> bool:
@@ -135,12 +135,14 @@ def diagnose_self(
     """Describe this node's own fault, with the remedy if one is known."""
     if fault is HealthFault.NONE:
         return None
-    why = probe.unwritable if fault in (HealthFault.UNWRITABLE, HealthFault.STUCK) else ""
+    reason = probe.unwritable if fault in (HealthFault.UNWRITABLE, HealthFault.STUCK) else ""
     if fault is HealthFault.DEAF:
-        why = f"its TCP port {me.port} must be open to all other nodes"
+        reason = f"its TCP port {me.port} must be open to all other nodes"
     elif fault is HealthFault.MUTE and leader is not None:
-        why = probe.unreachable.get(leader, "")
-    return LinkProblem(kind=fault.value, text=f"{me.name} is unhealthy: {fault.value}{f' ({why})' if why else ''}")
+        reason = probe.unreachable.get(leader, "")
+    return LinkProblem(
+        kind=fault.value, text=f"{me.name} is unhealthy: {fault.value}{f' ({reason})' if reason else ''}"
+    )
 
 
 class LinkDiagnosis:

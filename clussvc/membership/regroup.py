@@ -64,8 +64,8 @@ def _down_reason(
     needed_ms = silence_needed_ms(config, table, member) + SELF_FENCE_MS
     silence_ms = required_silence_ms(config, table, member, failure_quorum, now_ms)
     released_ms = failure_quorum.not_before_ms(member.id, silence_ms=needed_ms, lease_ms=config.timing.lease_ms)
-    proven = silence_ms >= needed_ms and now_ms >= released_ms
-    if proven and not (config.fencing_required and config.fence_devices_of(member.id)):
+    certainly_down = silence_ms >= needed_ms and now_ms >= released_ms
+    if certainly_down and not (config.fencing_required and config.fence_devices_of(member.id)):
         who = "the owner of the quorum disk" if config.quorum.on_disk else "a majority of the voters"
         return f"{who} has received no heartbeat from {member.name} for {silence_ms} ms (limit {needed_ms} ms)"
     if stuck_ms := _stuck_ms(config, table, member, now_ms):
@@ -193,17 +193,17 @@ def _stuck_ms(config: Config, table: HeartbeatTable, member: Node, now_ms: int) 
 
     After the limit, the previous incarnation has provably ended and runs nothing (docs/decisions/restarted-service.md).
     """
-    heard_ms = waiting_ms(table, member, now_ms)
-    return heard_ms if heard_ms >= RESTART_GRACE_MS + config.timing.silence_ms() else 0
+    received_ms = waiting_ms(table, member, now_ms)
+    return received_ms if received_ms >= RESTART_GRACE_MS + config.timing.silence_ms() else 0
 
 
 def waiting_ms(table: HeartbeatTable, member: Node, now_ms: int) -> int:
     """Return how long a restarted service has sent heartbeats without requesting admission, or 0."""
-    heartbeat, heard_ms = table.last(member.id), table.boot_received_ms(member.id, now_ms)
-    if heartbeat is None or heard_ms is None or heartbeat.boot <= member.boot:
+    heartbeat, received_ms = table.last(member.id), table.boot_received_ms(member.id, now_ms)
+    if heartbeat is None or received_ms is None or heartbeat.boot <= member.boot:
         return 0
     waits = heartbeat.phase in (NodePhase.STARTING, NodePhase.ASKING) and heartbeat.attempt == 0
-    return heard_ms if waits else 0
+    return received_ms if waits else 0
 
 
 def admit(

@@ -25,18 +25,18 @@ class RoundTrips:
         self._samples: dict[NodeId, deque[int]] = {}
         self._received_ms: dict[NodeId, int] = {}
 
-    def record(self, heard: ReceivedHeartbeat) -> None:
+    def record(self, received: ReceivedHeartbeat) -> None:
         """Take a sample from a heartbeat's acknowledgement, minus the time for which the sender held it."""
-        held_ms = next((each.silent_ms for each in heard.heartbeat.reports if each.node == self._node), None)
-        if heard.acknowledged_ms is None or held_ms is None:
+        held_ms = next((each.silent_ms for each in received.heartbeat.reports if each.node == self._node), None)
+        if received.acknowledged_ms is None or held_ms is None:
             return
-        sender = heard.heartbeat.sender
+        sender = received.heartbeat.sender
         samples = self._samples.setdefault(sender, deque(maxlen=SAMPLES))
-        samples.append(max(0, heard.received_ms - heard.acknowledged_ms - held_ms))
-        self._received_ms[sender] = heard.received_ms
+        samples.append(max(0, received.received_ms - received.acknowledged_ms - held_ms))
+        self._received_ms[sender] = received.received_ms
 
     def medians_ms(self, now_ms: int) -> dict[NodeId, int]:
         """Return the median round-trip time to each recently reachable node."""
-        recent = [node for node, heard_ms in self._received_ms.copy().items() if now_ms - heard_ms <= VALID_MS]
+        recent = [node for node, received_ms in self._received_ms.copy().items() if now_ms - received_ms <= VALID_MS]
         ordered = {node: sorted(self._samples[node].copy()) for node in recent}
         return {node: samples[len(samples) // 2] for node, samples in ordered.items()}

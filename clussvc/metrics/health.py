@@ -31,10 +31,10 @@ def node_health(view: LiveView) -> HealthStatus:
     """Return 200 for a member that can act, and 503 otherwise."""
     if can_act(view):
         return HealthStatus(status=HTTPStatus.OK, because="This node is a member and can act.")
-    why = f" ({view.note})" if view.note else ""
+    reason = f" ({view.note})" if view.note else ""
     return HealthStatus(
         status=HTTPStatus.SERVICE_UNAVAILABLE,
-        because=f"This node cannot act{why}: it is {view.phase.value} and has {view.votes_held} of "
+        because=f"This node cannot act{reason}: it is {view.phase.value} and has {view.votes_held} of "
         f"{view.votes_needed} required votes.",
     )
 
@@ -49,8 +49,8 @@ def group_health(config: Config, view: LiveView, name: str) -> HealthStatus:
     here = next((each for each in (group, *config.instances_of(group.id)) if each.owned == view.node), None)
     if here is None:
         owner = f"it is on {config.node_name(group.owned)}" if group.owned is not None else "it has no owner"
-        why = "it has no instance here" if group.parallel else owner
-        return HealthStatus(status=HTTPStatus.SERVICE_UNAVAILABLE, because=f"Group {group.name} is not here: {why}.")
+        reason = "it has no instance here" if group.parallel else owner
+        return HealthStatus(status=HTTPStatus.SERVICE_UNAVAILABLE, because=f"Group {group.name} is not here: {reason}.")
     return _local_group_health(config, here)
 
 

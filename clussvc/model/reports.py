@@ -72,12 +72,12 @@ def type_not_found(name: str, known: Iterable[str], *, installed: bool = False) 
     return Report(code="type-not-found", status=5078, message=message)
 
 
-def type_refused(name: str, why: str) -> Report:
+def type_refused(name: str, reason: str) -> Report:
     """The declaration of a resource type cannot be registered."""
     return Report(
         code="type-refused",
         status=87,
-        message=f"The resource type {name!r} cannot be registered: {why}. Nothing was changed.",
+        message=f"The resource type {name!r} cannot be registered: {reason}. Nothing was changed.",
     )
 
 
@@ -113,11 +113,11 @@ def claimed_twice(resource: str, kind: str, item: str, other: str, *, shared: bo
     """An address, disk, name or port is already in use. ``shared`` means that one user has it on several
     nodes at once.
     """
-    why = f" What several nodes have at once can be no other's {kind}." if shared else ""
+    reason = f" What several nodes have at once can be no other's {kind}." if shared else ""
     return Report(
         code=f"{kind}-in-use",
         status=5057,
-        message=f"Resource {resource!r} cannot have the {kind} {item}: it belongs to {other}.{why} Choose"
+        message=f"Resource {resource!r} cannot have the {kind} {item}: it belongs to {other}.{reason} Choose"
         f" another {kind} for one of them. Nothing was changed.",
     )
 
@@ -129,14 +129,14 @@ def object_exists(kind: str, name: str) -> Report:
     )
 
 
-def bad_name(kind: str, name: str, why: str) -> Report:
+def bad_name(kind: str, name: str, reason: str) -> Report:
     """The name cannot be used."""
-    return Report(code="bad-name", status=87, message=f"{name!r} cannot name a {kind}: {why}.")
+    return Report(code="bad-name", status=87, message=f"{name!r} cannot name a {kind}: {reason}.")
 
 
-def bad_property(owner: str, name: str, why: str) -> Report:
+def bad_property(owner: str, name: str, reason: str) -> Report:
     """A property value is invalid."""
-    return Report(code="bad-property", status=87, message=f"Property {name} of {owner}: {why}. Nothing was changed.")
+    return Report(code="bad-property", status=87, message=f"Property {name} of {owner}: {reason}. Nothing was changed.")
 
 
 def unknown_property(owner: str, name: str, known: Iterable[str]) -> Report:
@@ -245,11 +245,11 @@ def not_possible_owner(group: str, node: str, resource: str, possible: Iterable[
 
 def node_is_down(node: str, because: str = "") -> Report:
     """The node is down."""
-    why = f" ({because})" if because else ""
+    reason = f" ({because})" if because else ""
     return Report(
         code="node-down",
         status=5050,
-        message=f"Node {node} is down{why}; start its cluster service ('cluster node {node} /start')"
+        message=f"Node {node} is down{reason}; start its cluster service ('cluster node {node} /start')"
         " or choose another.",
     )
 
@@ -385,9 +385,9 @@ def needs_level(wanted: int, present: int) -> Report:
     )
 
 
-def cannot_raise_level(why: str) -> Report:
+def cannot_raise_level(reason: str) -> Report:
     """The functional level cannot be raised now."""
-    return Report(code="level-stays", status=1306, message=f"The functional level cannot be raised: {why}.")
+    return Report(code="level-stays", status=1306, message=f"The functional level cannot be raised: {reason}.")
 
 
 def group_is_moving(group: str, to: str) -> Report:
@@ -417,12 +417,12 @@ def dependency_not_online(resource: str) -> Report:
     )
 
 
-def token_refused(why: str) -> Report:
+def token_refused(reason: str) -> Report:
     """A join token was not accepted."""
     return Report(
         code="token-refused",
         status=5,
-        message=f"The join token was refused: {why}. Make a new one with 'cluster /addnodes:NAME' on a member.",
+        message=f"The join token was refused: {reason}. Make a new one with 'cluster /addnodes:NAME' on a member.",
     )
 
 
@@ -436,21 +436,21 @@ def joins_refused(cluster: str) -> Report:
     )
 
 
-def quorum_cannot_become(before: str, wanted: str, why: str) -> Report:
+def quorum_cannot_become(before: str, wanted: str, reason: str) -> Report:
     """The quorum cannot be changed in this way."""
     return Report(
         code="quorum-change-refused",
         status=5068,
-        message=f"The {before} cannot become a {wanted} now: {why}.",
+        message=f"The {before} cannot become a {wanted} now: {reason}.",
     )
 
 
-def witness_refused(why: str) -> Report:
+def witness_refused(reason: str) -> Report:
     """The file share cannot be the witness."""
     return Report(
         code="witness-refused",
         status=5069,
-        message=f"This cannot be the witness: {why}.",
+        message=f"This cannot be the witness: {reason}.",
     )
 
 

@@ -72,22 +72,22 @@ def _next_map(former: BucketMap, weights: tuple[tuple[HostId, int], ...]) -> Buc
     for bucket, owner in enumerate(former):
         owned.get(owner, free).append(bucket)
     # Every host is in both heaps with its current count. Entries with an outdated count are skipped.
-    asking = [(-_bid(weight, len(owned[host])), int(host)) for host, weight in weights]
+    bids = [(-_bid(weight, len(owned[host])), int(host)) for host, weight in weights]
     giving = [(_value(weight, len(owned[host])), -int(host)) for host, weight in weights]
-    heapq.heapify(asking)
+    heapq.heapify(bids)
     heapq.heapify(giving)
 
     def changed(host: HostId) -> None:
-        heapq.heappush(asking, (-_bid(weight_of[host], len(owned[host])), int(host)))
+        heapq.heappush(bids, (-_bid(weight_of[host], len(owned[host])), int(host)))
         heapq.heappush(giving, (_value(weight_of[host], len(owned[host])), -int(host)))
 
     def buyer() -> HostId:
         while True:
-            bid, number = asking[0]
+            bid, number = bids[0]
             host = HostId(number)
             if -bid == _bid(weight_of[host], len(owned[host])):
                 return host
-            heapq.heappop(asking)
+            heapq.heappop(bids)
 
     def seller() -> HostId:
         while True:

@@ -100,30 +100,30 @@ HOST_STATES_LINES_MAX = 32 * 34
 
 def parse_admin_states(texts: Iterable[str]) -> tuple[dict[str, AdminState], tuple[str, ...]]:
     """Parse ``HostStates``. Return the desired states by node name (case preserved), and all problems found."""
-    wishes: dict[str, AdminState] = {}
+    admin_states: dict[str, AdminState] = {}
     problems = []
     for number, text in enumerate(texts):
         if number >= HOST_STATES_LINES_MAX:
             problems.append(f"There are more than {HOST_STATES_LINES_MAX} lines in HostStates; remove some.")
             break
         try:
-            words = shlex.split(text)
+            fields = shlex.split(text)
         except ValueError:
-            words = []
-        host = _parse_keyword(HostAdminState, words[1]) if len(words) == 2 else None
-        rule = _parse_keyword(RuleAdminState, words[1]) if len(words) == 3 else None
+            fields = []
+        host = _parse_keyword(HostAdminState, fields[1]) if len(fields) == 2 else None
+        rule = _parse_keyword(RuleAdminState, fields[1]) if len(fields) == 3 else None
         if host is None and rule is None:
             problems.append(
                 f"{text!r} is not the state of a host; write 'NODE {{start|stop|drainstop|suspend}}' or"
                 " 'NODE {enable|disable|drain} \"RULE\"', such as 'NODE1 drain \"All 80-80 TCP\"'."
             )
             continue
-        former = wishes.get(words[0], AdminState())
+        former = admin_states.get(fields[0], AdminState())
         if host is not None:
-            wishes[words[0]] = replace(former, host=host)
+            admin_states[fields[0]] = replace(former, host=host)
         elif rule is not None:
-            wishes[words[0]] = replace(former, rules=_with(former.rules, words[2], rule))
-    return wishes, tuple(problems)
+            admin_states[fields[0]] = replace(former, rules=_with(former.rules, fields[2], rule))
+    return admin_states, tuple(problems)
 
 
 def format_admin_states(wishes: Mapping[str, AdminState]) -> tuple[str, ...]:
@@ -134,7 +134,7 @@ def format_admin_states(wishes: Mapping[str, AdminState]) -> tuple[str, ...]:
     for node in sorted(wishes):
         name = shlex.quote(node)
         lines.append(f"{name} {wishes[node].host.value}")
-        lines += [f"{name} {wish.value} {shlex.quote(title)}" for title, wish in sorted(wishes[node].rules.items())]
+        lines += [f"{name} {state.value} {shlex.quote(title)}" for title, state in sorted(wishes[node].rules.items())]
     return tuple(lines)
 
 
@@ -149,21 +149,21 @@ def command_host(wishes: AdminState, command: str) -> tuple[AdminState, ControlS
         case "suspend":
             if now is HostAdminState.SUSPENDED:
                 return wishes, ControlStatus.ALREADY
-            ended = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostAdminState.SUSPENDED), ended
+            status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
+            return replace(wishes, host=HostAdminState.SUSPENDED), status
     if now is HostAdminState.SUSPENDED:
         return wishes, ControlStatus.SUSPENDED
     match command:
         case "start":
             if now is HostAdminState.STARTED:
                 return wishes, ControlStatus.ALREADY
-            ended = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostAdminState.STARTED), ended
+            status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
+            return replace(wishes, host=HostAdminState.STARTED), status
         case "stop":
             if now is HostAdminState.STOPPED:
                 return wishes, ControlStatus.ALREADY
-            ended = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostAdminState.STOPPED), ended
+            status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
+            return replace(wishes, host=HostAdminState.STOPPED), status
         case "drainstop":
             if now is HostAdminState.STOPPED:
                 return wishes, ControlStatus.STOPPED
@@ -201,10 +201,19 @@ def command_rules(
 _State = TypeVar("_State", HostAdminState, RuleAdminState)
 
 
-def _with(rules: Mapping[str, RuleAdminState], title: str, wish: RuleAdminState) -> dict[str, RuleAdminState]:
+def _with(rules: Mapping[str, RuleAdminState], title: str, state: RuleAdminState) -> dict[str, RuleAdminState]:
     others = {known: its for known, its in rules.items() if known != title}
-    return others if wish is RuleAdminState.ENABLED else others | {title: wish}
+    return others if state is RuleAdminState.ENABLED else others | {title: state}
 
 
 def _parse_keyword(kind: type[_State], text: str) -> _State | None:
-    return next((wish for wish in kind if wish.value == text.lower()), None)
+    return next((state for state in kind if state.value == text.lower()), None)
+
+
+# Names from earlier releases, kept for programs that import them.
+HostWish = HostAdminState
+RuleWish = RuleAdminState
+Wishes = AdminState
+WISHES_LINES_MAX = HOST_STATES_LINES_MAX
+parse_wishes = parse_admin_states
+wishes_texts = format_admin_states

@@ -118,8 +118,8 @@ class ProbeHealth:
         changes = [self.finish(title, f"no answer within {self._watched[title].probe.limit_ms} ms") for title in late]
         return tuple(late), tuple(change for change in changes if change is not None)
 
-    def finish(self, title: str, why: str) -> HealthChange | None:
-        """Record a probe's result, and return the resulting change, if any. ``why`` is empty on success.
+    def finish(self, title: str, reason: str) -> HealthChange | None:
+        """Record a probe's result, and return the resulting change, if any. ``reason`` is empty on success.
 
         Does nothing if the rule has no probe in flight.
         """
@@ -127,8 +127,8 @@ class ProbeHealth:
         if each is None or each.started_ms is None:
             return None
         each.started_ms = None
-        each.reason = why
-        success = not why
+        each.reason = reason
+        success = not reason
         first, each.fresh = success and each.fresh, each.fresh and not success
         if success is each.answering:
             each.in_a_row = 0
@@ -138,4 +138,4 @@ class ProbeHealth:
         if each.in_a_row < enough and not first:
             return None
         each.answering, each.in_a_row = success, 0
-        return HealthChange(title=title, answering=success, reason=why)
+        return HealthChange(title=title, answering=success, reason=reason)

@@ -28,12 +28,12 @@ class QuorumAccess:
         self._next_report_ms = 0
         self._reported = ""
 
-    def record_disk_check(self, trouble: str, name: str) -> LogEvent | None:
+    def record_disk_check(self, problem: str, name: str) -> LogEvent | None:
         """Record the result of a check by the node called ``name``, and return the event for a change."""
-        before, self.disk_problem = self.disk_problem, trouble
-        if trouble and not before:
+        before, self.disk_problem = self.disk_problem, problem
+        if problem and not before:
             return "quorum.disk-lost", f"{self.disk_advice(name)}.", 1034, Severity.ERROR
-        if before and not trouble:
+        if before and not problem:
             return "quorum.disk-reached", f"{name} can use the quorum disk again.", 0, Severity.INFORMATION
         return None
 
@@ -48,22 +48,22 @@ class QuorumAccess:
         )
 
     def to_report(
-        self, config: Config, witness_trouble: str | None, now_ms: int
+        self, config: Config, witness_problem: str | None, now_ms: int
     ) -> ReportQuorumAccess | ReportNodeFault | None:
         """Return the update that reports a change, if one is due. Below functional level 2 it only records an event."""
         me = config.nodes.get(self._node)
-        trouble = ((self.disk_problem if config.quorum.on_disk else witness_trouble) or "")[:PROBLEM_LENGTH_MAX]
+        problem = ((self.disk_problem if config.quorum.on_disk else witness_problem) or "")[:PROBLEM_LENGTH_MAX]
         stored = config.level >= 2
-        if me is None or trouble == (me.quorum_trouble if stored else self._reported):
+        if me is None or problem == (me.quorum_trouble if stored else self._reported):
             return None
-        if trouble and now_ms < self._next_report_ms:
+        if problem and now_ms < self._next_report_ms:
             return None
-        self._reported = trouble
-        if trouble:
+        self._reported = problem
+        if problem:
             self._next_report_ms = now_ms + REPORT_PAUSE_MS
         if stored:
-            return ReportQuorumAccess(node=me.id, trouble=trouble)
+            return ReportQuorumAccess(node=me.id, trouble=problem)
         event = ReportNodeFault(
-            node=me.id, because=f"{me.name} cannot use {config.quorum_device_description}: {trouble}"
+            node=me.id, because=f"{me.name} cannot use {config.quorum_device_description}: {problem}"
         )
-        return event if trouble and allowed_at_level(config, event) else None
+        return event if problem and allowed_at_level(config, event) else None

@@ -54,14 +54,14 @@ class DiskOwnership:
                 if self._lease is not None:
                     self._yields_to = event.to
 
-    def record_heartbeat(self, heard: ReceivedHeartbeat) -> None:
+    def record_heartbeat(self, received: ReceivedHeartbeat) -> None:
         """Yield to a node with a lower number that keeps granting leases while this node owns the disk."""
-        sender = heard.heartbeat.sender
-        if self._lease is None or not heard.heartbeat.grants or sender > self._node:
+        sender = received.heartbeat.sender
+        if self._lease is None or not received.heartbeat.grants or sender > self._node:
             return
-        first_ms = self._rivals_from_ms.setdefault(sender, heard.received_ms)
+        first_ms = self._rivals_from_ms.setdefault(sender, received.received_ms)
         # The acknowledgement proves that this is not a delayed heartbeat from a former owner.
-        if heard.acknowledged_ms is not None and heard.acknowledged_ms >= first_ms + RIVAL_MS:
+        if received.acknowledged_ms is not None and received.acknowledged_ms >= first_ms + RIVAL_MS:
             self._yields_to, self.has_rival = sender, True
 
     def released(self, now_ms: int) -> None:

@@ -36,8 +36,10 @@ def _serving(config: Config, group: Group) -> Iterator[Resource]:
     node = config.node_name(group.owned).casefold()
     for each in config.resources_of(group.id):
         if each.type == TYPE_NAME and each.state is ResourceState.ONLINE and each.persistent_state:
-            wishes = {name.casefold(): wish for name, wish in parse_admin_states(_texts(each, "HostStates"))[0].items()}
-            if wishes.get(node, AdminState()).host is HostAdminState.STARTED:
+            admin_states = {
+                name.casefold(): state for name, state in parse_admin_states(_texts(each, "HostStates"))[0].items()
+            }
+            if admin_states.get(node, AdminState()).host is HostAdminState.STARTED:
                 yield each
 
 

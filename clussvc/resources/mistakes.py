@@ -42,8 +42,8 @@ def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | N
 
 def _of_resource(resource: Resource) -> Iterator[SettingProblem]:
     line = str(resource.private.get("CommandLine", ""))
-    if resource.type in _WITH_COMMAND_LINE and line and (why := command_line_problem(line)):
-        yield SettingProblem(name="CommandLine", reason=why)
+    if resource.type in _WITH_COMMAND_LINE and line and (reason := command_line_problem(line)):
+        yield SettingProblem(name="CommandLine", reason=reason)
     if resource.type == "Generic Service":
         try:
             shlex.split(str(resource.private.get("StartupParameters", "")))
@@ -53,8 +53,8 @@ def _of_resource(resource: Resource) -> Iterator[SettingProblem]:
             )
     for name, attribute in _MILLISECONDS.items():
         if 0 < (value := getattr(resource, attribute)) < SECONDS_MEANT_BELOW_MS:
-            why = f"it is in milliseconds; for {value} seconds write {value * 1_000}"
-            yield SettingProblem(name=name, reason=why, certain=False)
+            reason = f"it is in milliseconds; for {value} seconds write {value * 1_000}"
+            yield SettingProblem(name=name, reason=reason, certain=False)
 
 
 def _of_disk(config: Config, disk: Resource) -> Iterator[SettingProblem]:
@@ -65,9 +65,9 @@ def _of_disk(config: Config, disk: Resource) -> Iterator[SettingProblem]:
             continue
         owners = [config.nodes if each.possible_owners is None else each.possible_owners for each in (disk, other)]
         if set(owners[0]) & set(owners[1]):
-            why = f"disk {other.name!r} has the mount point {point} too, so no node can run both; choose another one"
+            reason = f"disk {other.name!r} has the mount point {point} too, so no node can run both; choose another one"
             yield SettingProblem(
-                name="MountPoint", reason=why, certain=disk.persistent_state and other.persistent_state
+                name="MountPoint", reason=reason, certain=disk.persistent_state and other.persistent_state
             )
 
 
@@ -79,5 +79,5 @@ def _mount_point(resource: Resource) -> str:
 def _of_group(group: Group) -> Iterator[SettingProblem]:
     given = (group.failback_window_start_h >= 0, group.failback_window_end_h >= 0)
     if given[0] != given[1]:
-        why = f"it has no effect until {_WINDOW[given[0]]} is set too"
-        yield SettingProblem(name=_WINDOW[given[1]], reason=why, certain=False)
+        reason = f"it has no effect until {_WINDOW[given[0]]} is set too"
+        yield SettingProblem(name=_WINDOW[given[1]], reason=reason, certain=False)

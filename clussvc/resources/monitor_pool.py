@@ -102,10 +102,10 @@ class MonitorPool:
         """Return the state to hand over in an in-place restart."""
         return SavedMonitors(states=tuple(self), ticket=self._ticket, isolated=frozenset(self.isolated))
 
-    def resume(self, kept: SavedMonitors) -> None:
+    def resume(self, saved: SavedMonitors) -> None:
         """Restore the state returned by :meth:`save`."""
-        self._monitors, self._ticket = {each.name: each for each in kept.states}, kept.ticket
-        self.isolated |= kept.isolated
+        self._monitors, self._ticket = {each.name: each for each in saved.states}, saved.ticket
+        self.isolated |= saved.isolated
 
     def __len__(self) -> int:
         return len(self._monitors)
@@ -147,7 +147,7 @@ class MonitorPool:
         self.new_ticket(monitor)
         return monitor
 
-    def handle_died(self, name: str, why: str, now_ms: int) -> None:
+    def handle_died(self, name: str, reason: str, now_ms: int) -> None:
         """Record a crash and schedule a restart: immediately at first, with a delay after repeated crashes."""
         monitor = self._monitors.get(name)
         if monitor is None:
@@ -158,7 +158,7 @@ class MonitorPool:
         monitor.owes = monitor.ask_again_ms = None
         monitor.opened.clear()
         monitor.undoing.clear()
-        monitor.died_because = why
+        monitor.died_because = reason
         monitor.deaths += 1
         monitor.start_at_ms = now_ms + (0 if monitor.deaths <= RESTARTS_AT_ONCE_MAX else RESTART_PAUSE_MS)
 

@@ -167,10 +167,10 @@ class MonitorSession:
         kept = {DEFAULT_MONITOR, *self._separate, *self._pool.isolated}
         idle = [m.name for m in self._pool if m.ready and not m.undoing and m.name not in kept]
         used = owned.monitors_in_use() if idle else set()
-        ended = [name for name in idle if name not in used]
-        for name in ended:
+        unused = [name for name in idle if name not in used]
+        for name in unused:
             self._pool.drop(name)
-        return [StopMonitor(monitor=name) for name in ended]
+        return [StopMonitor(monitor=name) for name in unused]
 
     # --- Reports from monitors ----------------------------------------------------------------------------------------
 
@@ -210,12 +210,12 @@ class MonitorSession:
         resources = config.resources if config is not None else {}
         culprit = resources.get(report.culprit) if report.culprit else None
         at_work = f" while {culprit.name!r} was running an entry point" if culprit is not None else ""
-        why = f"{describe_monitor(name, config)} exited: {report.why}{at_work}"
-        self._pool.handle_died(name, why, now_ms)
+        reason = f"{describe_monitor(name, config)} exited: {report.why}{at_work}"
+        self._pool.handle_died(name, reason, now_ms)
         harmful = [resources[each] for each in self._pool.isolate(name, report, now_ms) if each in resources]
         for resource in harmful:
             self._pool.ensure(resource.id, now_ms)
-        return MonitorCrash(reason=why, isolated=tuple(harmful))
+        return MonitorCrash(reason=reason, isolated=tuple(harmful))
 
     def expired_monitor(self, now_ms: int) -> str | None:
         """Return the name of a monitor whose lease was not extended in time, or None.
@@ -236,12 +236,12 @@ class MonitorSession:
 
     # --- Commands to monitors -----------------------------------------------------------------------------------------
 
-    def terminate_everything(self, why: str, *, only: str | None = None) -> list[CommandMonitor]:
+    def terminate_everything(self, reason: str, *, only: str | None = None) -> list[CommandMonitor]:
         """Return commands that terminate everything in all monitors, or in the one named ``only``."""
         targets = [monitor for monitor in self._pool if monitor.started and only in (None, monitor.name)]
         for monitor in targets:
             self._pool.new_ticket(monitor)
-        return [_terminate(monitor, why) for monitor in targets]
+        return [_terminate(monitor, reason) for monitor in targets]
 
     def retry_terminate(self, now_ms: int) -> list[CommandMonitor]:
         """Return commands that retry a failed termination in the monitors where the retry is due."""
@@ -304,10 +304,10 @@ class MonitorSession:
         """Route commands to their monitors. ``moved`` names resources that were moved to another group."""
         actions: list[CommandMonitor] = []
         for resource in moved:
-            home = self._pool.get(owned.monitor_of(resource))
-            if home is not None and resource in home.opened:
+            owner = self._pool.get(owned.monitor_of(resource))
+            if owner is not None and resource in owner.opened:
                 # The new group's epochs apply from now on. Without this, commands under them would look stale.
-                actions += _open(home, resource, owned)
+                actions += _open(owner, resource, owned)
         opening: dict[str, MonitorState] = {}
         for command in commands:
             monitor = self._pool.ensure(owned.monitor_of(command.resource), now_ms)
@@ -323,9 +323,9 @@ class MonitorSession:
         return actions
 
 
-def _terminate(monitor: MonitorState, why: str, *, piecemeal: bool = False) -> CommandMonitor:
+def _terminate(monitor: MonitorState, reason: str, *, piecemeal: bool = False) -> CommandMonitor:
     assert monitor.owes is not None
-    command = TerminateEverything(ticket=monitor.owes, why=why, piecemeal=piecemeal)
+    command = TerminateEverything(ticket=monitor.owes, why=reason, piecemeal=piecemeal)
     return CommandMonitor(monitor=monitor.name, command=command)
 
 

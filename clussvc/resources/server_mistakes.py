@@ -32,8 +32,8 @@ def server_mistakes(config: Config, resource: Resource) -> Iterator[SettingProbl
         for item in _items(resource, name):
             path = item.partition("=")[2].strip() if name == "FurtherShares" else item
             if _escapes_root(path):
-                why = f"{path!r} is outside the shared disk; give a path on the disk, or an absolute path"
-                yield SettingProblem(name=name, reason=why)
+                reason = f"{path!r} is outside the shared disk; give a path on the disk, or an absolute path"
+                yield SettingProblem(name=name, reason=reason)
     if resource.type == "DHCP Service":
         yield from _dhcp_range_conflicts(config, resource)
 
@@ -57,8 +57,8 @@ def _dhcp_range_conflicts(config: Config, resource: Resource) -> Iterator[Settin
         except ValueError:
             continue  # The type's own check reports it.
         if inside := [f"{address} ({user})" for address, user in sorted(used.items()) if low <= address <= high]:
-            why = f"the range {first}-{last} contains {', '.join(inside)}; leave the cluster's addresses out of it"
-            yield SettingProblem(name="Scopes", reason=why)
+            reason = f"the range {first}-{last} contains {', '.join(inside)}; leave the cluster's addresses out of it"
+            yield SettingProblem(name="Scopes", reason=reason)
 
 
 def _addresses_in_use(config: Config) -> Iterator[tuple[IPv4Address, str]]:

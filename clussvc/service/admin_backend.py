@@ -154,8 +154,8 @@ class AdminBackend:
     def make_admin_certificate(self, *, name: str, role: str) -> Mapping[str, str]:
         """Issue a certificate for a remote administrator."""
         with self._parts.keys.lock:
-            made = self._parts.issuer.administrator(name=name, role=role)
-            return {**made, "ca": made["ca"] + self._parts.keys.read().files["other.pem"].decode()}
+            issued = self._parts.issuer.administrator(name=name, role=role)
+            return {**issued, "ca": issued["ca"] + self._parts.keys.read().files["other.pem"].decode()}
 
     def renew_admin_certificate(self, certificate: str) -> Mapping[str, str]:
         """Issue the successor of an administrator's certificate."""
@@ -229,9 +229,9 @@ class AdminBackend:
         with self._runtime.secrets.hidden_from_errors():
             self._parts.fencing.use(device, action, self.config().node_name(device.node), timeout_ms=timeout_ms)
 
-    def fence_level(self, devices: Sequence[FenceDevice], why: str) -> None:
+    def fence_level(self, devices: Sequence[FenceDevice], reason: str) -> None:
         """Fence a node with all devices of one fencing level."""
-        self._parts.fencing.switch_level_off(devices, self.config().node_name(devices[0].node), why)
+        self._parts.fencing.switch_level_off(devices, self.config().node_name(devices[0].node), reason)
 
     # --- Diagnostics --------------------------------------------------------------------------------------------------
 
@@ -279,7 +279,7 @@ class AdminBackend:
             **{f"heartbeats_{name}": count for name, count in parts.heartbeats.statistics().items()},
             **{f"streams_{name}": count for name, count in streams.counts.items()},
             "streams_connected_to": ",".join(map(str, streams.connected)),
-            **{f"streams_trouble_node_{node}": why for node, why in streams.last_errors.items()},
+            **{f"streams_trouble_node_{node}": reason for node, reason in streams.last_errors.items()},
             "log_applied_index": parts.logs.applied_index,
             "quorum_trouble": self._runtime.secrets.redactor.redact(parts.logs.problem),
             "default_monitor": str(parts.monitors.pid(DEFAULT_MONITOR) or ""),

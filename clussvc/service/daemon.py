@@ -217,7 +217,7 @@ class ClusterService(Runtime):
         self._types = TypeRegistrar(node, installed=self._inspector.installed, config=self.config, execute=self.execute)
         self._readiness = ReadinessChecker(
             node,
-            ready=lambda asked: self.secrets.redactor.redact_nested(self._background_inspector.ready(asked)),
+            ready=lambda query: self.secrets.redactor.redact_nested(self._background_inspector.ready(query)),
             config=self.config,
             execute=self.execute,
         )
@@ -348,10 +348,10 @@ class ClusterService(Runtime):
                 is_evicted=self._has_evicted,
                 on_unknown=self._handle_unknown_caller,
                 on_evicted=lambda node: self._handle_eviction(f"node {node}"),
-                on_addresses=lambda node, said: handle_announcement(
-                    self._core.config, NodeId(node), said, self._inbox.put
+                on_addresses=lambda node, announcement: handle_announcement(
+                    self._core.config, NodeId(node), announcement, self._inbox.put
                 ),
-                on_query=lambda asked: self._queries.answer(asked),
+                on_query=lambda query: self._queries.answer(query),
             ),
         )
         self._announcer = AddressAnnouncer(
@@ -543,11 +543,13 @@ class ClusterService(Runtime):
         if not self._hot_restart.wanted:
             return
         with self._monitors.paused() as monitors:
-            estate = self._core.restart_state(self._clock.now_ms())
-            self._hot_restart.wait_reason = estate if isinstance(estate, str) else "its resource monitors are busy"
-            if isinstance(estate, str) or not self._inbox.is_empty:
+            restart_state = self._core.restart_state(self._clock.now_ms())
+            self._hot_restart.wait_reason = (
+                restart_state if isinstance(restart_state, str) else "its resource monitors are busy"
+            )
+            if isinstance(restart_state, str) or not self._inbox.is_empty:
                 return
-            if set(monitors) != {each.name for each in estate.monitors.states}:
+            if set(monitors) != {each.name for each in restart_state.monitors.states}:
                 return
             log.info("service.restarts")
             self._writer.close()
@@ -555,7 +557,9 @@ class ClusterService(Runtime):
             sent, release = self._native.statistics()["composed"], self._hot_restart.monitors_release
             try:
                 hand_over(
-                    Handover(boot=self._boot, heartbeats=sent, estate=estate, ties=monitors, monitors_release=release)
+                    Handover(
+                        boot=self._boot, heartbeats=sent, estate=restart_state, ties=monitors, monitors_release=release
+                    )
                 )
             except (OSError, ClusterError) as error:
                 self.die(f"the installed program cannot take over: {error}")
@@ -587,8 +591,8 @@ class ClusterService(Runtime):
     # --- Network ------------------------------------------------------------------------------------------------------
 
     def _receive_heartbeats(self) -> tuple[ReceivedHeartbeat, ...]:
-        heard = self._heartbeats.take()
-        for each in heard:
+        received = self._heartbeats.take()
+        for each in received:
             self._round_trips.record(each)
             applied = self._peer_progress.record(each.heartbeat, each.received_ms)
             if applied:
@@ -601,7 +605,7 @@ class ClusterService(Runtime):
                 )
                 if boot:
                     self._handle_reverted(each.heartbeat.sender, boot)
-        return heard
+        return received
 
     def _handle_reverted(self, by: NodeId, boot: int) -> None:
         """Stop the service because this node was reverted: a peer has seen later heartbeats and rejects the current
@@ -653,15 +657,15 @@ class ClusterService(Runtime):
         connected = self._streams.statistics().connected
         return {node: where for node, where in self._peer_addresses.items() if int(node) in connected}
 
-    def _handle_interfaces(self, seen: InterfacesChanged) -> None:
-        self._inbox.put(seen)
-        troubled = {place for place, link in seen.links.items() if link.problem}
+    def _handle_interfaces(self, event: InterfacesChanged) -> None:
+        self._inbox.put(event)
+        troubled = {position for position, link in event.links.items() if link.problem}
         self._streams.avoid(
             {
                 int(node): frozenset(
                     address
-                    for place, address in enumerate(where)
-                    if place in troubled or (node, place) not in seen.reachable
+                    for position, address in enumerate(where)
+                    if position in troubled or (node, position) not in event.reachable
                 )
                 for node, where in self._peer_addresses.items()
             }
@@ -722,7 +726,7 @@ class ClusterService(Runtime):
                 *("--parallel-starts", str(self._node_config.parallel_starts)),
                 *("--key-file", str(self._node_config.keys / "heartbeat.key")),
                 *("--release-budget", str(self._timing.release_budget_ms)),
-                *(word for means in self._node_config.self_fence for word in ("--self-fence", means)),
+                *(arg for means in self._node_config.self_fence for arg in ("--self-fence", means)),
             ),
             monitor_directory(self._node_config.run, name),
             lambda report: self._handle_monitor_report(name, report),
@@ -762,11 +766,11 @@ class ClusterService(Runtime):
         self._monitors.update_config(event.config)
         self._metrics.on_config(event.config)
         self._console.update_config(event.config)
-        made = event.proposal.update if isinstance(event, Committed) and event.refusal is None else None
-        self._console.sessions.on_config(event.config, made)
+        update = event.proposal.update if isinstance(event, Committed) and event.refusal is None else None
+        self._console.sessions.on_config(event.config, update)
         self._audit.update_config(event.config)
-        if isinstance(made, AddJoinToken) and self._view.phase is NodePhase.MEMBER:
-            self._join_handler.track_token(made)
+        if isinstance(update, AddJoinToken) and self._view.phase is NodePhase.MEMBER:
+            self._join_handler.track_token(update)
         if NodeId(self._node_config.node_id) in event.config.evicted:
             self._handle_eviction("the log")
 
@@ -780,9 +784,11 @@ class ClusterService(Runtime):
             return
         if not was_reverted_to_single_node(config, caller=node, highest_known=self._highest_known):
             return
-        why = f"this machine was reverted to a time before node {node} joined the cluster {self._node_config.cluster}"
-        self._rollback.mark_outdated(why)
-        self.die(why)
+        reason = (
+            f"this machine was reverted to a time before node {node} joined the cluster {self._node_config.cluster}"
+        )
+        self._rollback.mark_outdated(reason)
+        self.die(reason)
 
     def _handle_eviction(self, source: str) -> None:
         """Stop the service because this node was evicted. May be called from any thread."""
@@ -847,17 +853,17 @@ class ClusterService(Runtime):
         self._balancers.use_secrets(secret, other)
         self._keys_in_use = ring
 
-    def _warn_of_certificate(self, trouble: str) -> None:
-        log.warning("certificate.ends", because=trouble)
+    def _warn_of_certificate(self, problem: str) -> None:
+        log.warning("certificate.ends", because=problem)
         config = self._core.config
         if config is not None and config.level >= 1 and self._view.holds_quorum:
             node = self._view.node
-            self.execute(ReportNodeFault(node=node, because=f"On {config.node_name(node)} {trouble}"))
+            self.execute(ReportNodeFault(node=node, because=f"On {config.node_name(node)} {problem}"))
 
-    def _report_problem(self, trouble: str) -> None:
+    def _report_problem(self, problem: str) -> None:
         """Add a warning about this node to the event history, if the node has quorum and the level allows it."""
         node = self.node_id()
-        self.execute(ReportNodeFault(node=node, because=f"On {self.config().node_name(node)} {trouble}"))
+        self.execute(ReportNodeFault(node=node, because=f"On {self.config().node_name(node)} {problem}"))
 
     # --- Warnings -----------------------------------------------------------------------------------------------------
 
@@ -883,13 +889,13 @@ class ClusterService(Runtime):
             "is assigned"
             for address in self._interfaces.missing
         ]
-        troubles = (
+        problems = (
             self._logs.problem if self._rollback.reverted_reason else "",
             self._announcer.problem,
             self._metrics.problem,
         )
         missing += self._notifier.problems(self._core.config) if self._core.config is not None else ()
-        now = (*troubles, self._keys.problem, self._hot_restart.problem, self._file_changed, *missing)
+        now = (*problems, self._keys.problem, self._hot_restart.problem, self._file_changed, *missing)
         return (*self._shortcomings, *(each for each in now if each and each not in self._shortcomings))
 
 
@@ -910,7 +916,7 @@ def _first_peers(bootstrap: Bootstrap, config: Config | None, own: int) -> dict[
 
 def _in_use(where: tuple[tuple[str, int], ...], internal: tuple[int, ...] | None) -> tuple[tuple[str, int], ...]:
     """Return the addresses of a peer for TCP streams, best first. If none is on an internal network, all are used."""
-    wanted = tuple(where[place] for place in internal or () if place < len(where))
+    wanted = tuple(where[position] for position in internal or () if position < len(where))
     return wanted or where
 
 

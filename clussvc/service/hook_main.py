@@ -101,7 +101,7 @@ def _mail(server: str, to: str, subject: str, text: str) -> None:
     with smtplib.SMTP(*mail_relay(server), local_hostname=host) as relay:
         refused = relay.send_message(mail, to_addrs=recipients)
     if refused:
-        answers = (f"{who} ({code} {why.decode(errors='replace')})" for who, (code, why) in refused.items())
+        answers = (f"{who} ({code} {reason.decode(errors='replace')})" for who, (code, reason) in refused.items())
         raise PartlyDelivered(f"the mail relay refused {', '.join(answers)}")
 
 

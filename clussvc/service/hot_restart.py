@@ -102,8 +102,8 @@ class HotRestart:
         }
 
     def _obstacle(self) -> str:
-        if why := unsupported_reason(self._access.config()) or self._objection():
-            return why
+        if reason := unsupported_reason(self._access.config()) or self._objection():
+            return reason
         if any(
             one.kind == "watchdog" and one.timeout_s < WATCHDOG_S_MIN
             for one in parse_methods(self._node_config.self_fence)

@@ -124,9 +124,9 @@ class LogStorage:
         crash before that, the node finds the change again in the previous log.
         """
         file, quorum = self._node_config, action.quorum
-        folder = file.log_directory(quorum.generation)
-        shutil.rmtree(folder, ignore_errors=True)
-        folder.mkdir(mode=0o700)
+        directory = file.log_directory(quorum.generation)
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.mkdir(mode=0o700)
         snapshot = (
             decode_snapshot(action.initial_snapshot, cluster_id=file.cluster_id, source="from another node")
             if action.initial_snapshot
@@ -138,11 +138,11 @@ class LogStorage:
             )
         )
         if quorum.on_disk:
-            DiskStorage().replace(folder / INITIAL_SNAPSHOT_NAME, encode_snapshot(snapshot))
+            DiskStorage().replace(directory / INITIAL_SNAPSHOT_NAME, encode_snapshot(snapshot))
             engine = self._open_disk_log(quorum, (action.index, action.config))
         else:
-            members, begun = store_initial_snapshot(folder, DiskStorage(), snapshot, node_id=file.node_id)
-            engine = self._open_raft(quorum, members, first_boot=True, joining=not begun, begun=begun)
+            members, initialized = store_initial_snapshot(directory, DiskStorage(), snapshot, node_id=file.node_id)
+            engine = self._open_raft(quorum, members, first_boot=True, joining=not initialized, initialized=initialized)
         with self._bootstrap_lock:
             self._save_bootstrap(replace(self._bootstrap, quorum=quorum, log_made=True))
         return engine
@@ -174,16 +174,16 @@ class LogStorage:
         *,
         first_boot: bool,
         joining: bool,
-        begun: bool = False,
+        initialized: bool = False,
         applied: int = 0,
     ) -> LogEngine:
         file, context, timing, generation = self._node_config, self._context, self._context.timing(), quorum.generation
         settings = RaftSettings(heartbeat_ms=timing.raft_heartbeat_ms, election_timeout_ms=timing.raft_election_ms)
-        folder = file.log_directory(generation)
-        folder.mkdir(mode=0o700, exist_ok=True)
+        directory = file.log_directory(generation)
+        directory.mkdir(mode=0o700, exist_ok=True)
 
-        def leader_changed(leader: int | None, leads: bool, members: frozenset[int]) -> None:
-            self._leader_changed(generation, leader, leads, members)
+        def leader_changed(leader: int | None, is_leader: bool, members: frozenset[int]) -> None:
+            self._leader_changed(generation, leader, is_leader, members)
 
         def keep_past(reached: tuple[int, int, int], has_forgotten: bool) -> None:
             rollback.record_position((generation, *reached))
@@ -197,10 +197,10 @@ class LogStorage:
             node_id=file.node_id,
             cluster_id=file.cluster_id,
             members=members,
-            directory=folder,
+            directory=directory,
             first_boot=first_boot,
             joining=joining,
-            begun=begun,
+            initialized=initialized,
             prior=PriorProgress(applied=applied, reverted=bool(rollback.reverted_reason)),
             on_progress=keep_past,
             state_machine=ReplicatedState(
@@ -209,7 +209,7 @@ class LogStorage:
             settings=settings,
             send=lambda node, frame: context.send(generation, FrameKind.RAFT, node, frame),
             on_fatal=context.failed,
-            on_leader_changed=lambda leader, leads: leader_changed(leader, leads, raft.members),
+            on_leader_changed=lambda leader, is_leader: leader_changed(leader, is_leader, raft.members),
         )
         if rollback.detect_rollback((generation, *raft.reached)):
             raft.mark_reverted()
@@ -229,7 +229,9 @@ class LogStorage:
             index=index,
             send=lambda node, frame: context.send(generation, FrameKind.DISK_LOG, node, frame),
             notify=lambda event: context.notify(FromLog(generation=generation, event=event)),
-            on_leader_changed=lambda leader, leads: self._leader_changed(generation, leader, leads, frozenset()),
+            on_leader_changed=lambda leader, is_leader: self._leader_changed(
+                generation, leader, is_leader, frozenset()
+            ),
             on_fatal=context.failed,
             reset_log=reset_log,
             service_started_ms=self._started_ms,
@@ -237,7 +239,7 @@ class LogStorage:
         )
         return DiskEngine(disk, quorum, timing)
 
-    def _leader_changed(self, generation: int, leader: int | None, leads: bool, members: frozenset[int]) -> None:
+    def _leader_changed(self, generation: int, leader: int | None, is_leader: bool, members: frozenset[int]) -> None:
         taking_part = frozenset(map(NodeId, members))
-        event = LeadershipChanged(leader=NodeId(leader) if leader else None, is_leader=leads, members=taking_part)
+        event = LeadershipChanged(leader=NodeId(leader) if leader else None, is_leader=is_leader, members=taking_part)
         self._context.notify(FromLog(generation=generation, event=event))

@@ -55,20 +55,20 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command. Exit codes: 0 success or clean stop, 1 a reported error, 2 bad arguments, 70 a broken
     invariant.
     """
-    words = list(sys.argv[1:] if arguments is None else arguments)
-    if words[:1] == ["demo"]:
-        return _demonstrate(words[1:])
+    args = list(sys.argv[1:] if arguments is None else arguments)
+    if args[:1] == ["demo"]:
+        return _demonstrate(args[1:])
     options = None
     try:
-        options = _parser().parse_args(expand_flags(words) if words[:1] == ["run"] else words)
+        options = _parser().parse_args(expand_flags(args) if args[:1] == ["run"] else args)
         if arguments is None:
             _speed_up_imports()
         status = int(options.run(options))
-        _log_setup(options, words, "done")
+        _log_setup(options, args, "done")
         return status
     except ClusterError as error:
         print(f"clussvc: {error}", file=sys.stderr)
-        _log_setup(options, words, f"failed: {error}")
+        _log_setup(options, args, f"failed: {error}")
         if options is not None and options.run is _run and is_transient(error):
             # Keep the service manager from exhausting its restart attempts within seconds.
             print("clussvc: this error may be temporary; start the service again", file=sys.stderr, flush=True)
@@ -76,15 +76,15 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return 1
 
 
-def _log_setup(options: argparse.Namespace | None, words: list[str], outcome: str) -> None:
+def _log_setup(options: argparse.Namespace | None, args: list[str], outcome: str) -> None:
     if options is not None and options.run in (_create, _join, _recover, _force_cleanup):
         token = getattr(options, "token", None)
-        log_setup(options.config, ["TOKEN" if word == token else word for word in words], outcome)
+        log_setup(options.config, ["TOKEN" if arg == token else arg for arg in args], outcome)
 
 
-def _demonstrate(words: list[str]) -> int:
+def _demonstrate(args: list[str]) -> int:
     """Replace this process by the demo, which is a user interface and therefore is not imported by the service."""
-    os.execv(sys.executable, [sys.executable, "-m", "cluster_cli.lab.demo_main", *words])  # noqa: S606
+    os.execv(sys.executable, [sys.executable, "-m", "cluster_cli.lab.demo_main", *args])  # noqa: S606
 
 
 def is_transient(error: BaseException) -> bool:
@@ -259,8 +259,8 @@ def _run(options: argparse.Namespace) -> int:
     members = read_bootstrap(file).members
     if file.node_id not in members:
         known = ", ".join(f"{number} ({member[0]})" for number, member in sorted(members.items()))
-        why = f"node_id is {file.node_id}, but this machine was set up as one of the nodes {known}"
-        raise ClusterError("node-file-bad", f"{options.config}: {why}")
+        reason = f"node_id is {file.node_id}, but this machine was set up as one of the nodes {known}"
+        raise ClusterError("node-file-bad", f"{options.config}: {reason}")
     level = "debug" if options.debug else LEVELS.get(options.loglevel, options.loglevel)
     flags = _start_flags(options)
     threading.excepthook = _die_with_thread
@@ -273,8 +273,8 @@ def _run(options: argparse.Namespace) -> int:
             import structlog
 
             log = structlog.get_logger()
-            for why in flags.without_effect:
-                log.info("service.switch", because=why)
+            for reason in flags.without_effect:
+                log.info("service.switch", because=reason)
             handover = take_over()
             ended = 0 if handover else kill_orphaned_monitors(file.run)
             if ended:
@@ -287,7 +287,7 @@ def _run(options: argparse.Namespace) -> int:
                     where = error.filename or file.data
                     raise ClusterError("write-failed", f"cannot use {where}: {error.strerror}") from error
                 node.config_path = options.config
-                why = node.serve()
+                reason = node.serve()
             except ClusterError as error:
                 log.critical("service.refused", because=error.message, code=error.code)
                 raise
@@ -295,7 +295,7 @@ def _run(options: argparse.Namespace) -> int:
                 # The main loop hit a broken invariant. Whatever could be stopped cleanly has been stopped.
                 log.critical("service.dies", because="the loop ended with an exception", exc_info=True)
                 return BROKEN_INVARIANT
-            log.info("service.stopped", because=node.evicted_because or why)
+            log.info("service.stopped", because=node.evicted_because or reason)
         finally:
             events.close()
     if node.evicted_because:
@@ -404,8 +404,8 @@ def _recover(options: argparse.Namespace) -> int:
         raise ClusterError(
             "bad-backup", f"{options.file} is a backup of the cluster {backup.config.name}; nothing was changed"
         )
-    places = {"data": options.data.resolve(), "socket": options.socket.resolve()}
-    file = recover(options.config, backup, **places, self_fence=tuple(options.self_fence))
+    paths = {"data": options.data.resolve(), "socket": options.socket.resolve()}
+    file = recover(options.config, backup, **paths, self_fence=tuple(options.self_fence))
     print(f"This is {file.node} of {file.cluster} as of {format_time(backup.at_ms)}, with all groups offline. Next:")
     print(f"  1. Check self_fence in {options.config}, make sure that no other node is running, and start the service.")
     print("  2. Evict the other nodes (cluster node NAME /evict), and add them again under their names.")
@@ -434,7 +434,7 @@ def _run_resource_test(options: argparse.Namespace) -> int:
 
     from clussvc.service.resource_types.resource_tester import run_resource_test
 
-    given = dict(word.partition("=")[::2] for word in options.given)
+    given = dict(arg.partition("=")[::2] for arg in options.given)
     outcome = run_resource_test(options.type, options.first, given)
     print(json.dumps({"good": outcome.good, **asdict(outcome)}))
     return 0

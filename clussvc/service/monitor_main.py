@@ -68,13 +68,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if options.lease_fd is not None:
         shared_lease = SharedLease(options.lease_fd)
         os.close(options.lease_fd)
-    run_folder: Path = options.run_folder.resolve()
-    run_folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    run_directory: Path = options.run_folder.resolve()
+    run_directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     catalogue = TypeCatalogue()
     with socket.socket(fileno=options.fd) as connection:
         monitor = ResourceMonitor(
             connection,
-            run_folder,
+            run_directory,
             catalogue,
             shared_lease=shared_lease,
             starts_at_once=options.parallel_starts,
@@ -84,8 +84,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
         try:
             status = monitor.run()
             if status == 0 and monitor.service_died and not monitor.seems_to_serve():
-                mark_clean(run_folder.parent, run_folder.name)
-                send_will(run_folder.parent, service)
+                mark_clean(run_directory.parent, run_directory.name)
+                send_will(run_directory.parent, service)
         except BaseException:  # noqa: BLE001 -- the process ends right below
             traceback.print_exc()
             monitor.terminate_after_crash()
@@ -113,8 +113,8 @@ def _make_self_fence(
     if not means:
         return None
 
-    def fence(why: str) -> None:
-        print(f"the resource monitor fences this machine: {why}", file=sys.stderr, flush=True)
+    def fence(reason: str) -> None:
+        print(f"the resource monitor fences this machine: {reason}", file=sys.stderr, flush=True)
         fence_self(
             means, expire_watchdog=lambda: None, report=lambda one, what: print(f"{one}: {what}", file=sys.stderr)
         )

@@ -192,7 +192,7 @@ class QuorumTypeServer:
 
     def _arbitrate(self, request: Arbitrate) -> int:
         self._release()
-        made = self._instance_for(request)
+        instance = self._instance_for(request)
         self._run += 1
         self._lost = ""
         run = self._run
@@ -204,7 +204,7 @@ class QuorumTypeServer:
                 self._send(Lost(self._lost))
 
         try:
-            self._storage = made.arbitrate(lost)
+            self._storage = instance.arbitrate(lost)
             return int(self._storage.size_bytes)
         except BaseException:
             self._release()

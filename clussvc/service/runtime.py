@@ -228,7 +228,7 @@ class HistoryWriter:
                 (index, config), entries = self._pending, list(self._entries)
                 self._pending = None
                 self._entries.clear()
-            begun_s = time.thread_time()
+            started_s = time.thread_time()
             try:
                 self._save(index, config, [*map(self._redact, entries)])
             except Exception as error:  # noqa: BLE001 -- whatever it is, the node must not go on without its store
@@ -238,7 +238,7 @@ class HistoryWriter:
                 if entries:
                     self._last_cursor = max(self._last_cursor, entries[-1].cursor)
                 self._changed.notify_all()
-                gap_s = min(max(SAVE_GAP_S, 4 * (time.thread_time() - begun_s)), SAVE_GAP_S_MAX)
+                gap_s = min(max(SAVE_GAP_S, 4 * (time.thread_time() - started_s)), SAVE_GAP_S_MAX)
                 self._changed.wait_for(lambda: self._closing, gap_s)
 
     def _wait_while_yielding(self) -> None:
@@ -314,10 +314,10 @@ class Runtime:
             for event in coalesce_reports(events):
                 if not self._stopped.is_set():
                     # New heartbeats decide whether the lease is still valid, so they come before every other event.
-                    heard = self._take_heartbeats()
-                    if heard:
-                        self._turn(HeartbeatsReceived(heartbeats=heard))
-                    if not (heard and isinstance(event, Tick)):
+                    received = self._take_heartbeats()
+                    if received:
+                        self._turn(HeartbeatsReceived(heartbeats=received))
+                    if not (received and isinstance(event, Tick)):
                         self._turn(event)
             if not self._unlogged:
                 self._between_turns()
@@ -333,8 +333,8 @@ class Runtime:
         """Hook that is called when all actions of the core have been performed."""
 
     def _turn(self, event: Event) -> None:
-        index, begun_ms = self._core.index, self._clock.now_ms()
-        actions = self._core.handle(event, now_ms=begun_ms, wall_ms=self._clock.wall_ms())
+        index, started_ms = self._core.index, self._clock.now_ms()
+        actions = self._core.handle(event, now_ms=started_ms, wall_ms=self._clock.wall_ms())
         # Update the view first, so that threads woken by a new index find it there.
         viewed_ms = self._clock.now_ms()
         self._view = self._core.view(viewed_ms)
@@ -348,7 +348,7 @@ class Runtime:
         self._tracing.trace_turn(self._core.config, event, actions)
         for action in actions:
             self._handlers[type(action)](action)
-        if self._clock.now_ms() - begun_ms >= SLOW_TURN_MS:
+        if self._clock.now_ms() - started_ms >= SLOW_TURN_MS:
             self._writer.yield_to_core()
 
     def _log_some(self, most: int) -> None:
@@ -384,9 +384,9 @@ class Runtime:
         with self._applied:
             self._applied.notify_all()
 
-    def die(self, why: str) -> None:
+    def die(self, reason: str) -> None:
         """Exit immediately because the state can no longer be trusted. The monitors terminate the resources."""
-        log.critical("service.dies", because=why)
+        log.critical("service.dies", because=reason)
         os._exit(BROKEN_INVARIANT)
 
     # --- Access from other threads ------------------------------------------------------------------------------------
@@ -395,9 +395,11 @@ class Runtime:
         """Return the configuration at the latest index applied on this node."""
         config = self._core.config
         if config is None:
-            why = f": {self._view.note}" if self._view.note else ""
+            reason = f": {self._view.note}" if self._view.note else ""
             raise ClusterError(
-                "no-configuration", f"this node has not received the cluster's configuration yet{why}", retryable=True
+                "no-configuration",
+                f"this node has not received the cluster's configuration yet{reason}",
+                retryable=True,
             )
         return config
 

@@ -52,8 +52,8 @@ def _unwrap(thing: Any, config: Config) -> tuple[list[str], dict[str, object]]:
         for name, known in named.items():
             if (key := getattr(thing, name, None)) in known:
                 fields[name] = f"{known[key].name} ({key})"
-        if heard := getattr(thing, "heartbeats", None) if kinds[-1] == "HeartbeatsReceived" else None:
-            fields["of"] = ",".join(config.node_name(each.heartbeat.sender) for each in heard)
+        if received := getattr(thing, "heartbeats", None) if kinds[-1] == "HeartbeatsReceived" else None:
+            fields["of"] = ",".join(config.node_name(each.heartbeat.sender) for each in received)
         several = getattr(thing, "reports", ())
         thing = several[0] if several else next((getattr(thing, one) for one in WITHIN if hasattr(thing, one)), None)
     return kinds, fields

@@ -34,8 +34,8 @@ BACKGROUND_NICE: Final = 5
 def answer(question: dict[str, Any]) -> dict[str, Any]:
     """Answer one request from the service."""
     if question["ask"] == "declarations":
-        declared, troubles = package_declarations()
-        return {"declared": [codec.to_plain(each) for each in declared], "troubles": dict(troubles)}
+        declared, problems = package_declarations()
+        return {"declared": [codec.to_plain(each) for each in declared], "troubles": dict(problems)}
     if question["ask"] == "ready":
         return {"problems": _unready(question["resources"], question["limit_s"])}
     if question["ask"] == "probe":

@@ -251,8 +251,8 @@ def _terminate_leftovers(directory: Path) -> str:
             match reports.get(timeout=max(deadline_s - time.monotonic(), 0)):
                 case EverythingTerminated(left=left):
                     return f"the leftovers of {', '.join(left)} cannot be terminated" if left else ""
-                case MonitorDied(why=why):
-                    return why
+                case MonitorDied(why=reason):
+                    return reason
     except queue.Empty:
         return f"they were not terminated within {TERMINATE_S:g} s"
     except ClusterError as error:

@@ -27,11 +27,11 @@ def call_extensions(config_path: Path, moment: str, cluster: str, node: str) -> 
     for program in sorted(config_path.absolute().with_name("extensions").glob("[!.]*")):
         if not program.is_file() or not os.access(program, os.X_OK) or program.name.endswith(IGNORED_SUFFIXES):
             continue
-        why = _permission_problem(program) or _failure([str(program), moment, cluster, node])
-        if why and moment == "check":
-            raise ClusterError("vetoed", f"{program} does not let {node} become a node: {why}. Nothing was done")
-        if why:
-            print(f"clussvc: {program} {moment}: {why}", file=sys.stderr)
+        reason = _permission_problem(program) or _failure([str(program), moment, cluster, node])
+        if reason and moment == "check":
+            raise ClusterError("vetoed", f"{program} does not let {node} become a node: {reason}. Nothing was done")
+        if reason:
+            print(f"clussvc: {program} {moment}: {reason}", file=sys.stderr)
 
 
 def _permission_problem(program: Path) -> str:

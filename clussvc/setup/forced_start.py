@@ -168,15 +168,15 @@ def discard_overruled_log(file: NodeConfig, bootstrap: Bootstrap) -> Bootstrap:
     mark = file.data / OVERRULED_NAME
     if not mark.exists():
         return bootstrap
-    why = mark.read_text(errors="replace")
+    reason = mark.read_text(errors="replace")
     lost = file.data / LOST_NAME
-    log_folder = file.log_directory(bootstrap.quorum.generation)
-    if bootstrap.log_made and log_folder.exists():
+    log_directory = file.log_directory(bootstrap.quorum.generation)
+    if bootstrap.log_made and log_directory.exists():
         shutil.rmtree(lost, ignore_errors=True)
     lost.mkdir(mode=0o700, exist_ok=True)
     if bootstrap.quorum.replicated:
-        RollbackDetector(file).mark_reverted(f"its log was discarded in favour of the other nodes' log ({why})")
-    for path in (log_folder, *file.data.glob(f"{file.database.name}*")):
+        RollbackDetector(file).mark_reverted(f"its log was discarded in favour of the other nodes' log ({reason})")
+    for path in (log_directory, *file.data.glob(f"{file.database.name}*")):
         if path.exists():
             path.rename(lost / path.name)
     fresh = replace(bootstrap, log_made=False, joining=True, found=None)
@@ -187,7 +187,7 @@ def discard_overruled_log(file: NodeConfig, bootstrap: Bootstrap) -> Bootstrap:
         cause = "the other nodes have continued with a different history"
     log.critical(
         "log.overruled",
-        because=f"acknowledged changes are lost, because {cause} ({why}); this node follows them, and its former "
+        because=f"acknowledged changes are lost, because {cause} ({reason}); this node follows them, and its former "
         f"state is in {lost}",
     )
     return fresh
@@ -321,7 +321,12 @@ class ForceQuorumNegotiation:
         own, bootstrap, log_at_s, send_at_s = self._forcing.own, self._bootstrap, 0.0, 0.0
         while True:
             with self._lock:
-                chosen, later, snapshot, begun = self._forcing.chosen, self._later, self._snapshot, dict(self._started)
+                chosen, later, snapshot, started = (
+                    self._forcing.chosen,
+                    self._later,
+                    self._snapshot,
+                    dict(self._started),
+                )
             if snapshot is None and later:
                 log.warning("quorum.forced", because="a listed node already takes part in the new log")
                 return bootstrap
@@ -336,7 +341,7 @@ class ForceQuorumNegotiation:
             message = codec.encode_value(ForceQuorumMessage(offer=own, begun=generation), max_bytes=MESSAGE_BYTES_MAX)
             for node in self._others:
                 streams.send(int(node.id), FrameKind.FORCE, message)
-            missing = [node for node in self._others if begun.get(node.id, 0) != generation]
+            missing = [node for node in self._others if started.get(node.id, 0) != generation]
             if snapshot is not None and (chosen != own.node or not missing):
                 # Give the last message time to leave.
                 self._wait(OFFER_INTERVAL_S)
@@ -371,13 +376,13 @@ class ForceQuorumNegotiation:
         except ClusterError as error:
             log.warning("quorum.malformed", node=sender, because=error.message)
 
-    def _handle_message(self, sender: NodeId, word: ForceQuorumMessage | StateChunk) -> None:
-        if isinstance(word, ForceQuorumMessage):
-            if word.offer.node == sender:
-                self._forcing.record(word.offer)
-                self._started[sender] = word.begun
+    def _handle_message(self, sender: NodeId, message: ForceQuorumMessage | StateChunk) -> None:
+        if isinstance(message, ForceQuorumMessage):
+            if message.offer.node == sender:
+                self._forcing.record(message.offer)
+                self._started[sender] = message.begun
             return
-        whole = self._reader.add(sender, word)
+        whole = self._reader.add(sender, message)
         if whole is not None and self._snapshot is None and sender == self._forcing.chosen:
             self._snapshot = decode_snapshot(
                 whole, cluster_id=self._node_config.cluster_id, source=f"from node {sender}"

@@ -34,11 +34,11 @@ class JoinHandler:
         self._expiry_ms: dict[str, int] = {}
         """Expiry, on this node's boot-time clock, of the tokens whose creation it has seen."""
 
-    def track_token(self, made: AddJoinToken) -> None:
+    def track_token(self, update: AddJoinToken) -> None:
         """Record that a token was created just now, so that its validity does not depend on synchronised clocks."""
         known = self._access.config().tokens
         self._expiry_ms = {token: end_ms for token, end_ms in self._expiry_ms.items() if token in known}
-        self._expiry_ms[made.token] = self._clock.now_ms() + made.expires_ms - made.at_ms
+        self._expiry_ms[update.token] = self._clock.now_ms() + update.expires_ms - update.at_ms
 
     def _date_ms(self, token: str) -> int:
         """Estimate the wall time on the node that created the token."""

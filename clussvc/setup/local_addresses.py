@@ -37,9 +37,9 @@ def check_local_addresses(
             address = ipaddress.ip_address(text.strip())
         except ValueError:
             raise _refused(f"{text[:80]!r} is not an IP address", contacts) from None
-        why = _address_problem(address, contacts, on_loopback=on_loopback)
-        if why:
-            raise _refused(f"{address} {why}", contacts)
+        reason = _address_problem(address, contacts, on_loopback=on_loopback)
+        if reason:
+            raise _refused(f"{address} {reason}", contacts)
         if address in found:
             raise _refused(f"{address} is given twice; one address for each network is enough", contacts)
         found.append(address)
@@ -73,14 +73,14 @@ def _address_problem(address: Address, contacts: Sequence[str], *, on_loopback: 
     return ""
 
 
-def _refused(why: str, contacts: Sequence[str]) -> ClusterError:
+def _refused(reason: str, contacts: Sequence[str]) -> ClusterError:
     known = reachable_addresses(contacts)
     if not known:
         return ClusterError(
-            "bad-address", f"{why}. This machine has no address that others could reach; assign one first"
+            "bad-address", f"{reason}. This machine has no address that others could reach; assign one first"
         )
     listed = ", ".join(f"{address} ({interface})" for address, interface in known)
-    message = f"{why}. This machine has {listed}: the same command works with {known[0][0]}"
+    message = f"{reason}. This machine has {listed}: the same command works with {known[0][0]}"
     return ClusterError("bad-address", message)
 
 

@@ -128,8 +128,8 @@ def _check(path: Path, values: dict[str, Any]) -> NodeConfig:
         value = values.pop(key, default)
         if value is None:
             spelled = next((other for other in values if other.casefold() == key), None)
-            why = f"write {key} for {spelled}" if spelled else f"{key} is missing"
-            raise ClusterError("node-file-bad", f"{path}: {why}")
+            reason = f"write {key} for {spelled}" if spelled else f"{key} is missing"
+            raise ClusterError("node-file-bad", f"{path}: {reason}")
         if not isinstance(value, kind) or isinstance(value, bool):
             raise ClusterError("node-file-bad", f"{path}: {key} must be a {kind.__name__}, not {value!r}")
         return value
@@ -159,8 +159,8 @@ def _check(path: Path, values: dict[str, Any]) -> NodeConfig:
         raise ClusterError("node-file-bad", f"{path}: unknown key {key}; {remedy}")
     for key, place in (("data", file.data), ("socket", file.socket)):
         if not place.is_absolute():
-            why = f"{key} is {str(place)!r}; it must be an absolute path, beginning with /"
-            raise ClusterError("node-file-bad", f"{path}: {why}")
+            reason = f"{key} is {str(place)!r}; it must be an absolute path, beginning with /"
+            raise ClusterError("node-file-bad", f"{path}: {reason}")
     if not file.addresses:
         raise ClusterError("node-file-bad", f"{path}: addresses is empty; name at least one address of this machine")
     if file.node_id < 1:

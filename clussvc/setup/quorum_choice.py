@@ -142,9 +142,11 @@ def choose(
     kind = KEYWORDS.get(wanted.place.casefold())
     if kind is not None:
         return Quorum(kind=kind, generation=generation)
-    places = [wanted.place] if wanted.place.casefold() != AUTOMATIC else [facts.path for facts in candidates()]
-    for place in places:
-        return prepare(wanted, place, file, base_index=base_index, generation=generation, present=present, pause=pause)
+    locations = [wanted.place] if wanted.place.casefold() != AUTOMATIC else [facts.path for facts in candidates()]
+    for location in locations:
+        return prepare(
+            wanted, location, file, base_index=base_index, generation=generation, present=present, pause=pause
+        )
     return Quorum(kind=QuorumKind.LOCAL, generation=generation)
 
 
@@ -170,7 +172,7 @@ def choose_on_running(wanted: QuorumRequest, file: NodeConfig, config: Config, *
 
 def prepare(
     wanted: QuorumRequest,
-    place: str,
+    location: str,
     file: NodeConfig,
     *,
     base_index: int,
@@ -178,7 +180,7 @@ def prepare(
     present: Quorum | None = None,
     pause: Callable[[float], None] = time.sleep,
 ) -> Quorum:
-    """Prepare the disk at ``place`` for this cluster: clear the slots, then write the superblock.
+    """Prepare the disk at ``location`` for this cluster: clear the slots, then write the superblock.
 
     The disk is examined first (:mod:`clussvc.setup.quorum_suitability`); ``pause`` sleeps for a number of seconds. A
     disk that this cluster has prepared for the same generation and never used is accepted unchanged, because the change
@@ -186,39 +188,39 @@ def prepare(
 
     Raises ClusterError like :func:`choose`.
     """
-    if present is not None and present.on_disk and place == present.device:
+    if present is not None and present.on_disk and location == present.device:
         # Its owner has it open, and examining it would only interfere.
         return present
-    created = _is_new_file(place)
+    created = _is_new_file(location)
     if created:
-        create_file(place, NEW_FILE_BYTES)
+        create_file(location, NEW_FILE_BYTES)
     try:
-        return _prepare_existing(wanted, place, file, base_index, generation, present, pause)
+        return _prepare_existing(wanted, location, file, base_index, generation, present, pause)
     except ClusterError:
         if created:
             with contextlib.suppress(OSError):
-                Path(place).unlink()
+                Path(location).unlink()
         raise
 
 
 def _prepare_existing(
     wanted: QuorumRequest,
-    place: str,
+    location: str,
     file: NodeConfig,
     base_index: int,
     generation: int,
     present: Quorum | None,
     pause: Callable[[float], None],
 ) -> Quorum:
-    facts = examine(place)
+    facts = examine(location)
     if facts.used_by:
         # Force does not override this: the disk is in use right now.
         raise ClusterError(
-            "device-unsuitable", f"{place} is in use: {facts.used_by}. Choose another disk, or stop that use first"
+            "device-unsuitable", f"{location} is in use: {facts.used_by}. Choose another disk, or stop that use first"
         )
-    device = open_device(place, initiator=initiator_name(file), timeout_ms=PREPARATION_TIMEOUT_MS)
+    device = open_device(location, initiator=initiator_name(file), timeout_ms=PREPARATION_TIMEOUT_MS)
     try:
-        sectors = _sectors(place, device)
+        sectors = _sectors(location, device)
         found = _own_block(device, file) if present is not None else None
         if found is not None and present is not None and present.on_disk and f"{found.disk:016x}" == present.disk:
             return present
@@ -232,13 +234,19 @@ def _prepare_existing(
             base_index=unused.base_index if unused is not None else base_index,
             generation=generation,
         )
-        quorum = _quorum_of(block, wanted, place, device)
+        quorum = _quorum_of(block, wanted, location, device)
         if unused is not None:
-            return replace(quorum, reservations=_can_reserve(place, device))
+            return replace(quorum, reservations=_can_reserve(location, device))
         check_free(
-            place, facts, device, cluster_id=file.cluster_id, node=NodeId(file.node_id), force=wanted.force, pause=pause
+            location,
+            facts,
+            device,
+            cluster_id=file.cluster_id,
+            node=NodeId(file.node_id),
+            force=wanted.force,
+            pause=pause,
         )
-        quorum = replace(quorum, reservations=_can_reserve(place, device))
+        quorum = replace(quorum, reservations=_can_reserve(location, device))
         # Erase the old superblock first, so that a half-prepared disk is not a quorum disk.
         device.write(0, bytes(SECTOR_BYTES))
         device.write(FIRST_SLOT_SECTOR, bytes((FIRST_AREA_SECTOR - FIRST_SLOT_SECTOR) * SECTOR_BYTES))
@@ -248,10 +256,10 @@ def _prepare_existing(
         device.close()
 
 
-def _quorum_of(block: Superblock, wanted: QuorumRequest, place: str, device: QuorumDevice) -> Quorum:
+def _quorum_of(block: Superblock, wanted: QuorumRequest, location: str, device: QuorumDevice) -> Quorum:
     quorum = Quorum(
         kind=QuorumKind.DISK,
-        device=place,
+        device=location,
         disk=f"{block.disk:016x}",
         sectors=block.sectors,
         reservations=device.reservations,
@@ -261,17 +269,17 @@ def _quorum_of(block: Superblock, wanted: QuorumRequest, place: str, device: Quo
     )
     quorum = replace(quorum, max_log_kb=wanted.max_log_kb or min(MAX_LOG_KB, quorum.log_capacity_kb))
     if bad := check_quorum(quorum):
-        raise ClusterError("device-unsuitable", f"{place}: {bad.message}")
+        raise ClusterError("device-unsuitable", f"{location}: {bad.message}")
     return quorum
 
 
-def _can_reserve(place: str, device: QuorumDevice) -> bool:
+def _can_reserve(location: str, device: QuorumDevice) -> bool:
     """Return whether this machine can really register with the disk.
 
     A disk that lists its registrants may still refuse: some targets cannot keep registrations across a power failure,
     which Linux always requests.
     """
-    if not device.reservations or is_multipath(place):
+    if not device.reservations or is_multipath(location):
         return False
     key = secrets.randbits(63) + 1
     try:
@@ -300,14 +308,14 @@ def _never_used(device: QuorumDevice, block: Superblock, sectors: int, generatio
     return not any(device.read(FIRST_SLOT_SECTOR, FIRST_AREA_SECTOR - FIRST_SLOT_SECTOR))
 
 
-def _is_new_file(place: str) -> bool:
+def _is_new_file(location: str) -> bool:
     """Return whether the path does not exist yet, is in an existing directory, and is not below /dev."""
-    path = Path(place)
-    return path.is_absolute() and not path.exists() and path.parent.is_dir() and not place.startswith("/dev/")
+    path = Path(location)
+    return path.is_absolute() and not path.exists() and path.parent.is_dir() and not location.startswith("/dev/")
 
 
-def _sectors(place: str, device: QuorumDevice) -> int:
+def _sectors(location: str, device: QuorumDevice) -> int:
     try:
         return used_sectors(device.sectors)
     except ClusterError as error:
-        raise ClusterError(error.code, f"{place}: {error.message}") from error
+        raise ClusterError(error.code, f"{location}: {error.message}") from error

@@ -39,7 +39,7 @@ _KEY_SHIFT = 40
 
 
 def check_free(
-    place: str,
+    location: str,
     facts: DeviceFacts,
     device: QuorumDevice,
     *,
@@ -52,48 +52,48 @@ def check_free(
 
     Raises ClusterError(``device-unsuitable``) with the reason and the remedy, or ``device-lost``.
     """
-    objections = [*_content(place, facts, device, cluster_id), *_reserved(place, device, cluster_id, node)]
+    objections = [*_content(location, facts, device, cluster_id), *_reserved(location, device, cluster_id, node)]
     if objections and not force:
         raise ClusterError("device-unsuitable", " ".join(objections))
     if objections:
-        _refuse_if_in_use(place, device, pause)
+        _refuse_if_in_use(location, device, pause)
     _clear_registrations(device, cluster_id, node, force=force)
 
 
 # --- Existing data ----------------------------------------------------------------------------------------------------
 
 
-def _content(place: str, facts: DeviceFacts, device: QuorumDevice, cluster_id: str) -> list[str]:
+def _content(location: str, facts: DeviceFacts, device: QuorumDevice, cluster_id: str) -> list[str]:
     try:
         block = decode_superblock(device.read(0, 1))
     except ClusterError as error:
         if error.code != "quorum-damaged":
             raise
         return [
-            f"{place} was the quorum disk of a cluster, and {error.message}. If it still is, have a node of that"
+            f"{location} was the quorum disk of a cluster, and {error.message}. If it still is, have a node of that"
             " cluster start with /resetquorumlog; else use /force to overwrite it, or choose another disk."
         ]
     if block is not None and block.left:
         # Its former cluster has moved to another quorum.
         return []
     if block is not None:
-        return [_describe_owner(place, block, cluster_id)]
+        return [_describe_owner(location, block, cluster_id)]
     if not facts.signature and any(device.read(0, INSPECTED_SECTORS)):
         # Not all data has a known signature, and iSCSI disks are not scanned for signatures.
         facts = replace(facts, signature="data")
     if facts.signature:
-        return [f"{place} holds {facts.signature}; use /force to overwrite it, or choose another disk."]
+        return [f"{location} holds {facts.signature}; use /force to overwrite it, or choose another disk."]
     return []
 
 
-def _describe_owner(place: str, block: Superblock, cluster_id: str) -> str:
+def _describe_owner(location: str, block: Superblock, cluster_id: str) -> str:
     if block.cluster == cluster_id:
         return (
-            f"{place} is a quorum disk of this cluster, prepared for quorum generation {block.generation}. If it is "
+            f"{location} is a quorum disk of this cluster, prepared for quorum generation {block.generation}. If it is "
             "not the current one, use /force to overwrite it; otherwise choose another disk."
         )
     return (
-        f"{place} is the quorum disk of cluster {block.cluster_name!r} ({block.cluster}). If that cluster is gone, or"
+        f"{location} is the quorum disk of cluster {block.cluster_name!r} ({block.cluster}). If that cluster is gone, or"
         " has another quorum now, use /force to overwrite it; else choose another disk."
     )
 
@@ -105,7 +105,7 @@ def _is_ours(key: int, cluster_id: str) -> bool:
     return key >> _KEY_SHIFT == reservation_key(cluster_id, 0, 0) >> _KEY_SHIFT
 
 
-def _reserved(place: str, device: QuorumDevice, cluster_id: str, node: NodeId) -> list[str]:
+def _reserved(location: str, device: QuorumDevice, cluster_id: str, node: NodeId) -> list[str]:
     if not device.reservations:
         return []
     known = device.registrants()
@@ -113,7 +113,7 @@ def _reserved(place: str, device: QuorumDevice, cluster_id: str, node: NodeId) -
         if _can_be_reserved(device, reservation_key(cluster_id, node, 0)):
             return []
         return [
-            f"{place} is reserved by another machine, and does not report which. If it is no longer in use, /force "
+            f"{location} is reserved by another machine, and does not report which. If it is no longer in use, /force "
             "clears the reservation; otherwise choose another disk."
         ]
     foreign = sorted(key for key in known.all if not _is_ours(key, cluster_id))
@@ -122,7 +122,7 @@ def _reserved(place: str, device: QuorumDevice, cluster_id: str, node: NodeId) -
     keys = ", ".join(f"{key:#x}" for key in foreign[:4]) + (" and others" if len(foreign) > 4 else "")
     what = "is reserved by" if known.holder in foreign else "is registered by"
     return [
-        f"{place} {what} another machine or cluster (key {keys}). If it is no longer in use, /force clears that; "
+        f"{location} {what} another machine or cluster (key {keys}). If it is no longer in use, /force clears that; "
         "otherwise choose another disk."
     ]
 
@@ -156,7 +156,7 @@ def _clear_registrations(device: QuorumDevice, cluster_id: str, node: NodeId, *,
 # --- Current use ------------------------------------------------------------------------------------------------------
 
 
-def _refuse_if_in_use(place: str, device: QuorumDevice, pause: Callable[[float], None]) -> None:
+def _refuse_if_in_use(location: str, device: QuorumDevice, pause: Callable[[float], None]) -> None:
     before, registrants = _sample(device)
     pause(_watch_ms(before) / 1000)
     after, registrants_then = _sample(device)
@@ -164,7 +164,7 @@ def _refuse_if_in_use(place: str, device: QuorumDevice, pause: Callable[[float],
         return
     raise ClusterError(
         "device-unsuitable",
-        f"{place} is in use at this moment: {_describe_activity(before, after)}. Not even /force overwrites a disk "
+        f"{location} is in use at this moment: {_describe_activity(before, after)}. Not even /force overwrites a disk "
         "that is in use; stop that cluster or program, or choose another disk",
     )
 

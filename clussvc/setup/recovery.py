@@ -62,10 +62,10 @@ def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence:
     # The boot number comes from the wall clock, and the log admits only one that is greater than the backup's.
     raise_boot(file, node.boot)
     members = {int(each.id): (each.name, each.addresses, each.port) for each in config.nodes.values()}
-    birth = Bootstrap(profile=config.timing.profile, members=members, joining=False, found=None)
+    initial_bootstrap = Bootstrap(profile=config.timing.profile, members=members, joining=False, found=None)
     begin_alone(
         file,
-        birth,
+        initial_bootstrap,
         StoredState(
             term=0, entry=backup.index, index=backup.index, config=_quiesced(_all_stopped(without_stale_state(config)))
         ),

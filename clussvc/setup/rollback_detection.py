@@ -109,15 +109,15 @@ class RollbackDetector:
             return True
         return False
 
-    def mark_reverted(self, why: str) -> None:
+    def mark_reverted(self, reason: str) -> None:
         """Durably record that this node's votes and acknowledgements are void."""
         if self.reverted_reason:
             return
-        write_atomically(self._directory / REVERTED_NAME, why.encode(), mode=0o600)
-        self.reverted_reason = why
+        write_atomically(self._directory / REVERTED_NAME, reason.encode(), mode=0o600)
+        self.reverted_reason = reason
         log.critical(
             "node.has-forgotten",
-            because=f"{why}, so it may have lost votes and acknowledged changes; it has no vote until a majority of "
+            because=f"{reason}, so it may have lost votes and acknowledged changes; it has no vote until a majority of "
             "the other nodes has admitted it again",
         )
 
@@ -128,13 +128,13 @@ class RollbackDetector:
             self.reverted_reason = ""
             log.info("node.remembers", because="it has caught up with the other nodes, and has a vote again")
 
-    def mark_overruled(self, why: str) -> None:
+    def mark_overruled(self, reason: str) -> None:
         """Record that the node must adopt the other nodes' log at its next start."""
-        write_atomically(self._directory / OVERRULED_NAME, why.encode(), mode=0o600)
+        write_atomically(self._directory / OVERRULED_NAME, reason.encode(), mode=0o600)
 
-    def mark_outdated(self, why: str) -> None:
+    def mark_outdated(self, reason: str) -> None:
         """Record that the directory dates from a time when the node was alone, and that the cluster has grown since."""
-        write_atomically(self._directory / OUTDATED_NAME, why.encode(), mode=0o600)
+        write_atomically(self._directory / OUTDATED_NAME, reason.encode(), mode=0o600)
 
     def record_position(self, reached: LogPosition) -> None:
         """Record the node's log position. The write is not synced, and nothing depends on its success."""

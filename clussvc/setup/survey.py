@@ -83,8 +83,8 @@ def survey() -> None:
                         reply["ports"][address] = 0
             elif request["topic"] == "ways":
                 reply["ways"] = [
-                    {**way, "stream": "ms" in way and _connects(way)}
-                    for way in probe_paths(request["word"], request["ways"])
+                    {**path, "stream": "ms" in path and _connects(path)}
+                    for path in probe_paths(request["word"], request["ways"])
                 ]
             print(json.dumps({"clock_ms": time.time_ns() // 1_000_000, **reply}), flush=True)
 
@@ -111,7 +111,7 @@ def _facts(cluster: str) -> dict[str, Any]:
     }
 
 
-def _connects(way: dict[str, Any]) -> bool:
-    with contextlib.suppress(OSError), socket.create_connection((way["address"], way["port"]), 2, (way["own"], 0)):
+def _connects(path: dict[str, Any]) -> bool:
+    with contextlib.suppress(OSError), socket.create_connection((path["address"], path["port"]), 2, (path["own"], 0)):
         return True
     return False

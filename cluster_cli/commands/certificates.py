@@ -40,13 +40,13 @@ def run(invocation: Invocation, session: Session) -> Screen:
         raise CommandFailed(87, "Give a name: cluster admincert NAME /role:ROLE [/folder:DIRECTORY].", "bad-argument")
     if invocation.has("wait"):
         session.wait(lambda: _is_member(session), common.wait_timeout(invocation, None))
-    made = session.call("Cluster", "make_admin_certificate", name, invocation.argument("role") or "read-only")
+    issued = session.call("Cluster", "make_admin_certificate", name, invocation.argument("role") or "read-only")
     if given == "-":
-        return Screen(text=render.as_json(made), data=made)
-    directory = save_certificate(made, given)
+        return Screen(text=render.as_json(issued), data=issued)
+    directory = save_certificate(issued, given)
     until = certificate_end(directory)
-    data = {"folder": str(directory), "cluster": made["cluster"], "name": name, "until": until}
-    text = f"The certificate of '{name}' for cluster '{made['cluster']}' is in {directory}."
+    data = {"folder": str(directory), "cluster": issued["cluster"], "name": name, "until": until}
+    text = f"The certificate of '{name}' for cluster '{issued['cluster']}' is in {directory}."
     return Screen(text=f"{text} It is valid until {until}." if until else text, data=data)
 
 
@@ -57,13 +57,13 @@ def _is_member(session: Session) -> WaitState:
     return WaitState.PENDING
 
 
-def save_certificate(made: Mapping[str, str], given: str | None) -> Path:
+def save_certificate(issued: Mapping[str, str], given: str | None) -> Path:
     """Write an issued certificate to the given directory, or to the default one."""
     try:
-        directory = Path(given).expanduser() if given else certificate_folder(made["cluster"])
+        directory = Path(given).expanduser() if given else certificate_folder(issued["cluster"])
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         for key, file in CERTIFICATE_FILES.items():
-            write_atomically(directory / file, made[key].encode(), mode=0o600)
+            write_atomically(directory / file, issued[key].encode(), mode=0o600)
     except (OSError, RuntimeError, ClusterError) as problem:
         where = given or "its directory"
         raise CommandFailed(

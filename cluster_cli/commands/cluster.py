@@ -45,12 +45,12 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "version":
             return _version(session)
         case "console":
-            made = session.call("Insight", "console_link")
+            created = session.call("Insight", "console_link")
             session.note(
                 "The link works once, within five minutes. The certificate's SHA-256 fingerprint is "
-                f"{made['fingerprint']}"
+                f"{created['fingerprint']}"
             )
-            return Screen(text=made["link"], data=made)
+            return Screen(text=created["link"], data=created)
         case "sessions" | "endsession":
             from cluster_cli.commands import sessions
 
@@ -99,8 +99,8 @@ def _status(session: Session) -> Screen:
     return Screen(text=render.titled(f"Listing status for cluster '{data['name']}':", lines), data=data)
 
 
-def _until(ends: dict[str, str]) -> str:
-    return "until " + ", ".join(f"{day} ({holder})" for holder, day in ends.items())
+def _until(expiries: dict[str, str]) -> str:
+    return "until " + ", ".join(f"{day} ({holder})" for holder, day in expiries.items())
 
 
 def _version(session: Session) -> Screen:
@@ -166,8 +166,8 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
             raise CommandFailed(
                 87, f"'{wanted}' is not majority, local or disk; the disk itself is given with /path.", "bad-argument"
             )
-        place = path or (wanted or "" if kind is None else "")
-        session.change("Cluster", "set_quorum", kind or "", int(size), hold_ms, place, force)
+        location = path or (wanted or "" if kind is None else "")
+        session.change("Cluster", "set_quorum", kind or "", int(size), hold_ms, location, force)
     data = session.call("Cluster", "quorum")
     if (witness or wanted or path) and "seen_by" in data:
         # The other nodes have not reported on the new storage yet; the change has already warned of any that lack it.
@@ -245,18 +245,18 @@ def _list(session: Session) -> Screen:
 
 def _node_arguments(invocation: Invocation) -> list[str]:
     """Return this machine's name, addresses, port and profile as arguments for ``clussvc``."""
-    words: list[str] = []
+    args: list[str] = []
     address = invocation.argument("ipaddress")
     if address:
         first, *more = split_list(address) or ("",)
         # cluster.exe also takes a mask and a connection name. Here both follow from the address.
         for one in (first, *filter(_is_address, more)):
-            words += ["--address", one]
+            args += ["--address", one]
     for option in ("node", "port", "profile"):
         value = invocation.argument(option)
         if value:
-            words += [f"--{option}", value]
-    return words
+            args += [f"--{option}", value]
+    return args
 
 
 def _is_address(text: str) -> bool:
@@ -279,12 +279,12 @@ def _create(invocation: Invocation, session: Session) -> Screen:
         raise CommandFailed(
             87, "/create needs /ipaddr:IP, the address at which other nodes reach this machine.", "bad-argument"
         )
-    words = ["create", "--cluster", name, *_node_arguments(invocation), *["--quorum=local"] * invocation.has("minimum")]
+    args = ["create", "--cluster", name, *_node_arguments(invocation), *["--quorum=local"] * invocation.has("minimum")]
     for option, flag in (("quorumresource", "--quorum"), ("maxlogsize", "--max-log-size")):
         value = invocation.argument(option)
         if value:
-            words += [flag, value]
-    return _service([*words, *(["--force"] if invocation.has("force") else [])], "create", name)
+            args += [flag, value]
+    return _service([*args, *(["--force"] if invocation.has("force") else [])], "create", name)
 
 
 def _join(invocation: Invocation, token: str) -> Screen:
@@ -300,8 +300,8 @@ def _join(invocation: Invocation, token: str) -> Screen:
     return _service(["join", token, *named, *_node_arguments(invocation)], "join", "this machine")
 
 
-def _service(words: list[str], what: str, whom: str) -> Screen:
-    common.service_program(words)
+def _service(args: list[str], what: str, whom: str) -> Screen:
+    common.service_program(args)
     return common.done(f"'clussvc {what}' finished for {whom[:40]}.")
 
 
@@ -319,19 +319,19 @@ def _add_nodes(invocation: Invocation, session: Session) -> Screen:
     valid = invocation.argument("validfor") or str(TOKEN_VALID_S)
     if not valid.isdecimal():
         raise CommandFailed(87, f"/validfor:{valid} is not a number of seconds.", "bad-argument")
-    made = []
+    created = []
     for name in names:
         token = session.call("Cluster", "make_join_token", name, int(valid))
-        made.append({"node": name or None, "token": token, "valid_s": int(valid)})
+        created.append({"node": name or None, "token": token, "valid_s": int(valid)})
     lines = []
-    for one in made:
+    for one in created:
         lines.append(f"On {one['node'] or 'the new machine'}, within {_duration(int(valid))}:")
         lines.append(
             f"  cluster /join:{one['token']}"
             + (f" /node:{one['node']}" if one["node"] else "")
             + " /ipaddr:ITS-ADDRESS"
         )
-    return Screen(text="\n".join(lines), data=made)
+    return Screen(text="\n".join(lines), data=created)
 
 
 def _duration(seconds: int) -> str:

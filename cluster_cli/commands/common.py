@@ -31,7 +31,7 @@ WAIT_FOR_MONITORS_S = 10.0
 WAIT_S_MAX = 86_400.0
 
 
-def service_program(words: Sequence[str], *, quiet: bool = False) -> list[str]:
+def service_program(args: Sequence[str], *, quiet: bool = False) -> list[str]:
     """Run ``clussvc`` for something that only this machine can do, and return its output lines.
 
     It writes to this terminal unless ``quiet`` is set. CLUSSVC_CONFIG overrides the path of the configuration file.
@@ -40,7 +40,7 @@ def service_program(words: Sequence[str], *, quiet: bool = False) -> list[str]:
     import subprocess
 
     finished = subprocess.run(
-        [sys.executable, "-m", "clussvc.service.main", *words, *(("--config", config) if config else ())],
+        [sys.executable, "-m", "clussvc.service.main", *args, *(("--config", config) if config else ())],
         check=False,
         text=True,
         capture_output=quiet,
@@ -49,8 +49,8 @@ def service_program(words: Sequence[str], *, quiet: bool = False) -> list[str]:
         stderr = (finished.stderr or "").strip().removeprefix("clussvc: ")
         raise CommandFailed(
             finished.returncode if finished.returncode > 0 else 1,
-            stderr or f"'clussvc {words[0]}' failed with exit code {finished.returncode}; see its message above.",
-            f"{words[0]}-failed",
+            stderr or f"'clussvc {args[0]}' failed with exit code {finished.returncode}; see its message above.",
+            f"{args[0]}-failed",
         )
     return (finished.stdout or "").splitlines()
 
@@ -77,9 +77,9 @@ def properties(
         selected = {row["name"] for row in only}
         lines = [line for line in lines if line["object"] in selected]
     title_name = str(session.call("Cluster", "version")["cluster"]) if kind == "cluster" else invocation.name or ""
-    word = "private properties" if private else "properties"
+    noun = "private properties" if private else "properties"
     subject = f"'{title_name}'" if title_name else f"all {render.KIND_NAMES[kind]}s"
-    text = render.titled(f"Listing {word} for {subject}:", render.property_lines(kind, lines, title_name))
+    text = render.titled(f"Listing {noun} for {subject}:", render.property_lines(kind, lines, title_name))
     return Screen(text=text, data=lines)
 
 
@@ -133,30 +133,30 @@ def wait_for_outcome(
         if problem.code != "older-release":
             raise
         return poll_for_outcome(session, polling.make_poll(session, operation, about), limit_s)
-    why = answer["why"] if alone else polling.describe_pending(operation.split()[1], answer["open"], answer["of"])
-    return WaitState(answer["progress"]), why
+    reason = answer["why"] if alone else polling.describe_pending(operation.split()[1], answer["open"], answer["of"])
+    return WaitState(answer["progress"]), reason
 
 
 def poll_for_outcome(session: Session, poll: polling.Poll, limit_s: float | None) -> tuple[WaitState, str]:
     """Like :func:`wait_for_outcome`, for a condition that has to be polled."""
-    why = ""
+    reason = ""
 
     def observe() -> WaitState:
-        nonlocal why
-        progress, why = poll()
+        nonlocal reason
+        progress, reason = poll()
         return progress
 
-    return session.wait(observe, limit_s), why
+    return session.wait(observe, limit_s), reason
 
 
-def with_outcome(progress: WaitState, why: str, screen: Screen) -> Screen:
+def with_outcome(progress: WaitState, reason: str, screen: Screen) -> Screen:
     """Add the status and an explanation to the screen if the operation is not done."""
     if progress is WaitState.DONE:
         return screen
     if progress is WaitState.FAILED:
-        status, message = STATUS_RESOURCE_FAILED, why
+        status, message = STATUS_RESOURCE_FAILED, reason
     else:
-        status, message = STATUS_PENDING, f"{why} The operation continues; this command has stopped waiting."
+        status, message = STATUS_PENDING, f"{reason} The operation continues; this command has stopped waiting."
     text = f"{screen.text}\n\n{render.failure(status, message)}"
     return Screen(text=text, data=screen.data, status=status)
 

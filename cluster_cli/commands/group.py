@@ -93,8 +93,8 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
             raise CommandFailed(
                 87, f"With /template, /secret must name values that were given: {', '.join(values)}.", "bad-argument"
             )
-        made = templates.find(chosen.argument or "").resources_for(name, values)
-        changes += secret_options.marked_by_value(made, [values[each] for each in secret])
+        resources = templates.find(chosen.argument or "").resources_for(name, values)
+        changes += secret_options.marked_by_value(resources, [values[each] for each in secret])
     session.progress(f"Creating resource group '{name}'...\n")
     for kind, method in (("properties", "set_properties"), ("privproperties", "set_private")):
         option = invocation.find(kind)

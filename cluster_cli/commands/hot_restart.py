@@ -57,7 +57,7 @@ def _request_restart(name: str, process: str, session: Session) -> Mapping[str, 
 
 
 def _await(name: str, process: str, session: Session) -> Mapping[str, Any]:
-    until_s, why = time.monotonic() + TIMEOUT_S, ""
+    until_s, reason = time.monotonic() + TIMEOUT_S, ""
     while time.monotonic() < until_s:
         try:
             reply = _request_restart(name, process, session)
@@ -65,10 +65,10 @@ def _await(name: str, process: str, session: Session) -> Mapping[str, Any]:
             reply = {"silent": error.message}
         if reply.get("incarnation") and reply["process"] != process and reply["certain"]:
             return reply
-        why = reply.get("silent") or reply["waits"] or "it has not rejoined"
+        reason = reply.get("silent") or reply["waits"] or "it has not rejoined"
         time.sleep(POLL_INTERVAL_S)
     raise CommandFailed(
-        1460, f"The restart of {name} timed out after {TIMEOUT_S:.0f} s: {why.rstrip('.')}.", "not-restarted"
+        1460, f"The restart of {name} timed out after {TIMEOUT_S:.0f} s: {reason.rstrip('.')}.", "not-restarted"
     )
 
 

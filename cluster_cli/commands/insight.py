@@ -58,17 +58,17 @@ def _explain(invocation: Invocation, session: Session) -> Screen:
 def explain(session: Session, name: str, problems: Sequence[str] = ()) -> Screen:
     """Explain why a group is on its current node."""
     data = session.call("Group", "explain", name)
-    places = ("Nodes, in order of preference:", [one["words"] for one in data["candidates"]])
+    candidates = ("Nodes, in order of preference:", [one["words"] for one in data["candidates"]])
     first = [line for line in (data["owner"], data["because"], data["next"]) if line]
     return Screen(
-        text=paragraphs(first, [("", list(problems)), places, ("Policies:", data["policies"])]),
+        text=paragraphs(first, [("", list(problems)), candidates, ("Policies:", data["policies"])]),
         data={**data, **({"trouble": problems} if problems else {})},
     )
 
 
 def _simulate(invocation: Invocation, session: Session) -> Screen:
-    words = invocation.args
-    if len(words) < 3:
+    args = invocation.args
+    if len(args) < 3:
         raise CommandFailed(
             87,
             "Give an event to simulate: cluster simulate node NAME down|pause|resume|up, any node down, group NAME "
@@ -76,14 +76,14 @@ def _simulate(invocation: Invocation, session: Session) -> Screen:
             "bad-argument",
         )
     kind = {"res": "resource", "net": "network", "resourcegroup": "group", "resgroup": "group"}.get(
-        words[0].lower(), words[0].lower()
+        args[0].lower(), args[0].lower()
     )
-    if words[3:] and words[2].lower() not in ("move", "moveto"):
-        raise CommandFailed(87, f"Unexpected argument {words[3]!r}; only 'moveto' takes a node.", "bad-argument")
-    if (kind, words[2].lower()) == ("any", "down"):
-        return _any(session, words[1].lower())
-    event = {"move": "moveto"}.get(words[2].lower(), words[2].lower())
-    data = session.call("Cluster", "what_if", kind, event, words[1], words[3] if len(words) > 3 else None)
+    if args[3:] and args[2].lower() not in ("move", "moveto"):
+        raise CommandFailed(87, f"Unexpected argument {args[3]!r}; only 'moveto' takes a node.", "bad-argument")
+    if (kind, args[2].lower()) == ("any", "down"):
+        return _any(session, args[1].lower())
+    event = {"move": "moveto"}.get(args[2].lower(), args[2].lower())
+    data = session.call("Cluster", "what_if", kind, event, args[1], args[3] if len(args) > 3 else None)
     return Screen(text=describe_simulation(data), data=data)
 
 

@@ -20,9 +20,9 @@ def run(invocation: Invocation, session: Session) -> Screen:
     live = not session.json and not invocation.has("once") and sys.stdin.isatty() and sys.stdout.isatty()
     if live and os.environ.get("TERM", "dumb") != "dumb" and _run_live(session):
         return Screen(text="", data=None)
-    seen = Feed(session).snapshot()
-    data = {**seen.status, "page": seen.page, "events": seen.events}
-    return Screen(text="\n".join(plain(seen)), data=data)
+    snapshot = Feed(session).snapshot()
+    data = {**snapshot.status, "page": snapshot.page, "events": snapshot.events}
+    return Screen(text="\n".join(plain(snapshot)), data=data)
 
 
 def _run_live(session: Session) -> bool:

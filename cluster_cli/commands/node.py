@@ -98,8 +98,8 @@ def _drain(invocation: Invocation, session: Session) -> Screen:
     session.change("Node", "drain", name)
     if not invocation.has("wait"):
         return _table(session, name)
-    progress, why = common.wait_for_outcome(session, "node drain", name, common.wait_timeout(invocation, None))
-    return common.with_outcome(progress, why, _table(session, name))
+    progress, reason = common.wait_for_outcome(session, "node drain", name, common.wait_timeout(invocation, None))
+    return common.with_outcome(progress, reason, _table(session, name))
 
 
 def _wait_for_drain(invocation: Invocation, session: Session) -> None:
@@ -126,13 +126,13 @@ def _stop(invocation: Invocation, session: Session) -> Screen:
     mine = name.casefold() == local.casefold()
 
     try:
-        progress, why = common.wait_for_outcome(session, "node stop", name, common.wait_timeout(invocation, None))
+        progress, reason = common.wait_for_outcome(session, "node stop", name, common.wait_timeout(invocation, None))
     except ClusterError as problem:
         if not mine or problem.code not in ("connection-lost", "service-not-running", "cannot-connect"):
             raise
-        progress, why = WaitState.DONE, ""  # The service that we were connected to is the one that stopped.
-    ended = "has stopped" if progress is WaitState.DONE else "is stopping"
-    return common.with_outcome(progress, why, common.done(f"The cluster service on node '{name}' {ended}."))
+        progress, reason = WaitState.DONE, ""  # The service that we were connected to is the one that stopped.
+    outcome = "has stopped" if progress is WaitState.DONE else "is stopping"
+    return common.with_outcome(progress, reason, common.done(f"The cluster service on node '{name}' {outcome}."))
 
 
 def _start(invocation: Invocation, session: Session) -> Screen:
@@ -174,8 +174,8 @@ def _start(invocation: Invocation, session: Session) -> Screen:
         up = node["state"] in ("Up", "Paused")
         return (WaitState.DONE if up else WaitState.PENDING), f"Node '{node['name']}' is {node['state']}."
 
-    progress, why = common.poll_for_outcome(session, poll, common.wait_timeout(invocation, None))
-    return common.with_outcome(progress, why, _table(session, None))
+    progress, reason = common.poll_for_outcome(session, poll, common.wait_timeout(invocation, None))
+    return common.with_outcome(progress, reason, _table(session, None))
 
 
 def _force_cleanup(invocation: Invocation, session: Session) -> Screen:
@@ -200,8 +200,8 @@ def _force_cleanup(invocation: Invocation, session: Session) -> Screen:
             "node-already-up",
         )
     limit_s = common.wait_timeout(invocation, common.WAIT_FOR_MONITORS_S)
-    words = ["forcecleanup", "--wait", f"{common.WAIT_S_MAX if limit_s is None else limit_s:g}"]
+    args = ["forcecleanup", "--wait", f"{common.WAIT_S_MAX if limit_s is None else limit_s:g}"]
     if invocation.name:
-        words += ["--node", invocation.name]
-    lines = common.service_program(words, quiet=True)
+        args += ["--node", invocation.name]
+    lines = common.service_program(args, quiet=True)
     return common.done("\n".join(lines), {"done": lines})

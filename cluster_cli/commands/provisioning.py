@@ -32,11 +32,11 @@ def create(invocation: Invocation, session: Session, name: str) -> Screen:
     session.progress(
         f"Creating {name} on {first}, with the networks {', '.join(found.networks)} and the profile {found.profile}..."
     )
-    words = [f"--quorum={invocation.argument('quorumresource') or 'majority'}", *["--force"] * invocation.has("force")]
-    words += [f"--max-log-size={invocation.argument('maxlogsize') or 0}", f"--profile={found.profile}"]
-    ssh.run(host, "clussvc", "create", f"--cluster={name}", *words, *found.node_arguments(first))
+    args = [f"--quorum={invocation.argument('quorumresource') or 'majority'}", *["--force"] * invocation.has("force")]
+    args += [f"--max-log-size={invocation.argument('maxlogsize') or 0}", f"--profile={found.profile}"]
+    ssh.run(host, "clussvc", "create", f"--cluster={name}", *args, *found.node_arguments(first))
     _start(host)
-    made = ssh.run(
+    output = ssh.run(
         host,
         "cluster",
         "--output=json",
@@ -46,7 +46,7 @@ def create(invocation: Invocation, session: Session, name: str) -> Screen:
         "/folder:-",
         "/wait",
     )
-    certificates.save_certificate(json.JSONDecoder().raw_decode(made, made.index('{\n  "'))[0], None)
+    certificates.save_certificate(json.JSONDecoder().raw_decode(output, output.index('{\n  "'))[0], None)
     if len(others) == 1 and not invocation.argument("quorumresource"):
         session.note(f"Two nodes need a witness to tolerate the loss of one: cluster {name} /quorum /witness:PATH")
     return _join(session, found, dict(others))

@@ -51,8 +51,8 @@ def run(invocation: Invocation, session: Session) -> Screen:
         if problem or (count and not count % len(steps) and time.monotonic() >= until_s):
             break
         began_s = time.monotonic()
-        if why := act() or _wait_for_success(session, "group online", group):
-            problem = f"{group}, {step}: {why}"
+        if reason := act() or _wait_for_success(session, "group online", group):
+            problem = f"{group}, {step}: {reason}"
         else:
             took[group, step].append(time.monotonic() - began_s)
             session.change("Group", "clear_failures", group)
@@ -96,10 +96,10 @@ def _restart(session: Session, group: str) -> str:
 
 def _move(session: Session, group: str, node: str) -> str:
     session.change("Group", "move", group, node)
-    why, there = _wait_for_success(session, "group move", group), session.call("Group", "status", group)[0]["node"]
-    return why or ("" if there == node else f"it did not stay there, and is on {there}")
+    reason, there = _wait_for_success(session, "group move", group), session.call("Group", "status", group)[0]["node"]
+    return reason or ("" if there == node else f"it did not stay there, and is on {there}")
 
 
 def _wait_for_success(session: Session, operation: str, group: str) -> str:
-    ended = session.client.wait_for(operation, group, limit_s=STEP_TIMEOUT_S)
-    return "" if ended["progress"] == "done" else str(ended["why"] or f"not done within {STEP_TIMEOUT_S} s")
+    outcome = session.client.wait_for(operation, group, limit_s=STEP_TIMEOUT_S)
+    return "" if outcome["progress"] == "done" else str(outcome["why"] or f"not done within {STEP_TIMEOUT_S} s")

@@ -71,9 +71,9 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
                 return session.call("Upkeep", "sign_out")
             case {"ask": [str(object_), str(method), *arguments]} if method in QUERIES.get(object_, "").split():
                 return session.call(object_, method, *arguments)
-            case {"words": [*words]}:
+            case {"words": [*args]}:
                 session.shown = request.get("shown", ())
-                return _command(session, [str(each) for each in words], whatif=bool(request.get("whatif")))
+                return _command(session, [str(each) for each in args], whatif=bool(request.get("whatif")))
             case {"group": str(name)}:
                 resources = session.call("Insight", "dependencies", name)
                 return {"resources": resources, "drawing": drawings.dependencies(resources)}
@@ -87,13 +87,13 @@ def answer(socket_path: str, session_id: str, address: str, request: Mapping[str
         session.close()
 
 
-def _without_secret(word: str) -> str:
-    name, sign, value = word.partition("=")
-    return f"{name}={MASK}" if sign and name.isidentifier() and looks_secret(name, value) else masked_text(word)
+def _without_secret(arg: str) -> str:
+    name, sign, value = arg.partition("=")
+    return f"{name}={MASK}" if sign and name.isidentifier() and looks_secret(name, value) else masked_text(arg)
 
 
-def _command(session: Session, words: list[str], *, whatif: bool) -> dict[str, Any]:
-    invocation = parse(words)
+def _command(session: Session, args: list[str], *, whatif: bool) -> dict[str, Any]:
+    invocation = parse(args)
     allowed = {*COMMANDS.get(invocation.object, "").split(), "reason", "wait"}
     if invocation.cluster or invocation.object not in COMMANDS or {each.name for each in invocation.options} - allowed:
         raise CommandFailed(5, "This command is only available in a terminal.", "access-denied")
@@ -104,7 +104,7 @@ def _command(session: Session, words: list[str], *, whatif: bool) -> dict[str, A
     session.reason, session.whatif = invocation.argument("reason") or "", whatif
     screen = run_command(invocation, session)
     return {
-        "command": shlex.join(["cluster", *map(_without_secret, words)]),
+        "command": shlex.join(["cluster", *map(_without_secret, args)]),
         "text": render.printable(screen.text),
         "data": screen.data,
     }

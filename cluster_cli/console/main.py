@@ -89,8 +89,8 @@ class Console:
         host, text = self._settings["host"], self._certificate.read_text()
         first = text.partition(ssl.PEM_HEADER)[2].partition(ssl.PEM_FOOTER)[0]
         digest = hashlib.sha256(ssl.PEM_cert_to_DER_cert(ssl.PEM_HEADER + first + ssl.PEM_FOOTER)).digest()
-        place = f"[{host}]" if ":" in host else host
-        return {"address": f"https://{place}:{self._settings['port']}/", "fingerprint": digest.hex(":").upper()}
+        url_host = f"[{host}]" if ":" in host else host
+        return {"address": f"https://{url_host}:{self._settings['port']}/", "fingerprint": digest.hex(":").upper()}
 
     def _context(self) -> ssl.SSLContext:
         """Build a TLS context. This is done for each connection, because certificates are renewed."""
@@ -135,15 +135,15 @@ class Console:
                 proof = self._by_certificate(connection)
             if isinstance(proof, str):
                 return self._unauthorized(proof)
-            begun = self._call("sign_in", address, **proof)
+            signed_in = self._call("sign_in", address, **proof)
         except TooManyAttempts:
             return self._unauthorized("Too many sign-in attempts from your address; try again in a moment.")
         except CommandRefused as refused:
             return self._unauthorized(refused.report.message)
         except ClusterError as error:
             return self._unauthorized(error.message)
-        token = self.sessions.issue(Grant(begun["session"], begun["who"], by_password=with_password))
-        return 200, {"ok": {"pass": token, "who": begun["who"], "role": begun["role"]}}
+        token = self.sessions.issue(Grant(signed_in["session"], signed_in["who"], by_password=with_password))
+        return 200, {"ok": {"pass": token, "who": signed_in["who"], "role": signed_in["role"]}}
 
     def _by_link(self, ticket: str, address: str) -> Proof:
         if link := self.links.lookup(ticket, use_up=True):
@@ -182,8 +182,8 @@ class Console:
     def _takes_passwords(self) -> bool:
         return bool(self._settings["ConsolePasswords"] == "1")
 
-    def _unauthorized(self, why: str) -> Answer:
-        return 401, {"error": why, "passwords": self._takes_passwords}
+    def _unauthorized(self, reason: str) -> Answer:
+        return 401, {"error": reason, "passwords": self._takes_passwords}
 
     def handle_request(self, token: str, address: str, request: Mapping[str, Any]) -> Answer:
         """Answer a request within a session."""

@@ -77,9 +77,9 @@ class ObjectSpec(NamedTuple):
     options: tuple[OptionSpec, ...] = ()
     help: str = ""
 
-    def option(self, word: str) -> OptionSpec | None:
+    def option(self, name: str) -> OptionSpec | None:
         """Return the option with that name or abbreviation, ignoring case."""
-        wanted = word.casefold()
+        wanted = name.casefold()
         return next((spec for spec in self.options if wanted == spec.name or wanted in spec.aliases), None)
 
 

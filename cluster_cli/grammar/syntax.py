@@ -119,14 +119,14 @@ ARGS_MAX: Final = 4_096
 """The maximum number of arguments. The operating system's own limit is of the same order."""
 
 
-def parse(words: Sequence[str]) -> Invocation:
+def parse(args: Sequence[str]) -> Invocation:
     """Parse a command line without the program name. Raises SyntaxProblem."""
-    if len(words) > ARGS_MAX:
-        raise SyntaxProblem(f"The command has {len(words)} arguments; the maximum is {ARGS_MAX}.")
-    rest = list(words)
-    for word in rest:
-        if len(word) > 1 and word[0] in DASHES:
-            raise SyntaxProblem(f"{word!r} begins with a typographic dash; type '-' or '/'.")
+    if len(args) > ARGS_MAX:
+        raise SyntaxProblem(f"The command has {len(args)} arguments; the maximum is {ARGS_MAX}.")
+    rest = list(args)
+    for token in rest:
+        if len(token) > 1 and token[0] in DASHES:
+            raise SyntaxProblem(f"{token!r} begins with a typographic dash; type '-' or '/'.")
     cluster = rest.pop(0) if _is_legacy_cluster_name(rest) else _take_cluster(rest)
     spec = _take_object(rest)
     if spec is None and rest and not is_option(rest[0]):
@@ -137,8 +137,8 @@ def parse(words: Sequence[str]) -> Invocation:
         if spec is None and rest and not is_option(rest[0]):
             hint = suggestion(cluster, OBJECT_KEYWORDS) or suggestion(rest[0], OBJECT_KEYWORDS) or _ALL_OBJECTS
             raise SyntaxProblem(f"Neither {cluster!r} nor {rest[0]!r} is an object; {hint}")
-    if spec is None and list(words) == [cluster]:
-        _refuse_option_as_name(words[0])
+    if spec is None and list(args) == [cluster]:
+        _refuse_option_as_name(args[0])
     spec = spec or CLUSTER
     positional = []
     while rest and not is_option(rest[0]):
@@ -156,7 +156,7 @@ def parse(words: Sequence[str]) -> Invocation:
         object=spec.name,
         args=tuple(positional),
         options=tuple(option for option in options if option.name != "help"),
-        wants_help=any(option.name == "help" for option in options) or not words,
+        wants_help=any(option.name == "help" for option in options) or not args,
     )
     if invocation.wants_help:
         return invocation
@@ -182,38 +182,38 @@ def _read_options(spec: ObjectSpec, rest: list[str], cluster: str | None) -> tup
     return cluster, options
 
 
-def suggestion(word: str, known: Iterable[str], sign: str = "") -> str:
+def suggestion(token: str, known: Iterable[str], sign: str = "") -> str:
     """Return "did you mean ...?" for the closest known word, or an empty string."""
     import difflib
 
     return "".join(
-        f"did you mean '{sign}{each}'?" for each in difflib.get_close_matches(word.casefold()[:40], known, 1, 0.75)
+        f"did you mean '{sign}{each}'?" for each in difflib.get_close_matches(token.casefold()[:40], known, 1, 0.75)
     )
 
 
-def _refuse_option_as_name(word: str) -> None:
+def _refuse_option_as_name(token: str) -> None:
     """Refuse ``cluster status`` and the like, which would otherwise connect to a cluster of that name."""
-    option = CLUSTER.option(word.casefold())
+    option = CLUSTER.option(token.casefold())
     if option is not None:
         sign = "/?" if option.name == "help" else f"/{option.name}"
-        raise SyntaxProblem(f"{word!r} would be read as a cluster name; write 'cluster {sign}', or /cluster:{word}.")
+        raise SyntaxProblem(f"{token!r} would be read as a cluster name; write 'cluster {sign}', or /cluster:{token}.")
 
 
-def _is_legacy_cluster_name(words: Sequence[str]) -> bool:
+def _is_legacy_cluster_name(args: Sequence[str]) -> bool:
     """Return whether the first word is one of LATER_OBJECTS, but the rest only fits a cluster with that name."""
-    if len(words) < 2 or (first := words[0].casefold()) not in LATER_OBJECTS:
+    if len(args) < 2 or (first := args[0].casefold()) not in LATER_OBJECTS:
         return False
-    if not is_option(words[1]):
-        return words[1].casefold() in OBJECT_KEYWORDS
-    option = words[1].lstrip("/-").partition(":")[0]
+    if not is_option(args[1]):
+        return args[1].casefold() in OBJECT_KEYWORDS
+    option = args[1].lstrip("/-").partition(":")[0]
     known = CLUSTER.option(option)
     return known is not None and not known.modifier and OBJECTS[first].option(option) is None
 
 
 def _take_cluster(rest: list[str]) -> str | None:
     if rest and is_option(rest[0]):
-        word, argument = _split_option(rest[0])
-        if word == "cluster":
+        token, argument = _split_option(rest[0])
+        if token == "cluster":
             if not argument:
                 raise SyntaxProblem("/cluster needs the name of a cluster: /cluster:NAME.")
             rest.pop(0)
@@ -233,30 +233,30 @@ def _take_object(rest: list[str]) -> ObjectSpec | None:
     return None
 
 
-def is_option(word: str) -> bool:
+def is_option(token: str) -> bool:
     """Return whether a word is an option. A path has a second slash before any ``:`` or ``=``."""
-    return len(word) > 1 and word[0] in "/-" and not _PATH.match(word)
+    return len(token) > 1 and token[0] in "/-" and not _PATH.match(token)
 
 
 _PATH: Final = re.compile(r"/[^:=]*/")
 
 
-def _split_option(word: str) -> tuple[str, str | None]:
+def _split_option(token: str) -> tuple[str, str | None]:
     """Split ``/moveto:NODE2`` into ``moveto`` and ``NODE2``. Without a separator the argument is None."""
-    match = re.match(r"(?:/|--?)([^:=]*)(?:[:=](.*))?\Z", word, re.DOTALL)
+    match = re.match(r"(?:/|--?)([^:=]*)(?:[:=](.*))?\Z", token, re.DOTALL)
     assert match is not None
     return match[1].casefold(), match[2]
 
 
 def _read_option(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Option, int]:
     """Parse the option at the start of ``rest``, and return it with the number of words that it used."""
-    word, argument = _split_option(rest[0])
-    if word == "cluster" and argument:
+    token, argument = _split_option(rest[0])
+    if token == "cluster" and argument:
         return Option(name="cluster", argument=argument), 1
-    found = spec.option(word)
+    found = spec.option(token)
     if found is None:
         known = ", ".join(f"/{option.name}" for option in spec.options if not option.windows_only)
-        hint = suggestion(word, (name for each in spec.options for name in (each.name, *each.aliases)), "/")
+        hint = suggestion(token, (name for each in spec.options for name in (each.name, *each.aliases)), "/")
         raise SyntaxProblem(f"{spec.name} has no option {rest[0]!r}; {hint or f'its options are: {known}.'}", spec.name)
     if argument is None and rest[1:2] and rest[1] in ("/?", "-?", "/help", "--help"):
         return Option(name=found.name), 1
@@ -285,56 +285,56 @@ def _read_option(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Option, int]:
 def _read_values(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Assignment, ...]:
     """Parse the ``name=value`` words at the start of ``rest``. The values are not split."""
     found = []
-    for word in itertools.takewhile(lambda each: not is_option(each) and "=" in each, rest):
-        name, _, value = word.partition("=")
+    for token in itertools.takewhile(lambda each: not is_option(each) and "=" in each, rest):
+        name, _, value = token.partition("=")
         if not name.strip():
-            raise SyntaxProblem(f"{word!r} has no name before the '='.", spec.name)
+            raise SyntaxProblem(f"{token!r} has no name before the '='.", spec.name)
         text = without_quotes(value)
         found.append(Assignment(name=name.strip().casefold(), text=text, parts=(text,)))
     return tuple(found)
 
 
-def _is_path_argument(spec: ObjectSpec, found: OptionSpec, word: str) -> bool:
+def _is_path_argument(spec: ObjectSpec, found: OptionSpec, token: str) -> bool:
     """Return whether a word such as /srv is the previous option's required argument, since it is not a known option."""
-    return found.argument is Argument.REQUIRED and word[0] == "/" and spec.option(_split_option(word)[0]) is None
+    return found.argument is Argument.REQUIRED and token[0] == "/" and spec.option(_split_option(token)[0]) is None
 
 
 def _read_properties(
     spec: ObjectSpec, found: OptionSpec, argument: str | None, rest: Sequence[str]
 ) -> tuple[Option, int]:
-    words = [argument] if argument else []
+    args = [argument] if argument else []
     taken = 1
     while taken < len(rest) and not is_option(rest[taken]):
-        words.append(rest[taken])
+        args.append(rest[taken])
         taken += 1
     assignments = []
     names: list[str] = []
-    for word in _joined(words):
-        if "=" in word:
-            assignments.append(_assignment(word, spec.name))
+    for token in _joined(args):
+        if "=" in token:
+            assignments.append(_assignment(token, spec.name))
         else:
-            names.extend(name for name in split_list(word) if name)
+            names.extend(name for name in split_list(token) if name)
     return Option(name=found.name, assignments=tuple(assignments), names=tuple(names)), taken
 
 
-def _joined(words: Sequence[str]) -> list[str]:
+def _joined(args: Sequence[str]) -> list[str]:
     """Rejoin words that the shell split at spaces around ``=`` and after commas. ``A= B=1`` stays two words."""
     found: list[str] = []
-    for before, word, after in zip(["", *words], words, [*words[1:], ""], strict=False):
+    for before, token, after in zip(["", *args], args, [*args[1:], ""], strict=False):
         last = found[-1] if found else ""
         is_open = (last.endswith(",") or last.find("=") == len(last) - 1) and after[:1] != "="
-        if last and (before == "=" or (word[:1] == "=" and "=" not in last) or (is_open and "=" not in word)):
-            found[-1] += word
+        if last and (before == "=" or (token[:1] == "=" and "=" not in last) or (is_open and "=" not in token)):
+            found[-1] += token
         else:
-            found.append(word)
+            found.append(token)
     return found
 
 
-def _assignment(word: str, object_: str) -> Assignment:
-    name, _, value = word.partition("=")
+def _assignment(token: str, object_: str) -> Assignment:
+    name, _, value = token.partition("=")
     name = without_quotes(name.strip())
     if not name:
-        raise SyntaxProblem(f"{word!r} has no property name before the '='.", object_)
+        raise SyntaxProblem(f"{token!r} has no property name before the '='.", object_)
     head, colon, tail = value.rpartition(":")
     format_ = FORMATS.get(tail.casefold()) if colon else None
     if format_ is not None:
@@ -456,12 +456,12 @@ def usage(object_: str | None, only: Sequence[str] = ()) -> str:
         ]
         return "\n".join(lines)
     spec = OBJECTS[object_]
-    word = "" if spec.name == "cluster" else f" {spec.name.upper()}"
+    token = "" if spec.name == "cluster" else f" {spec.name.upper()}"
     positional = f" {spec.args_usage}" if spec.args_usage else ""
     lines = [
         "The syntax of this command is:",
         "",
-        f"CLUSTER [[/CLUSTER:]cluster-name]{word}{positional} /option[:argument] ...",
+        f"CLUSTER [[/CLUSTER:]cluster-name]{token}{positional} /option[:argument] ...",
         "",
         spec.help,
         "",

@@ -45,9 +45,11 @@ def _kept(object_: str, option: Option, note: Callable[[str], None]) -> Option |
         return None
     names = [*option.names, *(each.name for each in option.assignments)]
     if option.name == "properties" and names:
-        ignored = {name: why for name in names for form, why in PROPERTIES.items() if re.fullmatch(form, name, re.I)}
-        for name, why in ignored.items():
-            note(f"{name} has no meaning here; {why}.")
+        ignored = {
+            name: reason for name in names for form, reason in PROPERTIES.items() if re.fullmatch(form, name, re.I)
+        }
+        for name, reason in ignored.items():
+            note(f"{name} has no meaning here; {reason}.")
         assignments = tuple(each for each in option.assignments if each.name not in ignored)
         rest = replace(
             option, assignments=assignments, names=tuple(each for each in option.names if each not in ignored)

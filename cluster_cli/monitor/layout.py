@@ -182,7 +182,7 @@ def _matrix(page: Mapping[str, Any], lines: Iterable[int], cursor: Cursor, colum
     fitting = max(1, (columns - left) // NODE_CELL_COLUMNS)
     first = min(cursor.node, max(0, len(page["nodes"]) - fitting))
     nodes = range(first, min(first + fitting, len(page["nodes"])))
-    at = {node: left + NODE_CELL_COLUMNS * place for place, node in enumerate(nodes)}
+    at = {node: left + NODE_CELL_COLUMNS * position for position, node in enumerate(nodes)}
 
     def name(node: int) -> str:
         more = (node == nodes[-1] and node + 1 < len(page["nodes"])) or (node == nodes[0] and node > 0)

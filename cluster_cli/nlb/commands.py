@@ -93,14 +93,14 @@ def _control(invocation: NlbInvocation, session: Session) -> Screen:
 
 def _command(invocation: NlbInvocation, session: Session, cluster: Mapping[str, Any]) -> list[dict[str, Any]]:
     """Run a control command, and return the result for each host. Retries if the state changed after it was read."""
-    words = (cluster["name"], invocation.command, _host(invocation, cluster), invocation.ports.text())
+    parts = (cluster["name"], invocation.command, _host(invocation, cluster), invocation.ports.text())
     attempt = 1
     while True:
-        answers: list[dict[str, Any]] = session.call("Nlb", "judge", *words)
+        answers: list[dict[str, Any]] = session.call("Nlb", "judge", *parts)
         if not any(one["status"] in (OK, DRAIN_STOP) for one in answers):
             return answers
         try:
-            session.change("Nlb", "control", *words)
+            session.change("Nlb", "control", *parts)
         except CommandRefused as refused:
             if refused.report.code != "property-changed" or attempt == ATTEMPTS_MAX:
                 raise
@@ -111,8 +111,8 @@ def _command(invocation: NlbInvocation, session: Session, cluster: Mapping[str, 
 
 def _done_line(command: str, answer: Mapping[str, Any]) -> str:
     status = answer["status"]
-    words = _SUCCESS_TEXTS.get((command, status)) or _FAILURE_TEXTS[status]
-    return f"Host {answer['id']} ({answer['node']}) {words}."
+    parts = _SUCCESS_TEXTS.get((command, status)) or _FAILURE_TEXTS[status]
+    return f"Host {answer['id']} ({answer['node']}) {parts}."
 
 
 def _host(invocation: NlbInvocation, cluster: Mapping[str, Any]) -> str:
@@ -416,8 +416,8 @@ def _as_probe(text: str) -> str:
     if url is not None:
         return f"http:{url[2] or ''}{url[3] or '/'}"
     if "://" in text:
-        why = "each host probes its own server; write http:PORT/PATH, such as http:8080/health"
-        raise CommandFailed(87, f"{text!r} is not a valid probe: {why}.", "bad-argument")
+        reason = "each host probes its own server; write http:PORT/PATH, such as http:8080/health"
+        raise CommandFailed(87, f"{text!r} is not a valid probe: {reason}.", "bad-argument")
     return text
 
 
@@ -437,11 +437,11 @@ def _remove_host(invocation: NlbInvocation, session: Session) -> Screen:
     return _hosts_screen(session, invocation.args[0])
 
 
-def _change_with_retry(session: Session, method: str, *words: str) -> None:
+def _change_with_retry(session: Session, method: str, *parts: str) -> None:
     """Make a read-modify-write change, and retry it if it conflicts with a concurrent one."""
     for attempt in range(1, ATTEMPTS_MAX + 1):
         try:
-            session.change("Nlb", method, *words)
+            session.change("Nlb", method, *parts)
             return
         except CommandRefused as refused:
             if refused.report.code != "property-changed" or attempt == ATTEMPTS_MAX:

@@ -285,11 +285,11 @@ class NlbInvocation:
         return None if named in (None, "", ".") else named
 
 
-def parse(words: Sequence[str]) -> NlbInvocation:
+def parse(args: Sequence[str]) -> NlbInvocation:
     """Parse a command line without the program name. Raises SyntaxProblem."""
-    if len(words) > ARGS_MAX:
-        raise SyntaxProblem(f"The command has {len(words)} arguments; the maximum is {ARGS_MAX}.", "nlb")
-    plain, options, repeated, notes = _split(words)
+    if len(args) > ARGS_MAX:
+        raise SyntaxProblem(f"The command has {len(args)} arguments; the maximum is {ARGS_MAX}.", "nlb")
+    plain, options, repeated, notes = _split(args)
     if not plain or "?" in options:
         return NlbInvocation(command="help", options=options, repeated=repeated)
     spec = _COMMANDS_BY_NAME.get(plain[0].casefold())
@@ -358,24 +358,24 @@ def _check_effects(spec: CommandSpec, own: Sequence[str], options: Mapping[str, 
 
 
 def _split(
-    words: Sequence[str],
+    args: Sequence[str],
 ) -> tuple[list[str], dict[str, str], dict[str, tuple[str, ...]], tuple[str, ...]]:
     """Split into positional arguments, options, repeated options and notes."""
     plain: list[str] = []
     options: dict[str, str] = {}
     repeated: dict[str, tuple[str, ...]] = {}
     notes: list[str] = []
-    rest = list(words)
+    rest = list(args)
     while rest:
-        word = rest.pop(0)
-        if not normalize_name(word):
+        token = rest.pop(0)
+        if not normalize_name(token):
             raise SyntaxProblem("One of the arguments is empty; give a name, or leave it out.", "nlb")
-        if len(word) > 1 and word[0] in DASHES:
-            raise SyntaxProblem(f"{word!r} begins with a typographic dash; type '-' or '/'.", "nlb")
-        if not is_option(word):
-            plain.append(without_quotes(word).strip())
+        if len(token) > 1 and token[0] in DASHES:
+            raise SyntaxProblem(f"{token!r} begins with a typographic dash; type '-' or '/'.", "nlb")
+        if not is_option(token):
+            plain.append(without_quotes(token).strip())
             continue
-        name, colon, argument = word.lstrip("/-").partition(":")
+        name, colon, argument = token.lstrip("/-").partition(":")
         if not colon and "=" in name:
             name, colon, argument = name.partition("=")
         name = name.casefold()
@@ -432,23 +432,23 @@ def _local(spec: CommandSpec, rest: Sequence[str]) -> HostScope:
     return HostScope(cluster=cluster)
 
 
-def parse_port_scope(word: str) -> RuleScope:
+def parse_port_scope(token: str) -> RuleScope:
     """Parse a port rule selector. Raises SyntaxProblem."""
-    scope = parse_scope(word)
+    scope = parse_scope(token)
     if scope is None:
         forms = "PORT, VIP, VIP:PORT, VIP:all, all:PORT or all:all; ports are 0 to 65535"
-        raise SyntaxProblem(f"{word!r} is not a port rule selector; write {forms}.", "nlb")
+        raise SyntaxProblem(f"{token!r} is not a port rule selector; write {forms}.", "nlb")
     return scope
 
 
-def split_colon(word: str) -> tuple[str, str]:
+def split_colon(token: str) -> tuple[str, str]:
     """Split ``A:B`` at the colon. An IPv6 address is split only if it is in brackets."""
-    if word.startswith("["):
-        address, _, rest = word[1:].partition("]")
+    if token.startswith("["):
+        address, _, rest = token[1:].partition("]")
         return address, rest.removeprefix(":")
-    if word.count(":") > 1:
-        return word, ""
-    head, _, tail = word.partition(":")
+    if token.count(":") > 1:
+        return token, ""
+    head, _, tail = token.partition(":")
     return head, tail
 
 

@@ -82,8 +82,8 @@ def read_cib(text: str) -> Cib:
         raise CommandFailed(87, f"The file is not usable XML: {error}.", "bad-argument") from error
     resources = next(root.iter("resources"), None)
     if resources is None:
-        why = "This is not a Pacemaker configuration; 'cibadmin --query' or 'pcs cluster cib' writes one."
-        raise CommandFailed(87, why, "bad-argument")
+        reason = "This is not a Pacemaker configuration; 'cibadmin --query' or 'pcs cluster cib' writes one."
+        raise CommandFailed(87, reason, "bad-argument")
     return Cib(root, resources)
 
 

@@ -41,8 +41,8 @@ def translate_constraints(cib: Cib, plan: ImportPlan) -> None:
         for constraint in cib.root.iterfind(f"constraints/{tag}"):
             try:
                 step(constraint, cib, plan)
-            except _Untranslated as why:
-                plan.untranslated.append(f"{tag} {constraint.get('id', '')}: {why}")
+            except _Untranslated as reason:
+                plan.untranslated.append(f"{tag} {constraint.get('id', '')}: {reason}")
         if step is _locate and not is_true(cib.properties.get("symmetric-cluster"), default=True):
             _opt_in(cib, plan)
     for constraint in cib.root.iterfind("constraints/*"):
@@ -95,8 +95,8 @@ def _each(pairs: Iterator[tuple[_Reference, _Reference]], take: Callable[[_Refer
     for pair in pairs:
         try:
             take(*pair)
-        except _Untranslated as why:
-            reasons.append(str(why))
+        except _Untranslated as reason:
+            reasons.append(str(reason))
     if reasons:
         raise _Untranslated("; ".join(dict.fromkeys(reasons)))
 

@@ -29,8 +29,8 @@ def translate_fencing(cib: Cib, plan: ImportPlan) -> None:
         levels = topology.get(node) or [[name] for name, each in plan.stonith.items() if _covers(each, node)]
         for number, names in enumerate(levels, 1):
             if bad := [name for name in names if not _is_usable(plan.stonith.get(name))]:
-                why = f"{', '.join(bad)} cannot be used here, and the rest alone would not fence the node"
-                plan.untranslated.append(f"fencing level {number} of {node} ({', '.join(names)}): {why}")
+                reason = f"{', '.join(bad)} cannot be used here, and the rest alone would not fence the node"
+                plan.untranslated.append(f"fencing level {number} of {node} ({', '.join(names)}): {reason}")
             else:
                 plan.fence_commands += _commands(cib, [plan.stonith[name] for name in names], node, number)
     if plan.stonith and not (cib.nodes or topology or listed):

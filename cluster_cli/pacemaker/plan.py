@@ -23,11 +23,11 @@ class ImportedResource:
 
     def depends_on(self, other: ImportedResource) -> bool:
         """Return whether this resource is ``other``, or depends on it directly or indirectly."""
-        seen, waiting = set(), [self]
+        visited, waiting = set(), [self]
         while waiting:
-            seen.add(resource := waiting.pop())
-            waiting += [each for each in resource.needs if each not in seen]
-        return other in seen
+            visited.add(resource := waiting.pop())
+            waiting += [each for each in resource.needs if each not in visited]
+        return other in visited
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
@@ -119,8 +119,8 @@ class ImportPlan:
     def lines(self) -> Iterator[str]:
         """Yield a description of what would be created."""
         for group in self.groups:
-            places = (("preferably on", group.preferred), ("never on", group.banned))
-            values = [f"{how} {' '.join(nodes)}" for how, nodes in places if nodes]
+            placements = (("preferably on", group.preferred), ("never on", group.banned))
+            values = [f"{how} {' '.join(nodes)}" for how, nodes in placements if nodes]
             yield ", ".join([f"Group {group.name}", *values, *filter(None, [_shown(group.common)])])
             for resource in group.resources:
                 needs = f" (after {', '.join(each.name for each in resource.needs)})" if resource.needs else ""

@@ -74,9 +74,9 @@ class _ResourceTranslator:
         name, meta, plan = element.get("id", ""), self._meta(element, inherited), self._plan
         inner = next((each for each in element if each.tag in ("primitive", "group")), None)
         promoted = element.tag == "master" or is_true(meta.get("promotable"))
-        why = "it is empty" if inner is None else _clone_unsupported_reason(inner, meta, promoted=promoted)
-        if why or inner is None:
-            plan.untranslated.append(f"clone {name}: {why}")
+        reason = "it is empty" if inner is None else _clone_unsupported_reason(inner, meta, promoted=promoted)
+        if reason or inner is None:
+            plan.untranslated.append(f"clone {name}: {reason}")
             return
         if not (resources := self.resources(inner, meta)):
             plan.fences |= {name} if inner.get("id") in plan.fences else set()
@@ -112,8 +112,8 @@ class _ResourceTranslator:
         if kind == "stonith":
             self._plan.fences.add(name)
             self._plan.stonith[name] = Stonith(name=name, agent=agent, parameters=given)
-        if why := _unsupported_reason(kind, agent, given):
-            self._plan.untranslated.append(f"{name} ({kind}:{agent}): {why}")
+        if reason := _unsupported_reason(kind, agent, given):
+            self._plan.untranslated.append(f"{name} ({kind}:{agent}): {reason}")
             return None
         if kind == "ocf":
             private = {"Agent": f"ocf:{layers[0].get('provider', 'heartbeat')}:{agent}", **given}

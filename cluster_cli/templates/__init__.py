@@ -93,17 +93,17 @@ class Template:
             wanted += [("Group", "online", name, None)] if more.online else []
         parts = [part for part in self.resources if not part.when or known[part.when]]
         names = {_substituted(part.name, known) for part in parts}
-        made: list[tuple[Any, ...]] = []
+        created: list[tuple[Any, ...]] = []
         links: list[tuple[Any, ...]] = []
         for part in parts:
             name = _substituted(part.name, known)
             private = [_assigned(each, _substituted(str(text), known)) for each, text in part.private.items()]
             common = [_assigned(each, _substituted(str(text), known)) for each, text in part.common.items()]
             group_name = _substituted(part.group, known)
-            made.append(("Resource", "create", name, part.type, group_name, False, common, private))
+            created.append(("Resource", "create", name, part.type, group_name, False, common, private))
             needs = (_substituted(each, known) for each in part.needs)
             links += [("Resource", "add_dependency", name, each) for each in needs if each in names]
-        return groups + made + links + wanted
+        return groups + created + links + wanted
 
     def _complete(self, group: str, given: Mapping[str, str]) -> dict[str, str]:
         """Return all values, with defaults and derived values filled in."""

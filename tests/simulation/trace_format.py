@@ -41,7 +41,7 @@ def _describe(what: object) -> str:
         case ConfigInstalled():
             return f"installs the configuration of index {what.index}"
         case LeadershipChanged():
-            return f"sees the leader {f'n{what.leader}' if what.leader else '(none)'}{' (itself)' * what.leads}"
+            return f"sees the leader {f'n{what.leader}' if what.leader else '(none)'}{' (itself)' * what.is_leader}"
         case ProposalFailed():
             return f"its proposal {what.request} failed: {what.fate.value} ({what.detail})"
         case MonitorReported():
@@ -57,7 +57,7 @@ def _describe(what: object) -> str:
         case Reply():
             return f"answers {what.request}: {what.refusal.message if what.refusal else 'done'}"
         case FenceSelf():
-            return f"fences itself: {what.why}"
+            return f"fences itself: {what.reason}"
         case LogRecord():
             return what.record.message
         case StartMonitor() | AddLogMember() | RemoveLogMember():

@@ -688,7 +688,7 @@ class World:
             if applied and isinstance(self.log, SwitchingLog):
                 self.log.remind(machine, each.heartbeat.sender, applied)
         if heard:
-            self._turn(machine, core, HeartbeatsReceived(heard=heard))
+            self._turn(machine, core, HeartbeatsReceived(heartbeats=heard))
             if isinstance(event, Tick):
                 return
         if machine.core is core:
@@ -782,7 +782,7 @@ class World:
                 if then is not None:
                     then(action.refusal)
             case FenceSelf():
-                self._fence(machine, action.why)
+                self._fence(machine, action.reason)
             case FenceNode():
                 self._run_agent(machine, action.order)
             case StopService():
@@ -959,12 +959,12 @@ class World:
             return
         links = {
             place: LinkStatus(
-                prefix=24, adapter=f"eth{place}", trouble="the link is down" if place in machine.links_down else ""
+                prefix=24, adapter=f"eth{place}", problem="the link is down" if place in machine.links_down else ""
             )
             for place in range(self.network.networks)
         }
         heard = machine.heartbeats.heard_on(self.network.networks, self.timing.lease_ms)
-        seen = InterfacesChanged(links=links, heard=heard)
+        seen = InterfacesChanged(links=links, reachable=heard)
         if seen != machine.seen:
             machine.seen = seen
             self._dispatch(machine, seen)

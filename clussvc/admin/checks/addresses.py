@@ -38,8 +38,8 @@ def address_refusal(config: Config, resource: Resource) -> Report | None:
             return _address_in_use(resource, address, f"resource {other.name!r} of group {group!r} already uses it")
     subnet = _subnet(config, address)
     if isinstance(subnet, IPv4Network) and _configured_prefix(resource) == 32:
-        why = f"it is the mask of a single address; {address} is in {subnet}, so set SubnetMask={subnet.netmask}"
-        return bad_property(owner, "SubnetMask", why)
+        reason = f"it is the mask of a single address; {address} is in {subnet}, so set SubnetMask={subnet.netmask}"
+        return bad_property(owner, "SubnetMask", reason)
     special = (subnet.network_address, subnet.broadcast_address) if isinstance(subnet, IPv4Network) else ()
     if subnet is not None and address in special and subnet.prefixlen < 31:
         return bad_property(
@@ -63,12 +63,12 @@ def _routing_refusal(config: Config, resource: Resource, address: IPv4Address | 
         for node in config.nodes.values():
             for peer in filter(None, map(_parse_address, node.addresses)):
                 if node.id != owner.id and peer in subnet and not any(peer in each for each in narrower):
-                    why = (
+                    reason = (
                         f"{owner.name} is not in the subnet {subnet}, so {address}/{prefix} would cut it off from"
                         f" {node.name} ({peer}). Leave Network empty, or first remove {owner.name} from the possible"
                         " owners"
                     )
-                    return bad_property(f"resource {resource.name!r}", "Network", why)
+                    return bad_property(f"resource {resource.name!r}", "Network", reason)
     return None
 
 
@@ -123,10 +123,10 @@ def _subnet(config: Config, address: IPv4Address | IPv6Address) -> IPv4Network |
     return max(fitting, key=lambda each: each.prefixlen, default=None)
 
 
-def _address_in_use(resource: Resource, address: IPv4Address | IPv6Address, why: str) -> Report:
+def _address_in_use(resource: Resource, address: IPv4Address | IPv6Address, reason: str) -> Report:
     return Report(
         code="address-in-use",
         status=_STATUS_ADDRESS_IN_USE,
-        message=f"Resource {resource.name!r} cannot have the address {address}: {why}. Choose a free address. Nothing "
+        message=f"Resource {resource.name!r} cannot have the address {address}: {reason}. Choose a free address. Nothing "
         "was changed.",
     )

@@ -22,7 +22,7 @@ def path_refusal(
     known = {path: config.checkpoints.get(checkpoint_id(resource.id, path)) for path in paths if not path_problem(path)}
     new = [path for path, old in known.items() if old is None]
     found = _inspect_on_owner(access, config, resource, new) if new else {}
-    problems = [why for path in new if (why := _problem_with(path, found))]
+    problems = [reason for path in new if (reason := _problem_with(path, found))]
     for path, old in known.items():
         if old is None or old.secret == secret or not old.content or resource.state is ResourceState.ONLINE:
             continue

@@ -41,13 +41,13 @@ def new_name(kind: str, name: str) -> str | Report:
     Whether the name is free is decided by ``apply``.
     """
     stored = normalize_name(name)
-    why = ""
+    reason = ""
     if "*" in stored:
-        why = "'*' stands for all objects"
+        reason = "'*' stands for all objects"
     elif stored[:1] == "-" or stored[:1] in [*DASHES]:
-        why = "it begins with a dash, like an option"
+        reason = "it begins with a dash, like an option"
     elif stored[:1] in [*_QUOTE_MARKS] or stored[-1:] in [*_QUOTE_MARKS]:
-        why = 'it starts or ends with a quotation mark; use only plain quotes (") around it for the shell'
+        reason = 'it starts or ends with a quotation mark; use only plain quotes (") around it for the shell'
     elif kind == "network" and "," in stored:
-        why = "commas separate network names"
-    return reports.bad_name(kind, stored, why) if why else stored
+        reason = "commas separate network names"
+    return reports.bad_name(kind, stored, reason) if reason else stored

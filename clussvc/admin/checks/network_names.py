@@ -14,8 +14,10 @@ def name_refusal(config: Config, resource: Resource) -> Report | None:
     for name in _names(resource):
         for node in config.nodes.values():
             if name.casefold() == node.name.casefold():
-                why = f"{name} is the name of a cluster node, so clients would reach that node wherever the group runs"
-                return bad_property(f"resource {resource.name!r}", "Name", why)
+                reason = (
+                    f"{name} is the name of a cluster node, so clients would reach that node wherever the group runs"
+                )
+                return bad_property(f"resource {resource.name!r}", "Name", reason)
     return None
 
 

@@ -37,8 +37,10 @@ def instance_refusal(config: Config, resource: Resource, changes: Changes) -> Re
     if config.level < 2:
         return bad_property(owner, INSTANCE, "it needs functional level 2; upgrade all nodes, then 'cluster /upgrade'")
     if (other := _resource_with_identity(config, resource, name)) is not None:
-        why = f"resource {other.name!r} uses {name!r} already, and the agents would share files; choose another value"
-        return bad_property(owner, INSTANCE, why)
+        reason = (
+            f"resource {other.name!r} uses {name!r} already, and the agents would share files; choose another value"
+        )
+        return bad_property(owner, INSTANCE, reason)
     return None
 
 

@@ -95,8 +95,8 @@ def _probe(
         found += probing.conflicts(config, probed, answers)
     remedy = "Make sure that the services do not run there."
     unprobed = [
-        Conflict(node=name, text=f"{name} was not probed for running services: {why}.", remedy=remedy, blocks=False)
-        for name, why in unreachable.items()
+        Conflict(node=name, text=f"{name} was not probed for running services: {reason}.", remedy=remedy, blocks=False)
+        for name, reason in unreachable.items()
     ]
     return list(probing.with_alternatives(config, found)), unprobed
 

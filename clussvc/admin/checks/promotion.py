@@ -41,9 +41,9 @@ def target_refusal(config: Config, group: Group, node: NodeId, *, online: bool =
     """
     for resource in config.resources_of(group.id):
         wanted = replace(resource, persistent_state=True) if online else resource
-        if (why := promotion_obstacle(config, wanted, node)) is not None:
+        if (reason := promotion_obstacle(config, wanted, node)) is not None:
             message = (
-                f"Group {group.name!r} cannot move to {config.node_name(node)}: {why}. 'cluster explain "
+                f"Group {group.name!r} cannot move to {config.node_name(node)}: {reason}. 'cluster explain "
                 f'"{group.name}"\' lists the nodes that can take it.'
             )
             return Report(code="not-a-candidate", status=5071, message=message)
@@ -67,8 +67,8 @@ def with_best_placement(config: Config, group: Group, online: Update) -> Update:
     choice = choose_target(config, group, cause, resources=wanted, hosting=Hosting.of(config))
     if choice.node is None or choice.node == group.owned:
         return online
-    why = worse_candidates(config, wanted, {group.owned, choice.node}).get(group.owned)
-    if why is None:
+    reason = worse_candidates(config, wanted, {group.owned, choice.node}).get(group.owned)
+    if reason is None:
         return online
-    move = MoveGroup(group=group.id, to=choice.node, cause=cause, because=f"{why}; {choice.because}")
+    move = MoveGroup(group=group.id, to=choice.node, cause=cause, because=f"{reason}; {choice.because}")
     return Batch(updates=(move, online), whole=True)

@@ -24,8 +24,8 @@ def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) ->
     for before, after, names in _changes(config, update):
         owner = f"{kind_of(after)} {after.name!r}"
         if needed := _cleared_required_property(config, before, after):
-            why = "it is required while the resource is online; give a value, or take the resource offline first"
-            return bad_property(owner, needed, why)
+            reason = "it is required while the resource is online; give a value, or take the resource offline first"
+            return bad_property(owner, needed, reason)
         stored = {name.casefold(): value for name, value in before.private.items()}
         wanted = {name.casefold(): value for name, value in after.private.items()}
         for mistake in mistakes_of(after if isinstance(after, Config) else config, after, names):

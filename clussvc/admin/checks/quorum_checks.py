@@ -123,11 +123,11 @@ def unreachable_node(access: ClusterAccess) -> str:
 def timing_refusal(access: ClusterAccess, wanted: Timing) -> Report | None:
     """Refuse shorter leases if the round-trip time between any two nodes is too long for them."""
     config = access.config()
-    if not wanted.faster_than(config.timing) or not (why := ruled_out(wanted, access.round_trips_ms())):
+    if not wanted.faster_than(config.timing) or not (reason := ruled_out(wanted, access.round_trips_ms())):
         return None
     return reports.bad_property(
         f"cluster {config.name!r}",
         "TimingProfile",
-        f"with {wanted.profile} the nodes would lose their leases, because {why}; 'cluster validate-timing' shows"
+        f"with {wanted.profile} the nodes would lose their leases, because {reason}; 'cluster validate-timing' shows"
         " which profiles fit",
     )

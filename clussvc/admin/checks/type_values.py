@@ -56,8 +56,8 @@ def _first_objection(access: ClusterAccess, config: Config, update: Update, note
             continue
         if problems := problems or _server_problems(access, config, resource, names, notes):
             named = ", ".join(names)[:255]
-            why = "; ".join(each.removeprefix(f"{named}: ") for each in problems)
-            return bad_property(owner, named, why + _quoting_hint(resource, names))
+            reason = "; ".join(each.removeprefix(f"{named}: ") for each in problems)
+            return bad_property(owner, named, reason + _quoting_hint(resource, names))
     return None
 
 
@@ -105,8 +105,8 @@ def _problems_on(
     try:
         problems = access.check_config(check_on(desired, resource, node, names), where)
     except ClusterError as error:
-        why = without_secrets(error.message, secret_texts(desired))
-        notes.append(f"The server's own checker could not check resource {resource.name!r} on {where}: {why}.")
+        reason = without_secrets(error.message, secret_texts(desired))
+        notes.append(f"The server's own checker could not check resource {resource.name!r} on {where}: {reason}.")
         return ()
     return [without_secrets(each, secret_texts(desired)).rstrip(".") for each in problems]
 

@@ -317,8 +317,8 @@ class Handler:
     @property
     def author(self) -> Author:
         """The caller, as the event history records it."""
-        place = self.caller.address or self.config.node_name(self.access.node_id())
-        return Author(who=self.caller.who[:WHO_LENGTH_MAX], place=place, why=self.reason)
+        origin = self.caller.address or self.config.node_name(self.access.node_id())
+        return Author(who=self.caller.who[:WHO_LENGTH_MAX], place=origin, why=self.reason)
 
     def execute(self, update: object, request: RequestId | None) -> Report | None:
         """Validate an update and propose it to the cluster."""

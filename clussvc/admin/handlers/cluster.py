@@ -195,8 +195,8 @@ class ClusterHandler(Handler):
         """Refuse now what would otherwise be refused after the disk has been written."""
         _check(quorum_checks.refusal_without_quorum(self.access))
         if node := quorum_checks.unreachable_node(self.access):
-            why = f"{node} is unreachable; wait until it answers or has been declared down"
-            raise Refused(reports.quorum_cannot_become(self.config.quorum.kind.value, wanted.kind.value, why))
+            reason = f"{node} is unreachable; wait until it answers or has been declared down"
+            raise Refused(reports.quorum_cannot_become(self.config.quorum.kind.value, wanted.kind.value, reason))
         self._check_leases(wanted)
 
     def _check_leases(self, wanted: Quorum) -> None:
@@ -260,11 +260,11 @@ class ClusterHandler(Handler):
         if not 1 <= valid_s <= TOKEN_VALID_S_MAX:
             raise Refused(reports.bad_argument(f"A token can be valid for 1 to {TOKEN_VALID_S_MAX} seconds."))
         self.require_quorum_if_remote("A join token")
-        made = self.access.make_join_token(node_name=node_name, valid_s=valid_s)
-        if isinstance(made, Report):
-            raise Refused(made)
+        created = self.access.make_join_token(node_name=node_name, valid_s=valid_s)
+        if isinstance(created, Report):
+            raise Refused(created)
         self.access.audit("join_token", f"A join token for {node_name or 'any node'} was issued.", self.author)
-        return made
+        return created
 
     @query(Role.ADMINISTRATOR)
     def make_admin_certificate(self, name: str, role: str) -> Plain:
@@ -276,25 +276,27 @@ class ClusterHandler(Handler):
         if not name or len(name) > 64 or not name.isprintable() or "/" in name:
             raise Refused(reports.bad_name("administrator", name, "use 1 to 64 printable characters without '/'"))
         self.require_quorum_if_remote("A certificate")
-        made = dict(self.access.make_admin_certificate(name=name, role=found.word))
+        created = dict(self.access.make_admin_certificate(name=name, role=found.word))
         if self.config.level and (self.access.view().holds_quorum or not self.caller.local):
-            refusal = self.execute(updates.RecordCertificate(name=name, key=made["id"], role=found.word), None)
+            refusal = self.execute(updates.RecordCertificate(name=name, key=created["id"], role=found.word), None)
             if refusal is not None and not self.caller.local:
                 raise Refused(refusal)
-        if is_revoked(self.config, name, made["id"]):
+        if is_revoked(self.config, name, created["id"]):
             raise Refused(
                 reports.bad_argument(
                     f"A new certificate for {name} is valid only if the cluster records it, which needs quorum."
                 )
             )
-        if all(each.key != made["id"] for each in self.config.certificates):
-            message = f"Certificate {made['id']} was issued to {name} ({found.word}); the cluster could not record it."
+        if all(each.key != created["id"] for each in self.config.certificates):
+            message = (
+                f"Certificate {created['id']} was issued to {name} ({found.word}); the cluster could not record it."
+            )
             self.access.audit("certificate", message, self.author)
         nodes = self.config.nodes.values()
-        made["addresses"] = "\n".join(
+        created["addresses"] = "\n".join(
             f"{node.addresses[0]}:{node.admin_port}" for node in nodes if node.admin_port and node.addresses
         )
-        return {"cluster": self.config.name, **made}
+        return {"cluster": self.config.name, **created}
 
     @query()
     def renew_certificate(self) -> Plain:

@@ -105,7 +105,7 @@ class UpkeepHandler(ConsoleAccess):
 
     @query(Role.ADMINISTRATOR)
     def rotate_keys(self, dry: bool = False, why: str = "") -> Plain:
-        """Rotate the keys on all ``nodes``, or complete an ``unfinished`` rotation. The ``kept`` certificates stay
+        """Rotate the keys on all ``nodes``, or complete an ``unfinished`` rotation. The ``valid_names`` certificates stay
         valid.
         """
         self.reason = self.checked_reason(why)
@@ -113,14 +113,14 @@ class UpkeepHandler(ConsoleAccess):
             raise Refused(bad_argument("Nodes of earlier releases cannot rotate keys; run 'cluster /upgrade' first."))
         nodes, caller = self._key_states(), self.caller
         number, unfinished = rotation_number(nodes), any(each.steps % STEPS for each in nodes.values())
-        kept = {each.name for each in self.config.certificates if not each.revoked}
+        valid_names = {each.name for each in self.config.certificates if not each.revoked}
         if not dry:
             own = RecordCertificate(name=caller.who, key=caller.key, role=Role.ADMINISTRATOR.word)
             for update in (own, RotateKeys(number=number)):
                 if refusal := self.execute(update, None):
                     raise Refused(refusal)
             self._rotate(number, nodes)
-        names = sorted(kept | {caller.who} if caller.key else kept)
+        names = sorted(valid_names | {caller.who} if caller.key else valid_names)
         return {"number": number, "nodes": list(nodes), "unfinished": unfinished, "kept": names}
 
     def _rotate(self, number: int, nodes: Mapping[str, RotationState]) -> None:
@@ -149,6 +149,6 @@ class UpkeepHandler(ConsoleAccess):
         return {name: RotationState(reply["steps"], reply["next"]) for name, reply in answers.items()}
 
 
-def _rotation_incomplete(why: str) -> Report:
-    message = f"{why}. The old keys are still accepted and the cluster keeps running; repeat the command."
+def _rotation_incomplete(reason: str) -> Report:
+    message = f"{reason}. The old keys are still accepted and the cluster keeps running; repeat the command."
     return Report(code="keys-not-exchanged", status=5037, message=message)

@@ -92,26 +92,26 @@ class NlbHandler(Handler):
                 raise Refused(_not_found(f"There is no port rule {rule!r}; the rules are: {found}."))
             del known[title]
         else:
-            made = self._rule(rule, bound_to, probe)
-            if what == "add" and made.title.casefold() in known:
+            parsed = self._rule(rule, bound_to, probe)
+            if what == "add" and parsed.title.casefold() in known:
                 raise Refused(
-                    reports.bad_argument(f"Port rule '{made.title}' already exists; use 'set' to replace it.")
+                    reports.bad_argument(f"Port rule '{parsed.title}' already exists; use 'set' to replace it.")
                 )
-            if what == "set" and made.title.casefold() not in known:
-                raise Refused(_not_found(f"There is no port rule '{made.title}'; use 'add' to create it."))
+            if what == "set" and parsed.title.casefold() not in known:
+                raise Refused(_not_found(f"There is no port rule '{parsed.title}'; use 'add' to create it."))
             if what not in ("add", "set"):
                 raise Refused(reports.bad_argument(f"Unknown action {what!r}; use add, remove or set."))
-            known[made.title.casefold()] = made
+            known[parsed.title.casefold()] = parsed
         return self._set(resource, "PortRules", tuple(one.text() for one in sort_rules(known.values())))
 
     def _rule(self, text: str, bound_to: str, probe: str) -> PortRule:
-        made = parse_rule(f"{text} probe={shlex.quote(probe)}" if probe else text)
-        if isinstance(made, str):
-            raise Refused(reports.bad_argument(made))
-        made = replace(made, resource=bound_to or made.resource)
-        if made.resource:
-            made = replace(made, resource=self.resource(made.resource).name)
-        return made
+        parsed = parse_rule(f"{text} probe={shlex.quote(probe)}" if probe else text)
+        if isinstance(parsed, str):
+            raise Refused(reports.bad_argument(parsed))
+        parsed = replace(parsed, resource=bound_to or parsed.resource)
+        if parsed.resource:
+            parsed = replace(parsed, resource=self.resource(parsed.resource).name)
+        return parsed
 
     @change(Role.ADMINISTRATOR)
     def set_weight(self, name: str, node: str, ports: str, value: str) -> Update:
@@ -148,10 +148,10 @@ class NlbHandler(Handler):
             raise Refused(reports.bad_argument(f"{member.name} is already a host of {instance.address}."))
         used = {one.host for one in instance.hosts}
         number = priority or str(next(each for each in range(1, 99) if HostId(each) not in used))
-        made = parse_host(f"{member.name} priority={number}" + (f" dip={dip}" if dip else ""))
-        if isinstance(made, str):
-            raise Refused(reports.bad_argument(made))
-        parameters = self._set_hosts(resource, instance, [*instance.hosts, made])
+        parsed = parse_host(f"{member.name} priority={number}" + (f" dip={dip}" if dip else ""))
+        if isinstance(parsed, str):
+            raise Refused(reports.bad_argument(parsed))
+        parameters = self._set_hosts(resource, instance, [*instance.hosts, parsed])
         if resource.possible_owners is None or member.id in resource.possible_owners:
             return parameters
         return updates.Batch(updates=(parameters, updates.AddPossibleOwner(resource=resource.id, node=member.id)))
@@ -210,8 +210,8 @@ class NlbHandler(Handler):
         return status | {"rules": rules, "packets": live.get("packets"), "detail": detail}
 
     def _rule_on(self, instance: NlbProperties, rule: PortRule, host: Plain, known: Mapping[str, Any] | None) -> Plain:
-        words = {"enable": "enabled", "disable": "disabled", "drain": "draining"}
-        state = words[instance.desired_state_of(host["node"]).of(rule).value]
+        adjectives = {"enable": "enabled", "disable": "disabled", "drain": "draining"}
+        state = adjectives[instance.desired_state_of(host["node"]).of(rule).value]
         because = ""
         weight = share = None
         if rule.mode is FilteringMode.DISABLED:
@@ -405,14 +405,14 @@ class NlbHandler(Handler):
 
     def _status(self, resource: Resource, instance: NlbProperties) -> Plain:
         live, detail = self._query_host(resource, {"ask": "status"})
-        seen = {one["id"]: one for one in live.get("hosts", ())}
+        live_hosts = {one["id"]: one for one in live.get("hosts", ())}
         here = self.node(None).name
         # A converged host receives heartbeats from every other active host, including those that are draining.
-        participates = any(one["state"] in ("default", "converged") for one in seen.values())
+        participates = any(one["state"] in ("default", "converged") for one in live_hosts.values())
         hosts = []
         for one in instance.hosts:
             desired = instance.desired_state_of(one.node).host
-            state = {"state": "unknown", "members": [], "entered": 0, "because": ""} | seen.get(int(one.host), {})
+            state = {"state": "unknown", "members": [], "entered": 0, "because": ""} | live_hosts.get(int(one.host), {})
             if state["state"] == "unknown":
                 state |= self._inferred_state(resource, one, desired, silent=participates)
             hosts.append(
@@ -460,9 +460,9 @@ class NlbHandler(Handler):
             return {}, f"{error.message}."
 
     def _require_answer(self, resource: Resource, request: Plain) -> Plain:
-        answer, why = self._query_host(resource, request)
-        if why:
-            raise Refused(Report(code="host-not-running", status=ControlStatus.STOPPED.value, message=why))
+        answer, reason = self._query_host(resource, request)
+        if reason:
+            raise Refused(Report(code="host-not-running", status=ControlStatus.STOPPED.value, message=reason))
         if "refused" in answer:
             raise Refused(reports.bad_argument(str(answer["refused"])))
         return answer

@@ -100,8 +100,8 @@ class ResourceHandler(Handler):
 
         def build(identifier: str) -> Update:
             # Use the final id: a resource created by an earlier attempt of this request is not a conflict.
-            made = replace(blank, id=ResourceId(identifier))
-            self._check_addresses_and_names(made, private_values)
+            created = replace(blank, id=ResourceId(identifier))
+            self._check_addresses_and_names(created, private_values)
             return updates.CreateResource(
                 resource=ResourceId(identifier),
                 name=name,
@@ -109,7 +109,7 @@ class ResourceHandler(Handler):
                 group=group_id,
                 separate_monitor=separate_monitor,
                 common=common_values_,
-                private=with_instance(self.config, made, private_values),
+                private=with_instance(self.config, created, private_values),
             )
 
         return DeferredUpdate(build)

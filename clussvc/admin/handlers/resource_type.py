@@ -62,8 +62,10 @@ class ResourceTypeHandler(Handler):
         found = next((each for each in installed if each.name.casefold() == wanted), None)
         if found is None:
             names = ", ".join(each.name for each in installed if each.package) or "none"
-            why = f"no package on this node provides it (installed types: {names}); install its package on every node"
-            raise Refused(type_refused(type or name, why))
+            reason = (
+                f"no package on this node provides it (installed types: {names}); install its package on every node"
+            )
+            raise Refused(type_refused(type or name, reason))
         if name.casefold() != found.name.casefold():
             raise Refused(
                 bad_argument(f"The type is called {found.name!r} and cannot be registered under another name.")

@@ -33,7 +33,7 @@ def wait_for_operation(access: ClusterAccess, poll: Callable[[], Mapping[str, Pr
     while True:
         # Read the index first, so that an entry applied in the meantime ends the wait below.
         index = access.view().index
-        begun_s = time.monotonic()
+        started_s = time.monotonic()
         found = poll()
         stage, now_s = of_all([*found.values()]), time.monotonic()
         failed_s = (now_s if failed_s is None else failed_s) if stage is Stage.FAILED else None
@@ -46,7 +46,7 @@ def wait_for_operation(access: ClusterAccess, poll: Callable[[], Mapping[str, Pr
         if not applied and time.monotonic() < next_s - 0.01:
             # The service is shutting down; the client has to try another node.
             return _answer(found, stage, final=False)
-        time.sleep(min(PAUSE_S_MAX, PAUSE_FACTOR * (now_s - begun_s)))
+        time.sleep(min(PAUSE_S_MAX, PAUSE_FACTOR * (now_s - started_s)))
 
 
 def _answer(found: Mapping[str, Progress], stage: Stage, *, final: bool) -> Plain:

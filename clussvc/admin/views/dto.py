@@ -61,11 +61,11 @@ def notes_of(view: LiveView, config: Config) -> list[str]:
     """Return the notes for every answer of this node: that it may be stale, or else what is in maintenance mode."""
     if view.phase is NodePhase.MEMBER and view.holds_quorum:
         return describe_all_maintenance(config)[:10]
-    why = f" ({masked_text(view.note)})" if view.note else ""
+    reason = f" ({masked_text(view.note)})" if view.note else ""
     if view.holds_quorum:
-        return [f"Node {config.node_name(view.node)} is {view.phase.value}{why}."]
+        return [f"Node {config.node_name(view.node)} is {view.phase.value}{reason}."]
     return [
-        f"Node {config.node_name(view.node)} is not an active member of the cluster{why}: it is {view.phase.value} "
+        f"Node {config.node_name(view.node)} is not an active member of the cluster{reason}: it is {view.phase.value} "
         f"and has {view.votes_held} of {view.votes_needed} required votes. This output may be out of date."
     ]
 

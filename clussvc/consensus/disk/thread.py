@@ -316,10 +316,10 @@ class DiskLogThread:
             self._reported_leader = now
             self._on_leader_changed(*now)
 
-    def _log_problem(self, trouble: DeviceProblem) -> None:
-        self.problem = trouble.detail
-        if trouble.detail:
-            remedy = f". If no node can reach it any more, {FORCE_QUORUM_HINT}" if trouble.code == "device-lost" else ""
-            log.warning("quorum.trouble", code=trouble.code, because=trouble.detail + remedy)
+    def _log_problem(self, problem: DeviceProblem) -> None:
+        self.problem = problem.detail
+        if problem.detail:
+            remedy = f". If no node can reach it any more, {FORCE_QUORUM_HINT}" if problem.code == "device-lost" else ""
+            log.warning("quorum.trouble", code=problem.code, because=problem.detail + remedy)
         else:
             log.info("quorum.well")

@@ -100,15 +100,15 @@ class RaftMembers:
         if self._in_flight is not None and self._now_s() >= self._deadline_s:
             self._end(Outcome(kind=OutcomeKind.UNKNOWN, detail="the change was not confirmed in time"))
 
-    def fail(self, why: str) -> None:
+    def fail(self, reason: str) -> None:
         """Report the pending change as unknown because this node has stopped."""
         done, self._in_flight = self._in_flight, None
         if done is not None:
-            call_safely(done, Outcome(kind=OutcomeKind.UNKNOWN, detail=why))
+            call_safely(done, Outcome(kind=OutcomeKind.UNKNOWN, detail=reason))
 
-    def _done(self, asked_by: Done, result: bytes | None, reason: int) -> None:
+    def _done(self, callback: Done, result: bytes | None, reason: int) -> None:
         del result
-        if self._in_flight is not asked_by:
+        if self._in_flight is not callback:
             return
         if reason == FAIL_REASON.SUCCESS:
             self._end(Outcome(kind=OutcomeKind.COMMITTED))

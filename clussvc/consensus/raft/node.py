@@ -116,14 +116,14 @@ class RaftNode:
         rng: random.Random,
         on_fatal: Callable[[Exception], None],
         joining: bool = False,
-        begun: bool = False,
+        initialized: bool = False,
         storage: FileStorage | None = None,
         prior: PriorProgress = NO_PRIOR_PROGRESS,
         wall_s: Callable[[], float] = lambda: 0.0,
     ) -> None:
         """Open or create the journal in ``directory``, and restore the snapshot next to it.
 
-        ``begun`` means that this node has never taken part in this log and starts from :func:`initial_snapshot`.
+        ``initialized`` means that this node has never taken part in this log and starts from :func:`initial_snapshot`.
         ``members`` and ``joining`` are used only at the first boot and are then stored. For a new cluster, ``members``
         are the initial members, identical on each of them. For a node that joins a running cluster, they are all
         current members plus the node itself, and ``joining`` is set.
@@ -152,7 +152,9 @@ class RaftNode:
         self._fallback_from_s = float("inf")
         """When the leader's step-down timeout switches to the changed times."""
         self._inbox = FrameQueue(frames_max=settings.inbox_frames_max, bytes_max=settings.inbox_bytes_max)
-        snapshot = self._open_journal(directory, members, first_boot=first_boot, joining=joining, begun=begun)
+        snapshot = self._open_journal(
+            directory, members, first_boot=first_boot, joining=joining, initialized=initialized
+        )
         self._context = LibraryContext(now_s=now_s, rng=rng, journal=self._journal)
         try:
             reconcile(self._journal, snapshot, self._snapshot_path)
@@ -166,7 +168,7 @@ class RaftNode:
         self._proposals.attach(self._guard, self._raft)
 
     def _open_journal(
-        self, directory: Path, members: frozenset[int], *, first_boot: bool, joining: bool, begun: bool
+        self, directory: Path, members: frozenset[int], *, first_boot: bool, joining: bool, initialized: bool
     ) -> Snapshot | None:
         """Open the journal and return the snapshot stored next to it, if any."""
         directory.mkdir(parents=True, exist_ok=True)
@@ -174,7 +176,12 @@ class RaftNode:
             cluster_id=self._cluster_id, node_id=self._node_id, members=tuple(sorted(members)), joining=joining
         )
         snapshot = self._stored_snapshot()
-        if snapshot is not None and first_boot and not begun and self._storage.read(directory / JOURNAL_NAME) is None:
+        if (
+            snapshot is not None
+            and first_boot
+            and not initialized
+            and self._storage.read(directory / JOURNAL_NAME) is None
+        ):
             raise ClusterError(
                 "folder-not-empty",
                 f"{self._snapshot_path} exists without a journal. A new node needs an empty directory {directory}.",
@@ -460,9 +467,9 @@ class RaftNode:
         self._proposals.expire()
         self._members.expire()
 
-    def _fail_all(self, why: str) -> None:
-        self._proposals.fail_all(why)
-        self._members.fail(why)
+    def _fail_all(self, reason: str) -> None:
+        self._proposals.fail_all(reason)
+        self._members.fail(reason)
 
     # --- Membership ---------------------------------------------------------------------------------------------------
 

@@ -252,20 +252,20 @@ class PendingProposals:
         self.send_again(self._node_id)
         self._forwarded.clear()
 
-    def fail_all(self, why: str) -> None:
+    def fail_all(self, reason: str) -> None:
         """Fail all proposals because this node has stopped."""
         for pending in list(self._pending.values()):
             del self._pending[pending.request]
-            call_safely(pending.done, _final_outcome(pending, why))
+            call_safely(pending.done, _final_outcome(pending, reason))
 
     def _finish(self, pending: _Pending, outcome: Outcome) -> None:
         self._pending.pop(pending.request, None)
         self._failure.complete(pending.done, outcome)
 
 
-def _final_outcome(pending: _Pending, why: str) -> Outcome:
+def _final_outcome(pending: _Pending, reason: str) -> Outcome:
     if pending.result is not None:
         return Outcome(kind=OutcomeKind.COMMITTED, result=pending.result[1], detail="committed; this node lags behind")
     if pending.uncertain or pending.sent_to is not None:
-        return Outcome(kind=OutcomeKind.UNKNOWN, detail=why)
-    return Outcome(kind=OutcomeKind.REFUSED, detail=f"{why}: no leader is known")
+        return Outcome(kind=OutcomeKind.UNKNOWN, detail=reason)
+    return Outcome(kind=OutcomeKind.REFUSED, detail=f"{reason}: no leader is known")

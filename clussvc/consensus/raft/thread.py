@@ -54,7 +54,7 @@ class RaftThread:
         on_fatal: Callable[[Exception], None],
         on_leader_changed: LeaderChanged | None = None,
         joining: bool = False,
-        begun: bool = False,
+        initialized: bool = False,
         storage: FileStorage | None = None,
         prior: PriorProgress = NO_PRIOR_PROGRESS,
         on_progress: Callable[[RaftPosition, bool], None] = lambda reached, has_forgotten: None,
@@ -76,7 +76,7 @@ class RaftThread:
             rng=random.Random(),  # noqa: S311 (election timing and request names, no secret)
             on_fatal=on_fatal,
             joining=joining,
-            begun=begun,
+            initialized=initialized,
             storage=storage,
             prior=prior,
             wall_s=time.time,

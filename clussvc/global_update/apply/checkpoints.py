@@ -40,8 +40,8 @@ def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
         if checkpoints.pop(checkpoint_id(resource.id, path), None) is None:
             return _not_found(resource.name, path)
     for path in update.add:
-        if why := path_problem(path):
-            return bad_argument(f"'{path[:200]}' {why}. Nothing was changed.")
+        if reason := path_problem(path):
+            return bad_argument(f"'{path[:200]}' {reason}. Nothing was changed.")
         known = checkpoint_id(resource.id, path)
         old = checkpoints.get(known)
         if old is not None and config.level >= 2:

@@ -33,8 +33,8 @@ def create_fence_device(config: Config, update: CreateFenceDevice) -> Result:
     if len(config.fence_devices) >= FENCE_DEVICES_MAX:
         return limit_reached("fence devices", FENCE_DEVICES_MAX)
     if len(update.agent) > _AGENT_LENGTH_MAX or not _AGENT.fullmatch(update.agent):
-        why = f"{update.agent[:80]!r} is neither the name of a program nor a whole path"
-        return bad_property(f"fence device {update.name!r}", "Agent", why)
+        reason = f"{update.agent[:80]!r} is neither the name of a program nor a whole path"
+        return bad_property(f"fence device {update.name!r}", "Agent", reason)
     blank = FenceDevice(id=update.device, name=update.name, node=node.id, agent=update.agent)
     device = _changed(blank, update, level=config.level)
     if isinstance(device, Report):

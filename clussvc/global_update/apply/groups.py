@@ -126,8 +126,8 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
         return common
     later = sorted({"group_type", "max_instances"} & common.keys())
     if later and not update.instances:
-        why = "a release that does not know parallel groups cannot set it; ask a node of a later release"
-        return bad_property(owner, next(each.name for each in GROUP_PROPERTIES if each.attribute == later[0]), why)
+        reason = "a release that does not know parallel groups cannot set it; ask a node of a later release"
+        return bad_property(owner, next(each.name for each in GROUP_PROPERTIES if each.attribute == later[0]), reason)
     private = private_changes(owner, group.private, update.private)
     if isinstance(private, Report):
         return private

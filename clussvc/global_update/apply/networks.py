@@ -112,8 +112,8 @@ def _bad_targets(config: Config, network: Network, owner: str, update: SetNetwor
             if "%" in target:
                 return bad_property(owner, PING_TARGETS, f"{target[:80]!r} names an interface; each node knows its own")
             if version not in versions:
-                why = f"{target} is an IPv{version} address, and no node has one of these on this network"
-                return bad_property(owner, PING_TARGETS, why)
+                reason = f"{target} is an IPv{version} address, and no node has one of these on this network"
+                return bad_property(owner, PING_TARGETS, reason)
     return None
 
 
@@ -171,8 +171,8 @@ def report_interfaces(config: Config, update: ReportInterfaces) -> Result:
 
 
 def _bad_interfaces(node: Node, interfaces: tuple[Interface, ...]) -> Report | None:
-    places = [(each.position, each.address) for each in interfaces]
-    if places != list(enumerate(node.addresses)):
+    addresses = [(each.position, each.address) for each in interfaces]
+    if addresses != list(enumerate(node.addresses)):
         return stale(f"{node.name} has other addresses by now")
     for each in interfaces:
         if not 0 <= each.prefix <= 128 or len(each.adapter) > TEXT_LENGTH_MAX or len(each.trouble) > TEXT_LENGTH_MAX:
@@ -270,25 +270,25 @@ def _interface_changed(config: Config, network: Network, node: Node, state: Inte
     if state is InterfaceState.UNAVAILABLE:
         return ()
     if state is InterfaceState.FAILED:
-        why = failure_reason(config, network, node.id)
+        reason = failure_reason(config, network, node.id)
         return event_records(
             "interface.failed",
-            f"The interface of node {node.name} on network {network.name} failed: {why}.",
+            f"The interface of node {node.name} on network {network.name} failed: {reason}.",
             kind="network",
             subject=subject,
-            because=why,
+            because=reason,
             event_id=1127,
             severity=Severity.ERROR,
             node=node.name,
         )
     if state is InterfaceState.UNREACHABLE:
-        why = "it and at least one other interface cannot reach each other"
+        reason = "it and at least one other interface cannot reach each other"
         return event_records(
             "interface.unreachable",
-            f"The interface of node {node.name} on network {network.name} is unreachable: {why}.",
+            f"The interface of node {node.name} on network {network.name} is unreachable: {reason}.",
             kind="network",
             subject=subject,
-            because=why,
+            because=reason,
             event_id=1126,
             severity=Severity.WARNING,
             node=node.name,
@@ -307,17 +307,17 @@ def _network_changed(network: Network, was: NetworkState, now: NetworkState) -> 
     if was in (now, NetworkState.UNAVAILABLE) or now is NetworkState.UNAVAILABLE:
         return ()
     name, event_id, severity, description = _CHANGES[now]
-    why = {
+    reason = {
         NetworkState.UP: "all working interfaces reach each other",
         NetworkState.PARTITIONED: "some interfaces cannot reach each other",
         NetworkState.DOWN: "all its interfaces have failed",
     }[now]
     return event_records(
         name,
-        f"Network {network.name} {description}: {why}.",
+        f"Network {network.name} {description}: {reason}.",
         kind="network",
         subject=network.name,
-        because=why,
+        because=reason,
         event_id=event_id,
         severity=severity,
     )

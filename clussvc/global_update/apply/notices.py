@@ -77,8 +77,8 @@ def as_unproven(config: Config, resources: Iterable[Resource]) -> list[Resource]
 def resources_stable(config: Config, update: ResourcesStable) -> Result:
     """Remove the mark from the resources that were not changed again in the meantime."""
     known = (config.resources[each] for each in update.changes if each in config.resources)
-    proven = [replace(each, unproven=0) for each in known if 0 != each.unproven == update.changes[each.id]]
-    return Accepted(config=with_resources(config, proven))
+    stable = [replace(each, unproven=0) for each in known if 0 != each.unproven == update.changes[each.id]]
+    return Accepted(config=with_resources(config, stable))
 
 
 def _record(name: str, resource: Resource, node: str, what: str, text: str, severity: Severity) -> tuple[Record, ...]:

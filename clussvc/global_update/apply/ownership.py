@@ -211,13 +211,13 @@ def deny_failover(config: Config, update: DenyFailover, at_ms: int) -> Result:
     if group.released or group.epoch != update.epoch or group.failover is None:
         return stale(f"nobody waits for a failover of group {group.name!r} under epoch {update.epoch}")
     owner = config.node_name(group.owner)
-    kept = " and is kept offline" if update.halt else ""
+    suffix = " and is kept offline" if update.halt else ""
     used_up = len(failovers_in_period(group, at_ms)) >= group.failover_threshold
     return Accepted(
         config=with_groups(config, [replace(group, failover=None, halted=group.halted or update.halt)]),
         records=event_records(
             "group.failover_denied",
-            f"Group {group.name} stays on {owner}{kept}: {update.because}.",
+            f"Group {group.name} stays on {owner}{suffix}: {update.because}.",
             kind="group",
             subject=group.name,
             because=update.because,

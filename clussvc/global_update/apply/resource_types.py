@@ -133,24 +133,24 @@ def report_missing_types(config: Config, update: ReportMissingTypes) -> Result:
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
-    lacking = tuple(sorted({name.casefold() for name in update.types} & config.types.keys()))
-    if lacking == node.lacking:
+    missing = tuple(sorted({name.casefold() for name in update.types} & config.types.keys()))
+    if missing == node.lacking:
         return Accepted(config=config)
-    names = ", ".join(config.types[name].name for name in lacking)
-    new = set(lacking) - set(node.lacking)
+    names = ", ".join(config.types[name].name for name in missing)
+    new = set(missing) - set(node.lacking)
     message = (
         f"Node {node.name} cannot run resources of these types, which are not installed there: {names}."
-        if lacking
+        if missing
         else f"All resource types of the cluster are installed on node {node.name}."
     )
     return Accepted(
-        config=with_node(config, replace(node, lacking=lacking)),
+        config=with_node(config, replace(node, lacking=missing)),
         records=event_records(
             "node.types",
             message,
             kind="node",
             subject=node.name,
-            because="the node checked its installed types" if lacking else BY_ADMINISTRATOR,
+            because="the node checked its installed types" if missing else BY_ADMINISTRATOR,
             severity=Severity.WARNING if new else Severity.INFORMATION,
             node=node.name,
         ),
@@ -165,7 +165,7 @@ def report_unready(config: Config, update: ReportUnready) -> Result:
     node = find_node(config, update.node)
     if isinstance(node, Report):
         return node
-    unready = {each: why for each, why in update.resources.items() if each in config.resources}
+    unready = {each: reason for each, reason in update.resources.items() if each in config.resources}
     if unready == node.unready:
         return Accepted(config=config)
     new = [each for each in unready if each not in node.unready]

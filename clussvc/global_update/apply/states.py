@@ -39,10 +39,10 @@ def report_states(config: Config, update: ReportStates) -> Result:
             continue
         if (known.state, known.detail) == (line.state, line.detail):
             continue
-        seen = replace(known, state=line.state, detail=line.detail)
-        changed[seen.id] = seen
-        if known.state is not seen.state:
-            records += _resource_records(seen, node.name)
+        updated = replace(known, state=line.state, detail=line.detail)
+        changed[updated.id] = updated
+        if known.state is not updated.state:
+            records += _resource_records(updated, node.name)
     if not changed:
         return Accepted(config=config, records=tuple(records))
     reported = with_resources(config, changed.values())
@@ -78,11 +78,11 @@ def _resource_records(resource: Resource, node: str) -> tuple[Record, ...]:
     """
     name = resource.name
     if resource.state in (ResourceState.ONLINE, ResourceState.OFFLINE):
-        word = resource.state.value.lower()
+        state_name = resource.state.value.lower()
         because = resource.detail or f"{node} reported it"
         return event_records(
-            f"resource.{word}",
-            f"Resource {name} is {word} on {node}.",
+            f"resource.{state_name}",
+            f"Resource {name} is {state_name} on {node}.",
             kind="resource",
             subject=name,
             because=because,

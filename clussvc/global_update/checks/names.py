@@ -21,8 +21,8 @@ def check_name(kind: str, name: str) -> Report | None:
 
     A leading slash would be parsed as a command-line option, and a node name of digits as a node number.
     """
-    why = _problem(name) or (_node_problem(name) if kind == "node" else None)
-    return bad_name(kind, name[: NAME_LENGTH_MAX + 1], why) if why else None
+    reason = _problem(name) or (_node_problem(name) if kind == "node" else None)
+    return bad_name(kind, name[: NAME_LENGTH_MAX + 1], reason) if reason else None
 
 
 def _problem(name: str) -> str | None:

@@ -156,9 +156,9 @@ class OwnedGroups:
             return None
         return {group: sequencer.locals for group, sequencer in self._sequencers.items()}
 
-    def import_state(self, kept: Mapping[GroupId, Mapping[ResourceId, LocalResource]]) -> None:
+    def import_state(self, saved: Mapping[GroupId, Mapping[ResourceId, LocalResource]]) -> None:
         """Restore the result of :meth:`export_state`. Call it after loading the configuration of that moment."""
-        for group, resources in kept.items():
+        for group, resources in saved.items():
             self._sequencers[group].locals.update(resources)
             self._ever_failed |= {name: local for name, local in resources.items() if local.last_failure}
         self._streaks.update({name: local.streak for name, local in self._ever_failed.items()})
@@ -241,7 +241,7 @@ class OwnedGroups:
         """
         before, self._migrations = self._migrations, migrations(config, self._node, self._by_group, self._migrations)
         self._migrating |= {resource for resource, _ in before.items() ^ self._migrations.items()}
-        self._migrating |= {resource for resource, journey in self._migrations.items() if not journey.address}
+        self._migrating |= {resource for resource, migration in self._migrations.items() if not migration.address}
 
     def _note_checkpoints(self, before: Config, now: Config) -> None:
         """Notify the monitors of running resources immediately when their checkpoints or size limits change."""
@@ -302,7 +302,7 @@ class OwnedGroups:
         self._note_failures(sequencer, (refused.resource,))
         self._dirty.add(sequencer.group)
 
-    def monitor_died(self, monitor: str, why: str, now_ms: int) -> None:
+    def monitor_died(self, monitor: str, reason: str, now_ms: int) -> None:
         """Mark all resources of a dead monitor as failed. They may keep running until the next monitor
         terminates them.
         """
@@ -310,7 +310,7 @@ class OwnedGroups:
             for resource_id, local in sequencer.locals.items():
                 resource = self._config.resources.get(resource_id) if self._config else None
                 if local.monitor == monitor and resource is not None:
-                    sequencer.monitor_died(resource, why, now_ms)
+                    sequencer.monitor_died(resource, reason, now_ms)
                     self._dirty.add(sequencer.group)
             self._note_failures(sequencer, sequencer.locals)
 

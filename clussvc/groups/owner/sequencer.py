@@ -102,14 +102,14 @@ class Sequencer:
         members = [each for each in self._last_definitions.values() if each.id in self.locals]
         return self.locals[resource.id].unproven and unproven.failover_would_interrupt(resource, members, self.locals)
 
-    def monitor_died(self, resource: Resource, why: str, now_ms: int) -> None:
+    def monitor_died(self, resource: Resource, reason: str, now_ms: int) -> None:
         """Mark a running resource as failed because its monitor died. The next monitor terminates it automatically."""
         local = self.locals.get(resource.id)
         if local is None or local.stopped:
             return
         if local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
             alone = local.state is ResourceState.ONLINE_PENDING and self._fails_alone(resource)
-            local.fail(why, resource, now_ms, terminated=False, alone=alone)
+            local.fail(reason, resource, now_ms, terminated=False, alone=alone)
         local.begin_terminate(local.epoch)
 
     def step(

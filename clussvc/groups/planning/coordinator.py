@@ -55,7 +55,7 @@ def coordinate(
     now_ms: int,
     wall_ms: int,
     plan_due: bool,
-    jury: FailureQuorum,
+    failure_quorum: FailureQuorum,
     reported_version: int = 0,
     decision: WitnessDecision | None = None,
     fenced: Sequence[Update] = (),
@@ -83,7 +83,7 @@ def coordinate(
         *fenced,
         *(
             _with_health_fault(down, table, unfit)
-            for down in regroup.declare_down(config, table, node=node, failure_quorum=jury, now_ms=now_ms)
+            for down in regroup.declare_down(config, table, node=node, failure_quorum=failure_quorum, now_ms=now_ms)
         ),
         *regroup.settled(config, table, node=node, announced_version=reported_version),
         *(each for each in admitted if each.node == node or each.node not in unfit),

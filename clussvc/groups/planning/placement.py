@@ -86,8 +86,8 @@ class Hosting:
         """Record that the group is, or will be, on the node."""
         self.remove(group)
         if group.instance_of is not None:
-            places = frozenset((node,)) if group.owned is None else frozenset((node, group.owned))
-            self.instances.setdefault(group.instance_of, {})[group.id] = places
+            locations = frozenset((node,)) if group.owned is None else frozenset((node, group.owned))
+            self.instances.setdefault(group.instance_of, {})[group.id] = locations
         if not group.anti_affinity:
             return
         self.locations[group.id] = node
@@ -112,8 +112,8 @@ class Hosting:
         """Return another instance of the same parallel group that is on the node or is moving to it."""
         if group.instance_of is None:
             return None
-        for other, places in self.instances.get(group.instance_of, {}).items():
-            if other != group.id and node in places:
+        for other, locations in self.instances.get(group.instance_of, {}).items():
+            if other != group.id and node in locations:
                 return other
         return None
 
@@ -159,8 +159,8 @@ def rejection(config: Config, resources: Iterable[Resource], node: NodeId, *, al
             return plain_wording(behind)
         if is_type_missing(config, node, resource):
             return f"the type {resource.type} of {resource.name} is not installed on {member.name}"
-        if is_leadership(config, resource) and (why := promotion_obstacle(config, resource, node)) is not None:
-            return why
+        if is_leadership(config, resource) and (reason := promotion_obstacle(config, resource, node)) is not None:
+            return reason
     return None
 
 
@@ -217,11 +217,15 @@ def choose_target(
     if not eligible:
         because = _no_candidate_text(reasons, exclude) + force_hint(config, needed)
         return Choice(node=None, because=because, rejected=tuple(reasons.items()))
-    network_failed = {node: why for node, why in failed_network_nodes(config, resources).items() if node in eligible}
+    network_failed = {
+        node: explanation for node, explanation in failed_network_nodes(config, resources).items() if node in eligible
+    }
     if len(network_failed) < len(eligible):
         eligible -= network_failed.keys()
         reasons |= network_failed
-    not_ready = {node: why for node, why in unready_nodes(config, resources).items() if node in eligible}
+    not_ready = {
+        node: explanation for node, explanation in unready_nodes(config, resources).items() if node in eligible
+    }
     if len(not_ready) < len(eligible):
         eligible -= not_ready.keys()
         reasons |= not_ready

@@ -200,8 +200,8 @@ def _previous_owner(draft: _Draft, group: Group) -> Choice | None:
 def _blocked_by_maintenance(draft: _Draft, group: Group) -> Choice | None:
     """Block a group in maintenance mode until its owner is back, unless it was moved or its node was stopped."""
     sent = group.move is not None or group.released_cause is MoveCause.NODE_STOPPING
-    why = "" if sent or group.owner not in draft.config.nodes else maintenance_reason(draft.config, group)
-    return Choice(node=None, because=f"the {why}") if why else None
+    reason = "" if sent or group.owner not in draft.config.nodes else maintenance_reason(draft.config, group)
+    return Choice(node=None, because=f"the {reason}") if reason else None
 
 
 def _may_return(draft: _Draft, group: Group) -> bool:
@@ -226,7 +226,7 @@ def _obstacle(draft: _Draft, group: Group, node: NodeId, *, allow_paused: bool =
 def _by_placement_rules(draft: _Draft, group: Group) -> Choice:
     """Choose by the placement rules. A group that was moved away avoids its last owner if another node can take it."""
     sent = group.move is not None and group.owner is not None
-    why = _unowned_reason(draft, group)
+    reason = _unowned_reason(draft, group)
     draft.hosting.remove(group)
     choice = choose_target(
         draft.config,
@@ -239,11 +239,11 @@ def _by_placement_rules(draft: _Draft, group: Group) -> Choice:
     away = failed_network_nodes(draft.config, draft.resources[group.id])
     worse = sent and choice.node in away and group.owner not in away
     if choice.node is not None and not (worse and _may_return(draft, group)):
-        return replace(choice, because=f"{why}; {choice.because}")
+        return replace(choice, because=f"{reason}; {choice.because}")
     if _may_return(draft, group):
         # The last owner is better than no owner, or than a node that clients cannot reach.
         name = draft.config.node_name(group.owner)
-        return replace(choice, node=group.owner, because=f"{why}; {choice.because}; it returns to {name}")
+        return replace(choice, node=group.owner, because=f"{reason}; {choice.because}; it returns to {name}")
     return choice
 
 
@@ -277,8 +277,8 @@ def _answer_failover(draft: _Draft, group: Group) -> None:
     if failed is None or failed.group != group.id or not failed.persistent_state:
         _deny(draft, group, f"{request.because}; but it is no longer wanted online")
         return
-    if why := maintenance_reason(draft.config, group):
-        _deny(draft, group, f"{request.because}; but the {why}")
+    if reason := maintenance_reason(draft.config, group):
+        _deny(draft, group, f"{request.because}; but the {reason}")
         return
     allowance = failover_allowance(group, draft.now_ms)
     if allowance.threshold_reached and not (allowance.allows(draft.now_ms) and _is_idle(draft, group, failed)):
@@ -339,13 +339,13 @@ def _moves_for_promotion(draft: _Draft, group: Group) -> bool:
     if group.owned is None or group.move is not None:
         return False
     resources, cause = draft.resources[group.id], MoveCause.OWNERS_CHANGED
-    why = owner_obstacle(draft.config, resources, group.owned)
-    if why is None:
+    reason = owner_obstacle(draft.config, resources, group.owned)
+    if reason is None:
         return False
     away = frozenset((group.owned,))
     choice = choose_target(draft.config, group, cause, resources=resources, hosting=draft.hosting, exclude=away)
     if choice.node is not None:
-        _move(draft, group, choice.node, cause, f"{why}; {choice.because}")
+        _move(draft, group, choice.node, cause, f"{reason}; {choice.because}")
     return choice.node is not None
 
 

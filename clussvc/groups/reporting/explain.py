@@ -134,8 +134,8 @@ def _next_owner_text(config: Config, group: Group, resources: list[Resource], ho
             if blocked.group == group.id:
                 return f"It is blocked: {blocked.because}."
         raise AssertionError(group.id)
-    if why := maintenance_reason(config, group):
-        return f"If a resource fails, no action is taken: the {why}."
+    if reason := maintenance_reason(config, group):
+        return f"If a resource fails, no action is taken: the {reason}."
     choice = choose_target(
         config,
         group,

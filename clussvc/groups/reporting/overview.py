@@ -81,9 +81,9 @@ def _sentence(ranked: list[tuple[Group, GroupSummary]]) -> str:
     if not troubled:
         return "The only group is online." if len(wanted) == 1 else f"All {len(wanted)} groups are online."
     group, status = troubled[0]
-    why = _because(status)
+    reason = _because(status)
     others = f"; {len(troubled) - 1} more" if len(troubled) > 1 else ""
-    first_problem = f"{group.name} is {status.state.value}{f': {why}' if why else ''}"
+    first_problem = f"{group.name} is {status.state.value}{f': {reason}' if reason else ''}"
     return f"{len(wanted) - len(troubled)} of {len(wanted)} groups are online. {first_problem}{others}."
 
 

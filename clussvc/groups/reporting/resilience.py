@@ -135,8 +135,8 @@ def problems_after(config: Config, loss: NodesDie, now_ms: int) -> Iterator[str]
     ownerless = {change.group for change in outcome.changes if change.after is None and change.before is not None}
     for group in config.groups.values():
         if group.name in ownerless and _serves(config, group):
-            why = next((each for each in outcome.blocked if each.startswith(f"{group.name}: ")), f"{group.name}.")
-            yield f"Without {loss.what}, no node could take {why}"
+            reason = next((each for each in outcome.blocked if each.startswith(f"{group.name}: ")), f"{group.name}.")
+            yield f"Without {loss.what}, no node could take {reason}"
     yield from (
         f"Without {loss.what}, a group would move to a node that is not ready for it: {each}" for each in outcome.doubts
     )

@@ -145,7 +145,7 @@ def _placement_reason(config: Config, group: Group, resources: Iterable[Resource
         return group.released_because
     if group.move is None and group.failover is None:
         return group.placed_because
-    why = group.move.because if group.move is not None else group.failover.because if group.failover else ""
+    reason = group.move.because if group.move is not None else group.failover.because if group.failover else ""
     left = [resource.name for resource in resources if resource.state is not ResourceState.OFFLINE]
     waits = f"{config.node_name(group.owned)} has to take {', '.join(left)} offline first" if left else ""
-    return "; ".join(filter(None, (why, waits)))
+    return "; ".join(filter(None, (reason, waits)))

@@ -412,9 +412,9 @@ def _readiness_warnings(before: Config, after: Config) -> Iterator[str]:
     for group in after.groups.values():
         old = before.groups[group.id].owned if group.id in before.groups else None
         if group.owned is not None and group.owned != old:
-            why = unready_nodes(after, resources[group.id]).get(group.owned)
-            if why is not None:
-                yield f"{group.name}: {why}."
+            reason = unready_nodes(after, resources[group.id]).get(group.owned)
+            if reason is not None:
+                yield f"{group.name}: {reason}."
 
 
 def _pending_failbacks(config: Config, now_ms: int) -> Iterator[str]:

@@ -36,7 +36,7 @@ class Neighbour:
     def mac_address(self) -> str:
         """Return the MAC address; empty if the table has no entry."""
         lines = (line.split() for line in ARP_TABLE.read_text().splitlines())
-        return next((words[3] for words in lines if words and words[0] == self._address), "")
+        return next((fields[3] for fields in lines if fields and fields[0] == self._address), "")
 
     def wait(self, limit_s: float, *, or_readable: int) -> None:
         """Wait for a kernel notification about the address, for the descriptor to become readable, or for the

@@ -160,14 +160,14 @@ def _usable(group: ControlGroup) -> ControlGroup:
     try:
         trial.make()
     except OSError as error:
-        why = {errno.EROFS: "it is mounted read-only", errno.EACCES: "this user may not create cgroups"}
-        raise _unusable(f"{group.path}: {why.get(error.errno or 0, error.strerror)}") from error
+        reason = {errno.EROFS: "it is mounted read-only", errno.EACCES: "this user may not create cgroups"}
+        raise _unusable(f"{group.path}: {reason.get(error.errno or 0, error.strerror)}") from error
     trial.remove()
     return group
 
 
-def _unusable(why: str) -> ClusterError:
-    return ClusterError("no-cgroups", f"control groups cannot be used: {why}")
+def _unusable(reason: str) -> ClusterError:
+    return ClusterError("no-cgroups", f"control groups cannot be used: {reason}")
 
 
 def _own_path() -> str | None:

@@ -49,9 +49,9 @@ class RunAs:
         if self.user == "":
             return dict(os.environ)
         account = _account(self.user)
-        kept = {name: value for name, value in os.environ.items() if _INHERITED_VARIABLES.fullmatch(name)}
+        inherited = {name: value for name, value in os.environ.items() if _INHERITED_VARIABLES.fullmatch(name)}
         return {
-            **kept,
+            **inherited,
             "USER": account.pw_name,
             "LOGNAME": account.pw_name,
             "HOME": account.pw_dir,

@@ -50,13 +50,13 @@ class ProcessInfo:
 
 def list_processes() -> dict[int, ProcessInfo]:
     """Return all processes by pid."""
-    seen = {}
+    processes = {}
     for name in os.listdir("/proc"):
         if name.isdecimal():
             process = _read_stat(int(name))
             if process is not None:
-                seen[process.pid] = process
-    return seen
+                processes[process.pid] = process
+    return processes
 
 
 def _read_stat(pid: int) -> ProcessInfo | None:
@@ -117,10 +117,10 @@ def marker_of(pid: int, name: str) -> str | None:
     return None
 
 
-def descendants(seen: Mapping[int, ProcessInfo], roots: Iterable[int]) -> set[int]:
+def descendants(processes: Mapping[int, ProcessInfo], roots: Iterable[int]) -> set[int]:
     """Return ``roots`` and all their descendants."""
     children: dict[int, list[int]] = {}
-    for process in seen.values():
+    for process in processes.values():
         children.setdefault(process.parent, []).append(process.pid)
     found: set[int] = set()
     ahead = list(roots)
@@ -143,7 +143,7 @@ def children_of_thread(native_id: int) -> set[int]:
         text = b""
         while chunk := os.read(listed, 1 << 16):
             text += chunk
-        return {int(word) for word in text.split()}
+        return {int(token) for token in text.split()}
     except (OSError, ValueError):
         return set()
     finally:
@@ -169,14 +169,14 @@ def tree_of(roots: Callable[[], Iterable[int]], *markers: str, origin: ProcessOr
     """Return a selector for the processes of one resource; see the module docstring."""
     wanted = [os.fsencode(marker) for marker in markers]
 
-    def select_pids(seen: Mapping[int, ProcessInfo]) -> set[int]:
+    def select_pids(processes: Mapping[int, ProcessInfo]) -> set[int]:
         started = set(roots())
         chosen = set(started)
         below: set[int] = set()
         if origin is not None:
             chosen |= origin.members()
-            below = descendants(seen, {os.getpid()}) - {os.getpid()}
-        for pid, process in seen.items():
+            below = descendants(processes, {os.getpid()}) - {os.getpid()}
+        for pid, process in processes.items():
             if process.session in started:
                 chosen.add(pid)
             elif process.environment_at and pid not in chosen:
@@ -184,7 +184,7 @@ def tree_of(roots: Callable[[], Iterable[int]], *markers: str, origin: ProcessOr
                 marked = origin.has_tag(pid) if origin is not None and pid in below else None
                 if marked or (marked is None and wanted and has_markers(process.environment_at, wanted)):
                     chosen.add(pid)
-        return descendants(seen, chosen)
+        return descendants(processes, chosen)
 
     return select_pids
 
@@ -198,21 +198,23 @@ def everything_of(
     """
     wanted = [os.fsencode(f"{RUN_MARKER}={run_dir}")]
 
-    def select_pids(seen: Mapping[int, ProcessInfo]) -> set[int]:
-        below = descendants(seen, {os.getpid(), *members()})
-        others = (process for pid, process in seen.items() if process.environment_at and pid not in below)
+    def select_pids(processes: Mapping[int, ProcessInfo]) -> set[int]:
+        below = descendants(processes, {os.getpid(), *members()})
+        others = (process for pid, process in processes.items() if process.environment_at and pid not in below)
         marked = {process.pid for process in others if has_markers(process.environment_at, wanted)}
-        spared = {os.getpid(), *descendants(seen, helpers())}
-        return (below | descendants(seen, marked)) - spared
+        spared = {os.getpid(), *descendants(processes, helpers())}
+        return (below | descendants(processes, marked)) - spared
 
     return select_pids
 
 
 def living(select_pids: ProcessSelector) -> tuple[ProcessInfo, ...]:
     """Return the selected processes that are alive, excluding this one."""
-    seen = list_processes()
+    processes = list_processes()
     return tuple(
-        seen[pid] for pid in sorted(select_pids(seen)) if pid in seen and not seen[pid].dead and pid != os.getpid()
+        processes[pid]
+        for pid in sorted(select_pids(processes))
+        if pid in processes and not processes[pid].dead and pid != os.getpid()
     )
 
 
@@ -245,10 +247,10 @@ def kill_all(
     deadline_ms = monotonic_ms() + limit_ms
     found: tuple[ProcessInfo, ...] = ()
 
-    def with_dying(seen: Mapping[int, ProcessInfo]) -> set[int]:
+    def with_dying(processes: Mapping[int, ProcessInfo]) -> set[int]:
         # An exiting process loses its environment before it closes its files.
-        dying = (each.pid for each in found if each.pid in seen and seen[each.pid].started == each.started)
-        return select_pids(seen).union(dying)
+        dying = (each.pid for each in found if each.pid in processes and processes[each.pid].started == each.started)
+        return select_pids(processes).union(dying)
 
     while True:
         at_once()

@@ -108,11 +108,11 @@ class _Release:
         begin_s = time.monotonic()
         run_in(OWN, lambda view: self._flush(view, sync_s))
         while True:
-            past_s = time.monotonic() - begin_s
+            elapsed_s = time.monotonic() - begin_s
             pids, others = self._attempt(search_s=RELEASE_TIMEOUT_S if sync_s is None else sync_s)
             if not pids and not others:
                 return
-            if past_s >= RELEASE_TIMEOUT_S:
+            if elapsed_s >= RELEASE_TIMEOUT_S:
                 names = ", ".join([*map(describe_process, pids), *others])
                 raise ClusterError(
                     "still-running",
@@ -120,7 +120,7 @@ class _Release:
                     " on this node until that use ends",
                 )
             if self._disk.kills_users:
-                self._terminate(pids, kill=past_s >= grace_s)
+                self._terminate(pids, kill=elapsed_s >= grace_s)
             time.sleep(RETRY_INTERVAL_S)
 
     def _is_ours(self, mount: Mount) -> bool:

@@ -63,7 +63,7 @@ def _accept(tokens: list[str], token: str) -> bool:
     return bool(tokens) and tokens[-1].casefold() == token and bool(tokens.pop())
 
 
-def _syntax_error(why: str) -> ClusterError:
+def _syntax_error(reason: str) -> ClusterError:
     return ClusterError(
-        "bad-argument", f"Invalid dependency expression: {why}. Write it like '[Disk] and ([A] or [B])'."
+        "bad-argument", f"Invalid dependency expression: {reason}. Write it like '[Disk] and ([A] or [B])'."
     )

@@ -58,18 +58,18 @@ def _web_hook(text: str) -> None:
 
 
 def _program(text: str) -> None:
-    if why := command_line_problem(text):
-        raise ValueError(why)
+    if reason := command_line_problem(text):
+        raise ValueError(reason)
 
 
 def _system_logs(text: str) -> None:
-    for word in notification.event_patterns(text):
-        _one_of("journald", "syslog", "none")(word)
+    for token in notification.event_patterns(text):
+        _one_of("journald", "syslog", "none")(token)
 
 
 def _traces(text: str) -> None:
-    for word in text.split(","):
-        _one_of(*COMPONENTS, "off")(word)
+    for token in text.split(","):
+        _one_of(*COMPONENTS, "off")(token)
 
 
 SETTINGS: Final[Mapping[str, Mapping[str, Callable[[str], object]]]] = {
@@ -101,28 +101,30 @@ _SHELL_WORDS: Final = frozenset({"|", "||", "&", "&&", ";", "<", ">", ">>", "2>"
 def command_line_problem(line: str) -> str:
     """Return why a command line will not work as intended without a shell, or an empty string."""
     try:
-        words = shlex.split(line)
+        argv = shlex.split(line)
     except ValueError as error:
         return f"it cannot be split into words: {str(error).lower()}"
-    if not words:
+    if not argv:
         return "it names no program"
     remedy = "no shell is run, so write sh -c '...' or quote it"
-    if words[0].partition("=")[0].isidentifier() and "=" in words[0]:
+    if argv[0].partition("=")[0].isidentifier() and "=" in argv[0]:
         return "it starts with a variable, but no shell is run; put env in front of it"
-    found = next((word for word in _unquoted_words(line) if word in _SHELL_WORDS or word.startswith((">/", "2>/"))), "")
+    found = next(
+        (token for token in _unquoted_words(line) if token in _SHELL_WORDS or token.startswith((">/", "2>/"))), ""
+    )
     return f"{found.partition('/')[0]!r} would be passed to the program as an argument; {remedy}" if found else ""
 
 
 def _unquoted_words(line: str) -> Iterator[str]:
     """The words of a valid command line that contain no quotation mark or backslash."""
-    word, quote, escaped = "", "", False
+    token, quote, escaped = "", "", False
     for char in f"{line} ":
         if char.isspace() and not quote and not escaped:
-            if word and not {*word} & {*"'\"\\"}:
-                yield word
-            word = ""
+            if token and not {*token} & {*"'\"\\"}:
+                yield token
+            token = ""
             continue
-        word += char
+        token += char
         if not escaped and char in "'\"" and quote in ("", char):
             quote = "" if quote else char
         escaped = char == "\\" and not escaped and quote != "'"
@@ -166,18 +168,18 @@ def _name_problems(kind: str, name: str) -> Iterator[SettingProblem]:
     common = find_property(kind, name)
     elsewhere = [other for other, names in SETTINGS.items() if name.casefold() in map(str.casefold, names)]
     if common is not None and not common.read_only:
-        why = f"it has no effect as a private property; set the common property with /prop {common.name}=..."
-        yield SettingProblem(name=name, reason=why, certain=kind != "resource" and common.name != "Description")
+        reason = f"it has no effect as a private property; set the common property with /prop {common.name}=..."
+        yield SettingProblem(name=name, reason=reason, certain=kind != "resource" and common.name != "Description")
     elif kind == "resource":
         return
     elif suggestion := closest_name(name, SETTINGS.get(kind, ())):
-        why = f"there is no such setting; use {suggestion}. A property of your own needs a less similar name"
+        reason = f"there is no such setting; use {suggestion}. A property of your own needs a less similar name"
         yield SettingProblem(
-            name=name, reason=why, certain=name.rstrip("0123456789").casefold() != suggestion.casefold()
+            name=name, reason=reason, certain=name.rstrip("0123456789").casefold() != suggestion.casefold()
         )
     elif elsewhere:
-        why = f"it has no effect on a {kind}; it is a setting of the {elsewhere[0]}"
-        yield SettingProblem(name=name, reason=why, certain=elsewhere[0] != "node")
+        reason = f"it has no effect on a {kind}; it is a setting of the {elsewhere[0]}"
+        yield SettingProblem(name=name, reason=reason, certain=elsewhere[0] != "node")
     elif kind == "cluster" and (prefix := next((each for each in _PREFIXES if name.casefold().startswith(each)), "")):
         similar = ", ".join(each for each in SETTINGS[kind] if each.casefold().startswith(prefix))
         yield SettingProblem(name=name, reason=f"the cluster does not read it; it reads {similar}", certain=False)

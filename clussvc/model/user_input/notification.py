@@ -52,17 +52,17 @@ def event_patterns(text: str) -> list[str]:
 def check_event_patterns(text: str) -> list[str]:
     """Refuse words that cannot match any event. Returns those that match no usual event, but might match a rare one."""
     doubtful = []
-    for word in event_patterns(text):
-        if re.fullmatch(r"[0-9*?\[\]!-]+", word) or _matches_some(word):
+    for pattern in event_patterns(text):
+        if re.fullmatch(r"[0-9*?\[\]!-]+", pattern) or _matches_some(pattern):
             continue
         starred = (f"{first}.*" for first in EVENT_NAMES)
-        meant = closest_name(word, (*_SEVERITIES, *_EVENTS, *starred)) or (word in EVENT_NAMES and f"{word}.*")
+        meant = closest_name(pattern, (*_SEVERITIES, *_EVENTS, *starred)) or (pattern in EVENT_NAMES and f"{pattern}.*")
         if meant:
-            raise ValueError(f"{word!r} matches no event; the nearest is {meant!r}")
-        if not re.search(r"[.*?]", word):
+            raise ValueError(f"{pattern!r} matches no event; the nearest is {meant!r}")
+        if not re.search(r"[.*?]", pattern):
             severities = ", ".join(_SEVERITIES)
-            raise ValueError(f"{word!r} matches no event; use {severities}, a name such as group.moved, or a number")
-        doubtful.append(word)
+            raise ValueError(f"{pattern!r} matches no event; use {severities}, a name such as group.moved, or a number")
+        doubtful.append(pattern)
     return doubtful
 
 

@@ -140,8 +140,8 @@ class ClusterParameters:
         which has its own heartbeat field.
         """
         vips = sorted(map(str, self.all_vips))
-        words = (*vips, self.mode.value, self.link_address().hex(), str(self.bucket_count), str(int(self.filter_icmp)))
-        digest = hashlib.blake2b("|".join(words).encode(), digest_size=4, person=b"nlb cluster").digest()
+        fields = (*vips, self.mode.value, self.link_address().hex(), str(self.bucket_count), str(int(self.filter_icmp)))
+        digest = hashlib.blake2b("|".join(fields).encode(), digest_size=4, person=b"nlb cluster").digest()
         return int.from_bytes(digest, "little") or 1
 
     def validate(self) -> tuple[str, ...]:
@@ -215,16 +215,16 @@ class HostParameters:
 
     def text(self) -> str:
         """Return the canonical text, which :func:`parse_host` accepts."""
-        words = [shlex.quote(self.node), f"priority={self.host}"]
+        fields = [shlex.quote(self.node), f"priority={self.host}"]
         if self.dips:
-            words.append(f"dip={','.join(dip.text() for dip in self.dips)}")
+            fields.append(f"dip={','.join(dip.text() for dip in self.dips)}")
         if self.initial is not HostState.STARTED:
-            words.append(f"state={self.initial.value}")
+            fields.append(f"state={self.initial.value}")
         if self.persist:
-            words.append(f"persist={','.join(state.value for state in HostState if state in self.persist)}")
-        words += [f"weight:{each.scope.text()}={each.number}" for each in self.weights]
-        words += [f"handling:{each.scope.text()}={each.number}" for each in self.handling]
-        return " ".join(words)
+            fields.append(f"persist={','.join(state.value for state in HostState if state in self.persist)}")
+        fields += [f"weight:{each.scope.text()}={each.number}" for each in self.weights]
+        fields += [f"handling:{each.scope.text()}={each.number}" for each in self.handling]
+        return " ".join(fields)
 
     def validate(self) -> tuple[str, ...]:
         """Return the problems with this host's parameters alone, as sentences that name the host."""
@@ -353,10 +353,12 @@ def read_parameters(values: Mapping[str, PropertyValue]) -> tuple[NlbParameters 
             " an address such as 192.0.2.10 and a mask such as 255.255.255.0 or 24."
         )
     vips = []
-    for word in texts("VirtualIPAddresses"):
-        vip = _interface_address(word)
+    for token in texts("VirtualIPAddresses"):
+        vip = _interface_address(token)
         if vip is None:
-            problems.append(f"VirtualIPAddresses has {word!r}; give an address with its prefix, such as 192.0.2.11/24.")
+            problems.append(
+                f"VirtualIPAddresses has {token!r}; give an address with its prefix, such as 192.0.2.11/24."
+            )
         else:
             vips.append(vip)
     mode = next((mode for mode in OperationMode if mode.value == text("OperationMode").lower()), None)
@@ -406,29 +408,29 @@ def read_parameters(values: Mapping[str, PropertyValue]) -> tuple[NlbParameters 
 def parse_host(text: str) -> HostParameters | str:
     """Parse one host's parameters, or return an error message. The result is not validated."""
     try:
-        words = shlex.split(text)
+        fields = shlex.split(text)
     except ValueError:
         return f"Host parameters {text!r}: a quotation mark is not closed."
-    if not words or "=" in words[0]:
+    if not fields or "=" in fields[0]:
         return f"Host parameters {text!r} do not begin with a node; write NODE priority=N [dip=ADDRESS/PREFIX] ..."
     numbers: dict[str, list[RuleNumber]] = {"weight": [], "handling": []}
     single: dict[str, str] = {}
-    for word in words[1:]:
-        name, equals, value = word.rpartition("=")
+    for token in fields[1:]:
+        name, equals, value = token.rpartition("=")
         kind, _, where = name.partition(":")
         kind = kind.lower()
         if equals and kind in numbers and where:
             scope = parse_scope(where)
             if scope is None or not re.fullmatch(r"[0-9]{1,9}", value):
                 return (
-                    f"Host parameters {text!r}: {word!r} is not understood; write {kind}:PORT=N or {kind}:VIP:PORT=N."
+                    f"Host parameters {text!r}: {token!r} is not understood; write {kind}:PORT=N or {kind}:VIP:PORT=N."
                 )
             numbers[kind].append(RuleNumber(scope=scope, number=int(value)))
         elif equals and not where and kind in ("priority", "dip", "state", "persist") and kind not in single:
             single[kind] = value
         else:
             return (
-                f"Host parameters {text!r}: {word!r} is not understood; priority=, dip=, state= and persist= may each"
+                f"Host parameters {text!r}: {token!r} is not understood; priority=, dip=, state= and persist= may each"
                 " be given once, weight:SCOPE= and handling:SCOPE= as often as needed."
             )
     if not re.fullmatch(r"[0-9]{1,9}", single.get("priority", "")):
@@ -440,16 +442,16 @@ def parse_host(text: str) -> HostParameters | str:
             return f"Host parameters {text!r}: {each!r} is not an address with its prefix, such as 192.0.2.1/24."
         dips.append(dip)
     states = {state.value: state for state in HostState}
-    persist = [word.strip().lower() for word in single.get("persist", "").split(",") if word.strip()]
+    persist = [token.strip().lower() for token in single.get("persist", "").split(",") if token.strip()]
     initial = single.get("state", "started").lower()
     if initial not in states or not set(persist) <= set(states):
         return f"Host parameters {text!r}: the states are {_listed(states)}."
     return HostParameters(
-        node=words[0],
+        node=fields[0],
         host=HostId(int(single["priority"])),
         dips=tuple(dips),
         initial=states[initial],
-        persist=frozenset(states[word] for word in persist),
+        persist=frozenset(states[token] for token in persist),
         weights=tuple(numbers["weight"]),
         handling=tuple(numbers["handling"]),
     )
@@ -504,6 +506,6 @@ def _names(hosts: Sequence[HostParameters], number: int) -> str:
     return " and ".join(repr(host.node) for host in hosts if host.host == number)
 
 
-def _listed(words: Iterable[object]) -> str:
-    *most, last = map(str, words)
+def _listed(fields: Iterable[object]) -> str:
+    *most, last = map(str, fields)
     return f"{', '.join(most)} or {last}" if most else last

@@ -154,8 +154,8 @@ class PortRule:
 
         It excludes load, resource and probe, which affect only a host's weight.
         """
-        words = (self.title, self.mode.value, self.affinity.value, str(self.timeout_min))
-        digest = hashlib.blake2b("|".join(words).encode(), digest_size=4, person=b"nlb port rule").digest()
+        fields = (self.title, self.mode.value, self.affinity.value, str(self.timeout_min))
+        digest = hashlib.blake2b("|".join(fields).encode(), digest_size=4, person=b"nlb port rule").digest()
         return int.from_bytes(digest, "little") or 1
 
     def text(self) -> str:
@@ -300,12 +300,12 @@ class RuleScope:
 
 def parse_scope(text: str) -> RuleScope | None:
     """Parse a scope, or return None if the text is invalid."""
-    word = text.strip().lower()
-    if word in ("all", "all:all"):
+    token = text.strip().lower()
+    if token in ("all", "all:all"):
         return RuleScope()
-    found = re.fullmatch(r"(?:(all|\[[0-9a-f:.]+\]|[0-9.]+):)?(all|[0-9]{1,5})", word)
+    found = re.fullmatch(r"(?:(all|\[[0-9a-f:.]+\]|[0-9.]+):)?(all|[0-9]{1,5})", token)
     if found is None:
-        bare = _address(word)
+        bare = _address(token)
         return RuleScope(vip=bare) if bare is not None else None
     where, which = found.groups()
     port = None if which == "all" else int(which)
@@ -329,11 +329,11 @@ _SYNTAX = "VIP PORTS PROTOCOL MODE [AFFINITY [LOAD]] [timeout=MINUTES] [resource
 def parse_rule(text: str) -> PortRule | str:
     """Parse a rule, or return an error message. The result is not validated."""
     try:
-        words = shlex.split(text)
+        fields = shlex.split(text)
     except ValueError:
         return f"Port rule {text!r}: a quotation mark is not closed."
-    columns = [word for word in words if "=" not in word]
-    options = [word.partition("=") for word in words if "=" in word]
+    columns = [token for token in fields if "=" not in token]
+    options = [token.partition("=") for token in fields if "=" in token]
     if not 4 <= len(columns) <= 6:
         return (
             f"Port rule {text!r} has {len(columns)} columns; write {_SYNTAX},"
@@ -403,15 +403,15 @@ def parse_rules(
     return rules, (*(each for each in read if isinstance(each, str)), *validate_rules(rules, vips))
 
 
-def _address(word: str) -> Address | None:
+def _address(token: str) -> Address | None:
     try:
-        return ip_address(word) if "%" not in word else None
+        return ip_address(token) if "%" not in token else None
     except ValueError:
         return None
 
 
-def _number(word: str) -> int | None:
-    return int(word) if re.fullmatch(r"[0-9]{1,9}", word) else None
+def _number(token: str) -> int | None:
+    return int(token) if re.fullmatch(r"[0-9]{1,9}", token) else None
 
 
 def _enum_member(kind: type[_Member], text: str) -> _Member | None:

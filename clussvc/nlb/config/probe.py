@@ -79,16 +79,16 @@ class HealthProbe:
 
     def text(self) -> str:
         """Return the canonical text, without default values. :func:`parse_probe` accepts its options."""
-        words = [f"probe={shlex.quote(self.target)}"]
+        fields = [f"probe={shlex.quote(self.target)}"]
         if self.interval_ms != INTERVAL_MS_DEFAULT:
-            words.append(f"interval={self.interval_ms}")
+            fields.append(f"interval={self.interval_ms}")
         if self.limit_ms != self.interval_ms:
-            words.append(f"limit={self.limit_ms}")
+            fields.append(f"limit={self.limit_ms}")
         if self.fall != FALL_DEFAULT:
-            words.append(f"fall={self.fall}")
+            fields.append(f"fall={self.fall}")
         if self.rise != RISE_DEFAULT:
-            words.append(f"rise={self.rise}")
-        return " ".join(words)
+            fields.append(f"rise={self.rise}")
+        return " ".join(fields)
 
     def problems(self) -> tuple[str, ...]:
         """Return all problems with these numbers, as clauses."""

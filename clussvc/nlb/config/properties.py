@@ -109,19 +109,19 @@ def read_properties(values: Mapping[str, PropertyValue]) -> tuple[NlbProperties 
         wrong.append(f"Interface is {interface!r}, which cannot be the name of a network interface.")
     interfaces = {}
     for text in _texts(values, "HostInterfaces"):
-        words = text.split()
-        if len(words) != 2 or not _ADAPTER.fullmatch(words[1]):
+        fields = text.split()
+        if len(fields) != 2 or not _ADAPTER.fullmatch(fields[1]):
             wrong.append(f"HostInterfaces has {text!r}; write NODE ADAPTER, such as 'NODE1 eth1'.")
         else:
-            interfaces[words[0].casefold()] = words[1]
-    filter_word = str(values.get("FilterMode", FilterMode.AUTO.value)).strip().casefold()
-    filter_mode = next((mode for mode in FilterMode if mode.value == filter_word), None)
+            interfaces[fields[0].casefold()] = fields[1]
+    filter_text = str(values.get("FilterMode", FilterMode.AUTO.value)).strip().casefold()
+    filter_mode = next((mode for mode in FilterMode if mode.value == filter_text), None)
     if filter_mode is None:
         wrong.append(f"FilterMode is {values['FilterMode']!r}; give auto, generic or native.")
     if balancing is not None:
         wrong += _unsupported(balancing.cluster)
-    wishes, bad_wishes = parse_admin_states(_texts(values, "HostStates"))
-    wrong += bad_wishes
+    admin_states, state_problems = parse_admin_states(_texts(values, "HostStates"))
+    wrong += state_problems
     if balancing is None or filter_mode is None or wrong:
         return None, tuple(wrong)
     return (
@@ -130,7 +130,7 @@ def read_properties(values: Mapping[str, PropertyValue]) -> tuple[NlbProperties 
             hosts=tuple(sorted(balancing.hosts, key=lambda host: (host.host, host.node))),
             interface=interface,
             interfaces=interfaces,
-            admin_states={node.casefold(): wish for node, wish in wishes.items()},
+            admin_states={node.casefold(): state for node, state in admin_states.items()},
             filter_mode=filter_mode,
         ),
         (),

@@ -29,9 +29,9 @@ def attach(packets: XdpFilter, link: Link, *, native: bool, directory: Path, res
     except ClusterError as error:
         if error.code != "interface-covered":
             raise
-    with contextlib.ExitStack() as asked:
+    with contextlib.ExitStack() as stack:
         for host in connect_to_others(directory, resource):
-            asked.callback(host.close)
+            stack.callback(host.close)
             with contextlib.suppress(ClusterError):
                 host.request({"ask": "step_aside", "below": link.index})
         packets.attach(link.name, native=native)

@@ -105,18 +105,18 @@ class ClaimRelay:
     def _deliver(self, node: Node, sent: Mapping[str, Any]) -> None:
         request = {"topic": TOPIC, "resource": self._base, "question": sent["question"]}
         answers: dict[str, Mapping[str, Any]] = {}
-        asking = threading.Thread(
+        thread = threading.Thread(
             target=lambda: answers.update(self._access.inquire(request, (node.name,))), name="nlb-claims", daemon=True
         )
-        asking.start()
-        while asking.is_alive() and not self._is_unreachable(node):
-            asking.join(POLL_S)
+        thread.start()
+        while thread.is_alive() and not self._is_unreachable(node):
+            thread.join(POLL_S)
         verdict = _verdict_in(answers.get(node.name, {}))
         if verdict is ClaimVerdict.RETRY:
             # The next claim follows immediately, and must find this job finished.
             self._jobs.pop(f"claim to {node.id}", None)
         self._return_verdict(sent, verdict)
-        asking.join()
+        thread.join()
 
     def _return_verdict(self, sent: Mapping[str, Any], verdict: ClaimVerdict) -> None:
         with (

@@ -60,15 +60,15 @@ def listen(directory: Path, name: str) -> socket.socket:
 
 def connect_nonblocking(directory: Path, resource: ResourceId) -> socket.socket | None:
     """Return a non-blocking connection for use in an event loop, or None if no process listens."""
-    made = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
-    made.setblocking(False)
+    sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
+    sock.setblocking(False)
     try:
         with _short_path(directory, socket_name(resource)) as path:
-            made.connect(path)
+            sock.connect(path)
     except OSError:
-        made.close()
+        sock.close()
         return None
-    return made
+    return sock
 
 
 class HostConnection:

@@ -213,8 +213,8 @@ class HostProcess:
 
     def _health(self, request: dict[str, Any]) -> dict[str, Any]:
         if self._host is None:
-            why = self._facts_error or "the service has not sent the host its configuration yet"
-            return {"ready": False, "waits_for": why, "trouble": why}
+            reason = self._facts_error or "the service has not sent the host its configuration yet"
+            return {"ready": False, "waits_for": reason, "trouble": reason}
         # Parameters that cannot be applied now leave the host unchanged, which is not a failure.
         return self._host.health() | {"parameters_trouble": self._facts_error}
 
@@ -226,8 +226,8 @@ class HostProcess:
         return self._require_host().connections()
 
     def _explain(self, request: dict[str, Any]) -> dict[str, Any]:
-        words = [str(request.get(name, "")) for name in ("protocol", "client", "server", "flags")]
-        return self._require_host().explain(*words)
+        args = [str(request.get(name, "")) for name in ("protocol", "client", "server", "flags")]
+        return self._require_host().explain(*args)
 
     def _drain(self, request: dict[str, Any]) -> dict[str, Any]:
         return self._require_host().drain()
@@ -256,8 +256,8 @@ class HostProcess:
 
     def _require_host(self) -> NlbHost:
         if self._host is None:
-            why = self._facts_error or "the service has not sent the host its configuration yet"
-            raise ClusterError("no-facts", why, retryable=True)
+            reason = self._facts_error or "the service has not sent the host its configuration yet"
+            raise ClusterError("no-facts", reason, retryable=True)
         return self._host
 
     def _log_event(self, event_id: int, text: str) -> None:

@@ -195,7 +195,7 @@ class NlbHostManager:
         return {"verdict": verdict.value}
 
     def _run(self) -> None:
-        seen: Config | None = None
+        last_config: Config | None = None
         due = False
         while not self._stopping.is_set():
             # Read the index first, so that a change made meanwhile ends the wait below.
@@ -206,8 +206,8 @@ class NlbHostManager:
                 # There is nothing to push before the first configuration.
                 self._stopping.wait(IDLE_MS / 1000)
                 continue
-            if config is not seen or due:
-                seen = config
+            if config is not last_config or due:
+                last_config = config
                 with self._lock:
                     due = not self._push_all(self._access.config())
                 # During a burst of changes, push at most fifty times a second.

@@ -28,10 +28,10 @@ _STATUS: Final = re.compile(rb"HTTP/1\.[01] ([1-9][0-9]{2})(?: [^\r\n]*)?\r?$")
 class ProbeConnection:
     """One probe. It registers its socket with the selector, with its callback as the key's data."""
 
-    def __init__(self, selector: selectors.BaseSelector, ended: Callable[[str], None]) -> None:
-        """Create the probe. ``ended`` is called once, with an empty string on success and the reason on failure."""
+    def __init__(self, selector: selectors.BaseSelector, on_done: Callable[[str], None]) -> None:
+        """Create the probe. ``on_done`` is called once, with an empty string on success and the reason on failure."""
         self._selector = selector
-        self._on_done = ended
+        self._on_done = on_done
         self._socket: socket.socket | None = None
         self._path = ""
         self._address = ""
@@ -101,9 +101,9 @@ class ProbeConnection:
         elif len(self._received) > STATUS_BYTES_MAX:
             self._end("the response is not HTTP")
 
-    def _end(self, why: str) -> None:
+    def _end(self, reason: str) -> None:
         self._close()
-        self._on_done(why)
+        self._on_done(reason)
 
     def _close(self) -> None:
         held, self._socket = self._socket, None

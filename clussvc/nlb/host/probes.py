@@ -66,8 +66,8 @@ class ProbeRunner:
             if connection is not None:
                 connection.cancel()
 
-    def _on_probe_done(self, title: str, why: str) -> None:
+    def _on_probe_done(self, title: str, reason: str) -> None:
         self._connections.pop(title, None)
-        change = self._health.finish(title, why)
+        change = self._health.finish(title, reason)
         if change is not None:
             self._changed(change)

@@ -140,9 +140,9 @@ class HeartbeatSocket:
 
 def _failed(what: str, interface: str, error: OSError) -> ClusterError:
     if error.errno == errno.EPERM:
-        why = "permission denied; run as root or grant CAP_NET_RAW"
+        reason = "permission denied; run as root or grant CAP_NET_RAW"
     elif error.errno in (errno.ENODEV, errno.ENXIO):
-        why = "there is no such interface; 'ip link' lists the interfaces"
+        reason = "there is no such interface; 'ip link' lists the interfaces"
     else:
-        why = error.strerror or str(error)
-    return ClusterError("segment-failed", f"Cannot {what} on {interface} for load-balancing heartbeats: {why}.")
+        reason = error.strerror or str(error)
+    return ClusterError("segment-failed", f"Cannot {what} on {interface} for load-balancing heartbeats: {reason}.")

@@ -55,8 +55,8 @@ def find_link(name: str, address: Address, mode: OperationMode | None = None) ->
             names = ", ".join(link.name for link in links)
             raise ClusterError("no-interface", f"this node has no network interface {name!r}; it has: {names}")
     else:
-        place = choose_interface(address, links, rtnetlink.addresses()) if isinstance(address, IPv4Address) else None
-        link = place.link if place is not None else None
+        choice = choose_interface(address, links, rtnetlink.addresses()) if isinstance(address, IPv4Address) else None
+        link = choice.link if choice is not None else None
         if link is None:
             raise ClusterError(
                 "no-interface",

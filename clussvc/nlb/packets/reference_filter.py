@@ -205,10 +205,10 @@ def _read_ipv4(table: FilterTable, packet: bytes, to_cluster: bool) -> FrameDeci
     header, total = 4 * (packet[0] & 15), _number(packet[2:4])
     if header < 20 or total < header or len(packet) < header:
         return _MALFORMED
-    place = _number(packet[6:8])
-    fragment = (packet[9], _number(packet[4:6])) if place & 0x3FFF else None
+    fragment_field = _number(packet[6:8])
+    fragment = (packet[9], _number(packet[4:6])) if fragment_field & 0x3FFF else None
     base = _endpoints(table, source, target, through, fragment)
-    if place & 0x1FFF:
+    if fragment_field & 0x1FFF:
         return replace(base, later=True)
     return _read_transport(table, base, packet[9], packet[header:total], source, target)
 
@@ -235,11 +235,11 @@ def _read_ipv6(table: FilterTable, packet: bytes, to_cluster: bool) -> FrameDeci
             return _MALFORMED
         size = 8
         if kind == _FRAGMENT:
-            place = _number(rest[2:4])
+            fragment_field = _number(rest[2:4])
             here = (rest[0], int.from_bytes(rest[4:8], "little"))
-            if place & 0xFFF8:
+            if fragment_field & 0xFFF8:
                 return replace(_endpoints(table, source, target, through, here), later=True)
-            if place & 1:
+            if fragment_field & 1:
                 fragment = here
             elif fragment is not None:
                 # Multiple fragment headers are invalid. The last one identifies the datagram.

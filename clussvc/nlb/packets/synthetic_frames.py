@@ -70,13 +70,13 @@ def parse_query(protocol: str, client: str, server: str, flags: str) -> PacketQu
         return f"{protocol!r} is not a protocol; the protocols are: {', '.join(PROTOCOLS)}."
     if flags not in FLAGS or (flags and protocol != "tcp"):
         return f"{flags!r} is not a flag of {protocol}; TCP has: {', '.join(filter(None, FLAGS))}."
-    ends = []
-    for word in (client, server):
-        end = _parse_endpoint(word, needs_port=protocol in _WITH_PORTS)
+    endpoints = []
+    for text in (client, server):
+        end = _parse_endpoint(text, needs_port=protocol in _WITH_PORTS)
         if isinstance(end, str):
             return end
-        ends.append(end)
-    (client_address, client_port), (server_address, server_port) = ends
+        endpoints.append(end)
+    (client_address, client_port), (server_address, server_port) = endpoints
     if client_address.version != server_address.version:
         return f"{client_address} and {server_address} are addresses of different families."
     return PacketQuery(
@@ -89,14 +89,14 @@ def parse_query(protocol: str, client: str, server: str, flags: str) -> PacketQu
     )
 
 
-def _parse_endpoint(word: str, *, needs_port: bool) -> tuple[Address, int] | str:
-    found = re.fullmatch(r"\[([^\]]+)\](?::([0-9]{1,5}))?|([^:]+)(?::([0-9]{1,5}))?|([0-9a-fA-F:.]+)", word.strip())
-    text = (found[1] or found[3] or found[5]) if found else word
+def _parse_endpoint(token: str, *, needs_port: bool) -> tuple[Address, int] | str:
+    found = re.fullmatch(r"\[([^\]]+)\](?::([0-9]{1,5}))?|([^:]+)(?::([0-9]{1,5}))?|([0-9a-fA-F:.]+)", token.strip())
+    text = (found[1] or found[3] or found[5]) if found else token
     port = (found[2] or found[4] or "") if found else ""
     try:
         address = ip_address(text)
     except ValueError:
-        return f"{word!r} is not an address with a port; write 192.0.2.1:80 or [2001:db8::1]:80."
+        return f"{token!r} is not an address with a port; write 192.0.2.1:80 or [2001:db8::1]:80."
     if needs_port and (not port or int(port) > 65_535):
-        return f"{word!r} needs a port in 0..65535: {address}:PORT."
+        return f"{token!r} needs a port in 0..65535: {address}:PORT."
     return address, int(port or 0)

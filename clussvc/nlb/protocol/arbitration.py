@@ -31,7 +31,7 @@ RETRY_MS: Final = 50
 """Delay before a claim is repeated after the verdict ``retry``."""
 
 
-def prevails(claim: ArbitrationClaim, own: ArbitrationClaim, *, claimant_is_heard: bool) -> bool:
+def prevails(claim: ArbitrationClaim, own: ArbitrationClaim, *, claimant_reachable: bool) -> bool:
     """Return whether ``claim`` beats the claim of the host that receives it.
 
     The criteria, in order: the side that receives client traffic, can serve more rules, has a map, has more hosts, has
@@ -41,11 +41,11 @@ def prevails(claim: ArbitrationClaim, own: ArbitrationClaim, *, claimant_is_hear
 
     def rank(each: ArbitrationClaim) -> tuple[int, ...]:
         return (
-            each.hears_clients or claimant_is_heard,
+            each.hears_clients or claimant_reachable,
             each.served_rules,
             each.has_map,
             len(each.side),
-            claimant_is_heard and each is claim,
+            claimant_reachable and each is claim,
             -min(each.side),
         )
 

@@ -303,7 +303,7 @@ class Convergence:
         if changed or local.handover.table is None:
             self._update_table()
         self._sender.send_if_due(now_ms, running=self._running)
-        self._standby.send_claims(now_ms, leads=negotiation.is_leader)
+        self._standby.send_claims(now_ms, is_leader=negotiation.is_leader)
         self._standby.update_report(converged=negotiation.converged)
         return self._recorder.take_actions()
 
@@ -372,12 +372,12 @@ class Convergence:
 
     def _start_or_leave(self, now_ms: int) -> bool:
         """Start or stop taking part if the conditions have changed. Return whether they had."""
-        why = self._exclusion_reason()
-        if not why and not self._running:
+        reason = self._exclusion_reason()
+        if not reason and not self._running:
             self._start(now_ms)
             return True
-        if why and self._running:
-            self._leave(now_ms, why)
+        if reason and self._running:
+            self._leave(now_ms, reason)
             return True
         return False
 
@@ -393,17 +393,17 @@ class Convergence:
         self._recorder.log_event(5, "nlb.started", f"Cluster mode started with host id {self._local.id}.")
         self._negotiation.begin(now_ms, "this host is starting")
 
-    def _leave(self, now_ms: int, why: str) -> None:
+    def _leave(self, now_ms: int, reason: str) -> None:
         """Give up all buckets, and schedule the heartbeats that announce it."""
         self._participation.running = False
         self._drop_map()
         self._peers.live.clear()
         self._isolation.suspected_since_ms = None
         self._recorder.set_findings((), now_ms, lasting_ms=self._local.detection_ms)
-        self._negotiation.state, self._negotiation.because = ConvergenceState.LEAVING, why
+        self._negotiation.state, self._negotiation.because = ConvergenceState.LEAVING, reason
         self._sender.rate.leave(now_ms)
-        self._recorder.add_history(now_ms, "left", self._local.handover.generation, (), why)
-        self._recorder.log_event(6, "nlb.stopped", f"Cluster mode stopped on host {self._local.id}: {why}.")
+        self._recorder.add_history(now_ms, "left", self._local.handover.generation, (), reason)
+        self._recorder.log_event(6, "nlb.stopped", f"Cluster mode stopped on host {self._local.id}: {reason}.")
 
     def _drop_map(self) -> None:
         """Stop taking traffic, and continue as a new incarnation without grants or promises."""

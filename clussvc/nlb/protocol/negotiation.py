@@ -64,13 +64,13 @@ class Negotiation:
             return False
         return min(agreement.members) == self._local.id
 
-    def begin(self, now_ms: int, why: str) -> None:
+    def begin(self, now_ms: int, reason: str) -> None:
         """Enter the converging state."""
         self.state = ConvergenceState.CONVERGING
         self._converging_since_ms = now_ms
         self.convergences += 1
-        self.because = why
-        self._recorder.add_history(now_ms, "converging", self._local.handover.generation, (), why)
+        self.because = reason
+        self._recorder.add_history(now_ms, "converging", self._local.handover.generation, (), reason)
 
     def withdraw(self) -> None:
         """Discard the proposal and all promises."""
@@ -138,9 +138,9 @@ class Negotiation:
         local = self._local
         assert local.adopted is not None
         other_rules = local.handover.has_other_rules(local.rule_set)
-        cause, why = cause_of(local.adopted.agreement, selection, mine, other_rules=other_rules)
-        self.begin(now_ms, why)
-        message = f"Host {local.id} is converging ({cause.text}): {why}. The previous map stays in use meanwhile."
+        cause, reason = cause_of(local.adopted.agreement, selection, mine, other_rules=other_rules)
+        self.begin(now_ms, reason)
+        message = f"Host {local.id} is converging ({cause.text}): {reason}. The previous map stays in use meanwhile."
         self._recorder.log_event(0, "nlb.converging", message)
         outsiders = [
             host

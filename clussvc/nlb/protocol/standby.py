@@ -74,12 +74,12 @@ class Standby:
         self.arbiter.standby_for = serving
         self._report_loss()
 
-    def send_claims(self, now_ms: int, *, leads: bool) -> None:
+    def send_claims(self, now_ms: int, *, is_leader: bool) -> None:
         """Send the due claims: on standby to the host that serves, and when leading to all missing hosts."""
         targets: set[HostId] = set()
         if self.active and self.arbiter.standby_for is not None:
             targets = {self.arbiter.standby_for}
-        elif self._participation.running and leads:
+        elif self._participation.running and is_leader:
             targets = self.missing_hosts()
         for host in self.arbiter.due(targets, now_ms):
             claim = self._own_claim(now_ms, memory_ms=REPEAT_MS if self.active else self._local.detection_ms)
@@ -101,7 +101,7 @@ class Standby:
         if claim.host in own.side or claim.host not in self.arbiter.hosts or self._isolation.is_down(claim.host):
             # The claim is out of date, or this host does not yet know what the claimant knows.
             return ClaimVerdict.RETRY
-        wins = prevails(claim, own, claimant_is_heard=claim.host not in self.missing_hosts())
+        wins = prevails(claim, own, claimant_reachable=claim.host not in self.missing_hosts())
         return ClaimVerdict.GRANTED if wins else ClaimVerdict.REFUSED
 
     def update_report(self, *, converged: bool) -> None:

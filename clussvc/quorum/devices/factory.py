@@ -27,7 +27,7 @@ def device_opener(spec: str, *, initiator: str, timeout_ms: int) -> Callable[[],
     """Return a function that opens the disk. For a quorum type, all calls share one helper process."""
     if not spec.startswith("iscsi:") and names_quorum_type(spec):
         process = TypeProcess(spec, timeout_ms=timeout_ms)
-        return lambda: TypeDevice(process, ends=False)
+        return lambda: TypeDevice(process, owns_process=False)
     return lambda: open_device(spec, initiator=initiator, timeout_ms=timeout_ms)
 
 
@@ -41,7 +41,7 @@ def open_device(spec: str, *, initiator: str, timeout_ms: int) -> QuorumDevice:
     if spec.startswith("iscsi:"):
         return IscsiDevice(spec, initiator=initiator, timeout_ms=timeout_ms)
     if names_quorum_type(spec):
-        return TypeDevice(TypeProcess(spec, timeout_ms=timeout_ms, silence_ms=PREPARE_IDLE_MS), ends=True)
+        return TypeDevice(TypeProcess(spec, timeout_ms=timeout_ms, silence_ms=PREPARE_IDLE_MS), owns_process=True)
     if not os.path.isabs(spec):
         raise ClusterError(
             "device-unsuitable",

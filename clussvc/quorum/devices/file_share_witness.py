@@ -193,8 +193,8 @@ def prepare(
         raise ClusterError("witness-refused", f"{path} is not an absolute path; every node must use the same one")
     if not where.is_dir():
         raise ClusterError("witness-refused", f"{path} is not a directory on this node; mount the share first")
-    if not force and (why := not_independent_reason(path, nodes)):
-        raise ClusterError("witness-refused", f"{path} {why}; choose another share, or use /force to accept it")
+    if not force and (reason := not_independent_reason(path, nodes)):
+        raise ClusterError("witness-refused", f"{path} {reason}; choose another share, or use /force to accept it")
     witness = Witness(path=path, token=token)
     try:
         directory = where / DIRECTORY

@@ -358,7 +358,7 @@ class IscsiDevice:
 
         Raises _UnsupportedError for an unsupported command, and ClusterError as described in QuorumDevice.
         """
-        why = "it is busy"
+        reason = "it is busy"
         for attempt in range(ATTENTIONS_MAX + 1):
             status, sense, text = self._send(command, data, answer)
             if status == scsi.GOOD:
@@ -371,14 +371,14 @@ class IscsiDevice:
             if status not in (scsi.CHECK_CONDITION, scsi.BUSY, scsi.TASK_SET_FULL):
                 raise self._lost(f"status {status:#x} for the request to {what}")
             if status == scsi.CHECK_CONDITION:
-                why = f"it failed to {what}: {text}"
+                reason = f"it failed to {what}: {text}"
                 if sense is not None and sense.key == scsi.ILLEGAL_REQUEST:
                     raise _UnsupportedError(f"quorum disk {self._url} failed to {what}: {text}")
                 if sense is None or not sense.is_retryable:
                     break
             if status != scsi.CHECK_CONDITION or (sense is not None and sense.key == scsi.NOT_READY):
                 time.sleep(BUSY_PAUSE_S * (attempt + 1))
-        raise self._lost(why)
+        raise self._lost(reason)
 
     def _send(
         self, command: bytes, data: bytes, answer: ctypes.Array[ctypes.c_char] | None
@@ -408,8 +408,8 @@ class IscsiDevice:
         reply = self._library.iscsi_get_error(self._context) if self._context is not None else None
         return reply.decode("utf-8", "replace").strip() if reply else ""
 
-    def _lost(self, why: str) -> ClusterError:
+    def _lost(self, reason: str) -> ClusterError:
         return ClusterError(
             "device-lost",
-            f"quorum disk {self._url} does not respond ({why}); check that this node can reach the target",
+            f"quorum disk {self._url} does not respond ({reason}); check that this node can reach the target",
         )

@@ -231,9 +231,9 @@ class TypeProcess:
         level = line.level if line.level in _LEVELS else "info"
         getattr(log, level)("quorum.type", device=self.url, text=line.text[: type_protocol.TEXT_MAX])
 
-    def _lost(self, why: str) -> ClusterError:
+    def _lost(self, reason: str) -> ClusterError:
         return ClusterError(
-            "device-lost", f"quorum {self.url} does not respond: {why}; check the requirements of its type"
+            "device-lost", f"quorum {self.url} does not respond: {reason}; check the requirements of its type"
         )
 
 
@@ -246,19 +246,19 @@ class TypeDevice:
 
     reservations = True
 
-    def __init__(self, process: TypeProcess, *, ends: bool) -> None:
-        """Arbitrate for the quorum. With ``ends``, closing the device kills the process.
+    def __init__(self, process: TypeProcess, *, owns_process: bool) -> None:
+        """Arbitrate for the quorum. With ``owns_process``, closing the device kills the process.
 
         Raises ClusterError: ``reservation-conflict`` (another node has it), ``device-unsuitable``, ``device-lost``.
         """
         self._process = process
-        self._owns_process = ends
+        self._owns_process = owns_process
         self._won = False
         try:
             self._sectors = process.arbitrate() // SECTOR_BYTES
             self._won = True
         except ClusterError:
-            if ends:
+            if owns_process:
                 process.kill()
             raise
 

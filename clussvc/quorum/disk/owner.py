@@ -141,22 +141,22 @@ class DiskOwner:
         """Start the tasks that are due."""
         if self._applied.retired:
             return
-        under_way, now_ms = self._tasks.running_priorities, self._context.now_ms
+        running, now_ms = self._tasks.running_priorities, self._context.now_ms
         if self._tasks.unanswered_ms >= HUNG_MS:
             self._health.failed("device-lost", f"the quorum disk has not responded for {HUNG_MS // 1000} s")
         if self._lease.role is DiskRole.FOLLOWING:
-            if self._context.election_wanted and not under_way and now_ms >= self._candidate.next_poll_ms:
+            if self._context.election_wanted and not running and now_ms >= self._candidate.next_poll_ms:
                 self._tasks.begin(WATCHING, self._poll())
-            elif self._checks_as_standby and not under_way and now_ms >= self._next_check_ms:
+            elif self._checks_as_standby and not running and now_ms >= self._next_check_ms:
                 self._tasks.begin(WATCHING, self._check_as_standby())
             return
-        if RENEWING not in under_way and now_ms >= self._next_renew_ms:
+        if RENEWING not in running and now_ms >= self._next_renew_ms:
             self._tasks.begin(RENEWING, self._renew())
         if self._lease.role is not DiskRole.OWNER:
             return
-        if WRITING not in under_way and (self._rewrite_due or self.writer.wanted):
+        if WRITING not in running and (self._rewrite_due or self.writer.wanted):
             self._tasks.begin(WRITING, self._rewrite() if self._rewrite_due else self._append())
-        if WATCHING not in under_way and now_ms >= self._next_check_ms:
+        if WATCHING not in running and now_ms >= self._next_check_ms:
             self._tasks.begin(WATCHING, self._check_as_owner())
 
     def issue_request(self) -> None:

@@ -69,15 +69,15 @@ class ForwardedCommands:
         for request in [request for request, each in self._waiting.items() if now_ms >= each.deadline_ms]:
             _abandon(self._waiting.pop(request), "the owner of the quorum disk did not reply in time")
 
-    def fail(self, why: str) -> None:
+    def fail(self, reason: str) -> None:
         """Fail all commands, because the owner will not reply."""
         waiting, self._waiting = self._waiting, {}
         for each in waiting.values():
-            _abandon(each, why)
+            _abandon(each, reason)
 
 
-def _abandon(waiting: PendingCommand, why: str) -> None:
+def _abandon(waiting: PendingCommand, reason: str) -> None:
     if waiting.index:
         waiting.done(ProposalResult.COMMITTED, "committed; this node lags behind")
     else:
-        waiting.done(ProposalResult.UNKNOWN, why)
+        waiting.done(ProposalResult.UNKNOWN, reason)

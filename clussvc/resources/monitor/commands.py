@@ -84,12 +84,12 @@ class CommandHandler:
         """
         if slot.expected is not None:
             self._states.terminate(slot, None, "")
-        journey = slot.spec.journey
-        comes = journey is not None and journey.address and slot.epoch < journey.epoch
+        migration = slot.spec.journey
+        comes = migration is not None and migration.address and slot.epoch < migration.epoch
         if comes and self._deadman.lease_runs() and not self._terminate_requests.unacknowledged:
             if slot.state is not ResourceState.OFFLINE:  # It has failed here under an earlier epoch.
                 self._states.terminate(slot, None, "")
-            slot.expected, slot.want_expect = journey, self._gate.permit()
+            slot.expected, slot.want_expect = migration, self._gate.permit()
 
     def close(self, resource: ResourceId) -> None:
         """Forget a resource, terminating it first if it is running."""
@@ -131,9 +131,9 @@ class CommandHandler:
     def announce_again(self) -> None:
         """Have resources repeat their network announcements, because a node has become reachable again."""
         for slot in self._states.slots.values():
-            driven: object = slot.instance
-            if slot.state is ResourceState.ONLINE and slot.termination is None and isinstance(driven, Announcing):
-                self._states.calls.begin(slot, CallKind.EVENT, driven.network_healed, short_timeout_ms(slot))
+            instance: object = slot.instance
+            if slot.state is ResourceState.ONLINE and slot.termination is None and isinstance(instance, Announcing):
+                self._states.calls.begin(slot, CallKind.EVENT, instance.network_healed, short_timeout_ms(slot))
 
     def bring_online(self, slot: ResourceSlot, command: BringOnline) -> None:
         """Start a resource now or after the current call, or refuse if nothing may be started."""
@@ -142,8 +142,8 @@ class CommandHandler:
             return
         permit = self._gate.permit()
         if self._terminate_requests.unacknowledged:
-            why = "everything was terminated on this node, and the cluster service does not know it yet"
-            self._refuse(command, why, ending=True)
+            reason = "everything was terminated on this node, and the cluster service does not know it yet"
+            self._refuse(command, reason, ending=True)
             return
         if permit is None or self._terminate_requests.in_progress:
             self._refuse(command, "everything is being terminated on this node")
@@ -187,5 +187,5 @@ class CommandHandler:
         else:
             self._states.terminate(slot, ResourceState.OFFLINE, "terminated, since it was not online")
 
-    def _refuse(self, command: StateCommand, why: str, *, ending: bool = False) -> None:
-        self._report(MonitorCommandRefused(resource=command.resource, epoch=command.epoch, why=why, ending=ending))
+    def _refuse(self, command: StateCommand, reason: str, *, ending: bool = False) -> None:
+        self._report(MonitorCommandRefused(resource=command.resource, epoch=command.epoch, why=reason, ending=ending))

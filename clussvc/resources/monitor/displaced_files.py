@@ -73,6 +73,6 @@ def _copy(path: Path) -> Path:
     try:
         subprocess.run(argv, capture_output=True, text=True, check=True, timeout=COPY_TIMEOUT_S)
     except subprocess.SubprocessError as error:
-        why = getattr(error, "stderr", "") or error
-        raise ClusterError("cannot-keep", f"its local files could not be copied to {copy}: {why}") from error
+        reason = getattr(error, "stderr", "") or error
+        raise ClusterError("cannot-keep", f"its local files could not be copied to {copy}: {reason}") from error
     return copy

@@ -76,12 +76,12 @@ class EntryPoints:
         if instance is not None:
             instance.close()
 
-    def expect(self, slot: ResourceSlot, journey: LiveMigration) -> None:
+    def expect(self, slot: ResourceSlot, migration: LiveMigration) -> None:
         """Prepare a new instance to receive a live migration from another node."""
         instance = self.open(slot)
         try:
             instance.check_again()
-            instance.expect(journey)
+            instance.expect(migration)
         except Exception as error:  # noqa: BLE001 -- it comes as any other resource then
             slot.handle.log_warning(f"it cannot receive a live migration: {describe_error(error)}")
 
@@ -143,13 +143,13 @@ class EntryPoints:
         self._checkpoints.save_last(slot)
 
     def _prepare(self, slot: ResourceSlot, instance: TypeInstance) -> None:
-        begun_ms = monotonic_ms()
+        started_ms = monotonic_ms()
         if has_parameters(instance.prepare_offline, *OPTIONAL_METHODS["prepare_offline"]):
             try:
                 instance.prepare_offline()
             except Exception as error:  # noqa: BLE001 -- it has to go offline all the same
                 slot.handle.log_warning(f"prepare_offline failed: {describe_error(error)}")
-        if monotonic_ms() - begun_ms >= RETRY_INTERVAL_MS:
+        if monotonic_ms() - started_ms >= RETRY_INTERVAL_MS:
             # Give offline its full timeout, however long the preparation took.
             slot.handle.still_busy()
 

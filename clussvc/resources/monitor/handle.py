@@ -507,7 +507,7 @@ class ResourceHandle:
         return (call is None or not call.aborted) and self._gate.valid(self._permit)
 
     def _spawn(
-        self, words: Sequence[str], folder: str, environment: Mapping[str, str] | None, output: int, run_as: RunAs
+        self, words: Sequence[str], directory: str, environment: Mapping[str, str] | None, output: int, run_as: RunAs
     ) -> ManagedProcess:
         if isinstance(words, str) or not words:
             raise ClusterError("bad-command", f"a command must be a list of arguments, not {words!r}")
@@ -518,7 +518,7 @@ class ResourceHandle:
             SpawnRequest(
                 resource=self.id,
                 argv=[str(word) for word in words],
-                directory=folder,
+                directory=directory,
                 environment=self._environment(environment, run_as),
                 output=output,
                 run_as=run_as,

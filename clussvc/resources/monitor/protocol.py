@@ -101,9 +101,9 @@ class FrameReader(FrameSplitter):
             raise _protocol_error(str(error)) from error
 
 
-def _protocol_error(why: str) -> ClusterError:
+def _protocol_error(reason: str) -> ClusterError:
     return ClusterError(
-        "monitor-protocol", f"the other end of the monitor connection broke the protocol: {why}", remote=True
+        "monitor-protocol", f"the other end of the monitor connection broke the protocol: {reason}", remote=True
     )
 
 

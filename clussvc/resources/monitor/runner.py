@@ -106,7 +106,7 @@ class ResourceMonitor(HandleSink):
     def __init__(
         self,
         connection: socket.socket,
-        run_folder: Path,
+        run_directory: Path,
         catalogue: TypeRegistry,
         *,
         shared_lease: SharedLease | None = None,
@@ -117,7 +117,7 @@ class ResourceMonitor(HandleSink):
         """``starts_at_once`` limits concurrent starts (:mod:`clussvc.resources.monitor.calls.throttle`). ``self_fence``
         is armed for every terminate-all that has a deadline. ``keys`` encrypt secret checkpoints.
         """
-        self._run_dir = run_folder
+        self._run_dir = run_directory
         self._catalogue = catalogue
         self._self_fence = self_fence
         self._loop = MainLoop()
@@ -125,13 +125,13 @@ class ResourceMonitor(HandleSink):
             connection, self._loop, on_command=self._handle_command, on_lost=self._handle_service_lost
         )
         self._gate = StartGate()
-        self._undo_log = UndoLog(run_folder)
+        self._undo_log = UndoLog(run_directory)
         tags = ProcessTags()
-        self._cgroups = MonitorCgroups(run_folder, tags)
-        self._pool = CallPool(self._returned, ActiveCalls(run_folder / "calls"), starts_at_once, tags.tag_thread)
-        self._checkpoints = CheckpointManager(run_folder, self.property_changed, keys)
+        self._cgroups = MonitorCgroups(run_directory, tags)
+        self._pool = CallPool(self._returned, ActiveCalls(run_directory / "calls"), starts_at_once, tags.tag_thread)
+        self._checkpoints = CheckpointManager(run_directory, self.property_changed, keys)
         self._entry = EntryPoints(catalogue, self._undo_log, self._pool, self._checkpoints)
-        self._outputs = OutputFiles(run_folder)
+        self._outputs = OutputFiles(run_directory)
         self._spawner = Spawner(self._gate.lock, tags, self._cgroups.sort_soon)
         self._schedule = PollSchedule(lambda polls: self._loop.post(lambda: self._states.poll_all(polls)))
         self._states = StateTable(
@@ -250,7 +250,7 @@ class ResourceMonitor(HandleSink):
         """Remove the monitor's own cgroups just before the process exits."""
         self._cgroups.leave()
 
-    def _handle_service_lost(self, why: str) -> None:
+    def _handle_service_lost(self, reason: str) -> None:
         """Terminate everything and exit, because the service is gone."""
 
         def leave(left: Survivors) -> None:
@@ -261,7 +261,7 @@ class ResourceMonitor(HandleSink):
         ends_ms = self._deadman.lease_until_ms() or boottime_ms()
         threading.Thread(
             target=self._terminate_requests.terminate_or_fence,
-            args=(ends_ms, f"the service is gone ({why})", leave),
+            args=(ends_ms, f"the service is gone ({reason})", leave),
             name="last",
             daemon=True,
         ).start()
@@ -314,11 +314,11 @@ class ResourceMonitor(HandleSink):
     def _log_left(self, resource: ResourceId, text: str) -> None:
         self.logged(resource, LogLevel.SEVERE, text)
 
-    def _report_cleanup(self, resource: ResourceId, trouble: str) -> None:
+    def _report_cleanup(self, resource: ResourceId, problem: str) -> None:
         """Report the result of a crash cleanup. May be called from any thread."""
-        if trouble:
-            self._log_left(resource, f"its changes cannot be undone: {trouble}")
-        self._loop.post(lambda: self._link.report(CrashCleanupFinished(resource=resource, trouble=trouble)))
+        if problem:
+            self._log_left(resource, f"its changes cannot be undone: {problem}")
+        self._loop.post(lambda: self._link.report(CrashCleanupFinished(resource=resource, trouble=problem)))
 
     # --- HandleSink (any thread) --------------------------------------------------------------------------------------
 
@@ -335,8 +335,8 @@ class ResourceMonitor(HandleSink):
         call = self._pool.current()
         self._loop.post(lambda: self._states.progressed(resource, checkpoint, call))
 
-    def failed(self, resource: ResourceId, run: int, why: str) -> None:
-        self._loop.post(lambda: self._states.failed(resource, run, why))
+    def failed(self, resource: ResourceId, run: int, reason: str) -> None:
+        self._loop.post(lambda: self._states.failed(resource, run, reason))
 
     def property_changed(self, resource: ResourceId, name: str, value: PropertyValue | None) -> None:
         self._loop.post(lambda: self._link.report(PropertyChanged(resource=resource, name=name, value=value)))
@@ -349,7 +349,7 @@ class ResourceMonitor(HandleSink):
     def _send_sync_set_request(
         self, resource: ResourceId, ticket: int, term: int, nodes: tuple[str, ...] | None, timeline: int
     ) -> None:
-        def tell() -> None:
+        def notify() -> None:
             slot = self._states.slots.get(resource)
             epoch = slot.epoch if slot is not None else 0
             self._link.report(
@@ -358,16 +358,16 @@ class ResourceMonitor(HandleSink):
                 )
             )
 
-        self._loop.post(tell)
+        self._loop.post(notify)
 
     def report_replica_status(
         self,
         resource: ResourceId,
-        standings: tuple[ReplicaStatus, ...],
+        statuses: tuple[ReplicaStatus, ...],
         position: WalPosition | None = None,
         term: int = 0,
     ) -> None:
-        report = ReplicaStatusReported(resource=resource, standings=standings, position=position, term=term)
+        report = ReplicaStatusReported(resource=resource, standings=statuses, position=position, term=term)
         self._loop.post(lambda: self._link.report(report))
 
     def local_copy(self, name: str) -> RunningReplica:

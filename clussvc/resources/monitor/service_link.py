@@ -106,7 +106,7 @@ class ServiceLink:
             if self._selector.get_key(self._connection).events != events:
                 self._selector.modify(self._connection, events, self._on_connection)
 
-    def _disconnect(self, why: str) -> None:
+    def _disconnect(self, reason: str) -> None:
         if self.gone:
             return
         self.gone = True
@@ -114,7 +114,7 @@ class ServiceLink:
         self._outbox.clear()
         self._selector.unregister(self._connection)
         self._connection.close()
-        self._on_lost(why)
+        self._on_lost(reason)
 
 
 def _hung_up(connection: socket.socket) -> bool:

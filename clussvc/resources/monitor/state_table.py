@@ -213,7 +213,7 @@ class StateTable:
         elif slot.state is ResourceState.FAILED:
             slot.state = ResourceState.OFFLINE
 
-    def handle_all_terminated(self, why: str, left: Sequence[ResourceId]) -> None:
+    def handle_all_terminated(self, reason: str, left: Sequence[ResourceId]) -> None:
         """Update the states after a terminate-all, which bypasses this table. ``left`` could not be terminated."""
         for slot in self.slots.values():
             slot.queued = slot.expected = slot.want_expect = None
@@ -221,13 +221,13 @@ class StateTable:
                 self.schedule.forget(slot.spec.resource)
                 slot.handle.end_run()
                 slot.state = ResourceState.FAILED if slot.spec.resource in left else ResourceState.OFFLINE
-                self.report_state(slot, f"terminated: {why}")
+                self.report_state(slot, f"terminated: {reason}")
             if slot.termination is not None:
                 slot.termination.report = None
 
     # --- Failures and timeouts ----------------------------------------------------------------------------------------
 
-    def fail(self, slot: ResourceSlot, why: str) -> None:
+    def fail(self, slot: ResourceSlot, reason: str) -> None:
         """Mark a resource as failed. The service decides what happens next."""
         if slot.termination is not None or self._is_terminating_all():
             return  # The failure is caused by the termination in progress.
@@ -237,14 +237,14 @@ class StateTable:
         elif slot.state is not ResourceState.ONLINE:
             return
         elif slot.spec.maintenance:
-            if slot.ignored_failure != why:
-                slot.ignored_failure = why
-                self.log(slot, LogLevel.WARNING, f"it has failed, which is ignored in maintenance mode: {why}")
+            if slot.ignored_failure != reason:
+                slot.ignored_failure = reason
+                self.log(slot, LogLevel.WARNING, f"it has failed, which is ignored in maintenance mode: {reason}")
             return
         self.schedule.forget(slot.spec.resource)
         slot.handle.end_run()
         slot.state = ResourceState.FAILED
-        self.report_state(slot, why)
+        self.report_state(slot, reason)
 
     def refuse_hung(self, slot: ResourceSlot) -> None:
         """Refuse a request because the resource is in hang mode."""
@@ -317,11 +317,11 @@ class StateTable:
         slot.call.since_ms = monotonic_ms()
         self.report_state(slot, f"checkpoint {checkpoint}")
 
-    def failed(self, resource: ResourceId, run: int, why: str) -> None:
+    def failed(self, resource: ResourceId, run: int, reason: str) -> None:
         """Handle a failure reported for the run with this number."""
         slot = self.slots.get(resource)
         if slot is not None and slot.handle.run_number == run:
-            self.fail(slot, why)
+            self.fail(slot, reason)
 
     # --- Reporting to the service -------------------------------------------------------------------------------------
 

@@ -29,7 +29,7 @@ def poll_until_true(
 
     Raises ClusterError(``not-in-time``) with the last result or error.
     """
-    begun_ms = reported_ms = monotonic_ms()
+    started_ms = reported_ms = monotonic_ms()
     while True:
         last = ""
         try:
@@ -45,7 +45,7 @@ def poll_until_true(
             text = error.message if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}"
             last = f"the last error was {text}"
         now_ms = monotonic_ms()
-        if now_ms - begun_ms + every_ms > limit_ms:
+        if now_ms - started_ms + every_ms > limit_ms:
             name = getattr(condition, "__name__", "<lambda>")
             what = "the condition" if name == "<lambda>" else name
             raise ClusterError("not-in-time", f"{what} was not true within {limit_ms / 1000:g} s; {last}")

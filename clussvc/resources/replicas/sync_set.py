@@ -54,23 +54,23 @@ class SetPromotable:
 
 
 def next_step(
-    primary: str, agreed: Names, proposed: Names | None, seen: ReplicationView
+    primary: str, agreed: Names, proposed: Names | None, view: ReplicationView
 ) -> SetRequired | SetPromotable | None:
     """Return the next step, or None if there is nothing to do. ``proposed`` is a proposal without a known outcome."""
     counted = agreed | (proposed or frozenset())
-    if missing := counted - {primary} - seen.required:
+    if missing := counted - {primary} - view.required:
         # The database's settings were changed from outside.
-        return SetRequired(replicas=seen.required | missing)
+        return SetRequired(replicas=view.required | missing)
     if proposed is not None:
         return SetPromotable(nodes=proposed)
-    if gone := (agreed - {primary}) & seen.lost:
+    if gone := (agreed - {primary}) & view.lost:
         return SetPromotable(nodes=agreed - gone)
-    if needless := (seen.required - agreed) & seen.lost:
-        return SetRequired(replicas=seen.required - needless)
-    if ready := (seen.required - agreed) & seen.caught_up & seen.streaming:
+    if needless := (view.required - agreed) & view.lost:
+        return SetRequired(replicas=view.required - needless)
+    if ready := (view.required - agreed) & view.caught_up & view.streaming:
         return SetPromotable(nodes=agreed | ready)
-    if newcomers := seen.streaming - seen.required - seen.lost - {primary}:
-        return SetRequired(replicas=seen.required | newcomers)
+    if newcomers := view.streaming - view.required - view.lost - {primary}:
+        return SetRequired(replicas=view.required | newcomers)
     return None
 
 

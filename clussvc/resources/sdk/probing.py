@@ -107,8 +107,8 @@ def run_probes(probes: Sequence[ResourceProbe], node_name: str, limit_s: float =
     found: dict[ResourceId, Activity | None] = {each.resource: late for each in probes}
     waiting, deadline_s = deque(probes), time.monotonic() + limit_s
     with tempfile.TemporaryDirectory(prefix="clussvc-probe-", ignore_cleanup_errors=True) as directory:
-        run_folder = Path(directory, "run")
-        run_folder.mkdir()
+        run_directory = Path(directory, "run")
+        run_directory.mkdir()
 
         def work() -> None:
             while time.monotonic() < deadline_s:
@@ -116,7 +116,7 @@ def run_probes(probes: Sequence[ResourceProbe], node_name: str, limit_s: float =
                     probe = waiting.popleft()
                 except IndexError:
                     return
-                found[probe.resource] = _run_one(probe, ProbedResource(probe, node_name, run_folder, deadline_s))
+                found[probe.resource] = _run_one(probe, ProbedResource(probe, node_name, run_directory, deadline_s))
 
         threads = [threading.Thread(target=work, name="find-running", daemon=True) for _ in probes[:THREADS]]
         for thread in threads:
@@ -134,8 +134,8 @@ def _run_one(probe: ResourceProbe, resource: ProbedResource) -> Activity | None:
     if not can_probe(of_type):
         return None
     try:
-        driven = of_type(cast(Resource, resource))
-        result = driven.find_running() if _has_own_probe(of_type) else ResourceType.find_running(driven)
+        instance = of_type(cast(Resource, resource))
+        result = instance.find_running() if _has_own_probe(of_type) else ResourceType.find_running(instance)
     except Exception as error:  # noqa: BLE001 -- whatever a type raises is the result of its probe
         text = error.message if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}"
         return Activity(text=text[:TEXT_MAX], evidence=Evidence.UNKNOWN)

@@ -61,11 +61,11 @@ def run_command(argv: Sequence[str], environment: Mapping[str, str], limit_ms: i
     with process.stdout, process.stderr:
         buffers = {process.stdout.fileno(): bytearray(), process.stderr.fileno(): bytearray()}
         try:
-            ended = _collect_output(process.pid, buffers, monotonic_ms() + limit_ms)
+            exited = _collect_output(process.pid, buffers, monotonic_ms() + limit_ms)
         finally:
             kill_all(tree_of(lambda: (process.pid,), f"{MARKER}={mark}"), KILL_TIMEOUT_MS)
             process.wait()
-    if not ended:
+    if not exited:
         raise ClusterError(
             "command-stuck", f"{' '.join(argv)} did not end within {limit_ms} ms and was killed", retryable=True
         )
@@ -83,20 +83,20 @@ def _collect_output(pid: int, buffers: dict[int, bytearray], until_ms: int) -> b
     for number in (pidfd, *buffers):
         os.set_blocking(number, False)
         poller.register(number, select.POLLIN)
-    ended = False
+    exited = False
     try:
-        while not ended and (left_ms := until_ms - monotonic_ms()) > 0:
+        while not exited and (left_ms := until_ms - monotonic_ms()) > 0:
             for number, _ in poller.poll(left_ms):
                 if number == pidfd:
-                    ended = True
+                    exited = True
                 elif not _read_pipe(number, buffers[number]):
                     poller.unregister(number)
-            ended = ended or any(len(buffer) >= OUTPUT_BYTES_MAX for buffer in buffers.values())
+            exited = exited or any(len(buffer) >= OUTPUT_BYTES_MAX for buffer in buffers.values())
     finally:
         os.close(pidfd)
     for number, buffer in buffers.items():
         _read_pipe(number, buffer)
-    return ended
+    return exited
 
 
 def _read_pipe(number: int, buffer: bytearray) -> bool:

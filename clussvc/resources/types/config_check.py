@@ -148,9 +148,9 @@ def run_check(of_type: type[ResourceType], check: ConfigCheck, limit_s: float = 
     if not has_checker(of_type, check.values):
         return ()
     try:
-        with tempfile.TemporaryDirectory(prefix="clussvc-check-", ignore_cleanup_errors=True) as folder:
-            os.chmod(folder, 0o711)  # noqa: S103 -- a checker may run as the server's user; it cannot list the files
-            found = of_type.check_config(check.values, Trial(check, Path(folder), limit_s))
+        with tempfile.TemporaryDirectory(prefix="clussvc-check-", ignore_cleanup_errors=True) as directory:
+            os.chmod(directory, 0o711)  # noqa: S103 -- a checker may run as the server's user; it cannot list the files
+            found = of_type.check_config(check.values, Trial(check, Path(directory), limit_s))
     except ClusterError as error:
         if error.code == CANNOT_CHECK:
             raise

@@ -95,8 +95,10 @@ class CertificateManager:
             log.warning("certificate.not-renewed", because=problem)
         for whose, end in self.expiry_dates().items():
             if end - today() < WARN_BELOW:
-                why = problem or "it is renewed once every node runs this release and 'cluster /upgrade' has been run"
-                self._warn(f"the certificate of the {whose} expires on {end:%Y-%m-%d}: {why}")
+                reason = (
+                    problem or "it is renewed once every node runs this release and 'cluster /upgrade' has been run"
+                )
+                self._warn(f"the certificate of the {whose} expires on {end:%Y-%m-%d}: {reason}")
 
     def _run(self) -> None:
         for pause_s in chain((0.0, SECOND_CHECK_S), repeat(CHECK_INTERVAL_S)):

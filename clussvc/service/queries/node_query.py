@@ -96,12 +96,12 @@ class NodeQueries:
     def _query_node(self, node: Node, question: Payload) -> Payload:
         view, sent = self._access.view(), [0]
 
-        def made() -> bytes:
+        def build_reply() -> bytes:
             sent[0] = _wall_ms()
             return json.dumps({**question, "sent_ms": sent[0], "index": view.index}).encode()
 
         if node.id == view.node:
-            return {**json.loads(self.answer(made())), "ahead_ms": 0}
+            return {**json.loads(self.answer(build_reply())), "ahead_ms": 0}
         peer = view.peers.get(node.id)
         if peer is None or peer.silent_ms is None or peer.silent_ms > self._access.config().timing.silence_ms():
             return {"silent": f"it is unreachable: {peer.problem}" if peer and peer.problem else "it is unreachable"}
@@ -112,7 +112,7 @@ class NodeQueries:
                 node.port,
                 load_tls_contexts(self._node_config.keys)[1],
                 FrameKind.NODE_QUERY,
-                made,
+                build_reply,
             )
             back_ms, answer = _wall_ms(), json.loads(reply)
         except (OSError, ValueError, ClusterError) as error:

@@ -82,8 +82,8 @@ class TypeRegistrar:
     def _reconcile(self) -> bool:
         """Propose the necessary updates. Returns False if that must be retried."""
         installed, broken = self._installed()
-        for name, why in broken.items():
-            log.warning("type.broken", type=name, because=why)
+        for name, reason in broken.items():
+            log.warning("type.broken", type=name, because=reason)
         config = self._config()
         updates: list[Update] = []
         for each in installed:
@@ -98,8 +98,8 @@ class TypeRegistrar:
                     because="the cluster has a different declaration with the same version",
                 )
         has = {each.name.casefold() for each in installed}
-        lacking = tuple(sorted(config.types.keys() - has))
-        if lacking != config.nodes[self._node].lacking:
-            updates.append(ReportMissingTypes(node=self._node, types=lacking))
+        missing = tuple(sorted(config.types.keys() - has))
+        if missing != config.nodes[self._node].lacking:
+            updates.append(ReportMissingTypes(node=self._node, types=missing))
         refusals = [self._execute(update) for update in updates]
         return all(refusal is None or refusal.code == "type-refused" for refusal in refusals)

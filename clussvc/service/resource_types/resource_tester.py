@@ -160,36 +160,36 @@ class _LifecycleTest:
             self._stop("terminate at last", TerminateResource(resource=NAME, epoch=1))
             self._monitor.send(CloseResource(resource=NAME))
         finally:
-            with self._step("end of the monitor") as trouble:
+            with self._step("end of the monitor") as problem:
                 if not self._monitor.stop():
-                    trouble.append("it could not terminate everything")
+                    problem.append("it could not terminate everything")
                 kill_all(tree_of(tuple, *self._markers), limit_ms=2_000)
                 self._remove_groups()
             self._collect_output()
 
     def _online(self, name: str) -> bool:
-        with self._step(name) as trouble:
+        with self._step(name) as problem:
             self._monitor.send(BringOnline(resource=NAME, epoch=1))
             report = self._settled(ResourceState.ONLINE, ResourceState.FAILED)
             if report.state is ResourceState.FAILED:
-                trouble.append(report.detail)
+                problem.append(report.detail)
         took_s = self._outcome.steps[-1].took_ms / 1000
-        if not trouble and name == "online" and took_s > SLOW_S:
+        if not problem and name == "online" and took_s > SLOW_S:
             self._outcome.remarks.append(
                 f"It takes {took_s:.1f} s to come online, which every failover will also take."
             )
-        return not trouble
+        return not problem
 
     def _polls(self) -> None:
-        with self._step("polls") as trouble, contextlib.suppress(ClusterError):
-            trouble.append(self._settled(ResourceState.FAILED, limit_s=POLLS_S).detail)
+        with self._step("polls") as problem, contextlib.suppress(ClusterError):
+            problem.append(self._settled(ResourceState.FAILED, limit_s=POLLS_S).detail)
 
     def _stop(self, name: str, command: TakeOffline | TerminateResource) -> int:
-        with self._step(name) as trouble:
+        with self._step(name) as problem:
             self._monitor.send(command)
             report = self._settled(ResourceState.OFFLINE, ResourceState.FAILED)
             if report.state is ResourceState.FAILED or report.detail:
-                trouble.append(report.detail or "it did not stop")
+                problem.append(report.detail or "it did not stop")
         return self._outcome.steps[-1].took_ms
 
     def _check_terminate_time(self, took_ms: int) -> None:
@@ -209,7 +209,7 @@ class _LifecycleTest:
         if not living(chosen):
             self._outcome.remarks.append("It has no processes of its own, so crash detection was not tested.")
             return
-        with self._step("its processes killed") as trouble:
+        with self._step("its processes killed") as problem:
             kill_all(chosen, limit_ms=2_000)
             try:
                 self._settled(ResourceState.FAILED, limit_s=NOTICE_S)
@@ -219,7 +219,7 @@ class _LifecycleTest:
                     "is_alive must check that it works."
                 )
                 if self._spec.type == GenericScript.info.name:
-                    trouble.append("the health checks of the script report it alive although nothing runs")
+                    problem.append("the health checks of the script report it alive although nothing runs")
 
     def _settled(self, *states: ResourceState, limit_s: float | None = None) -> ResourceReported:
         def wanted(report: MonitorReport) -> bool:
@@ -233,13 +233,13 @@ class _LifecycleTest:
 
     @contextlib.contextmanager
     def _step(self, name: str) -> Iterator[list[str]]:
-        trouble: list[str] = []
+        problem: list[str] = []
         began_s = time.monotonic()
         try:
-            yield trouble
+            yield problem
         except ClusterError as error:
-            trouble.append(error.message[:PROBLEM_CHARS_MAX])
-        self._outcome.steps.append(ResourceTestStep(name=name, took_ms=_since_ms(began_s), trouble="; ".join(trouble)))
+            problem.append(error.message[:PROBLEM_CHARS_MAX])
+        self._outcome.steps.append(ResourceTestStep(name=name, took_ms=_since_ms(began_s), trouble="; ".join(problem)))
 
     def _started(self) -> set[int]:
         """Return the processes of the resource, including those that a script started without the monitor."""

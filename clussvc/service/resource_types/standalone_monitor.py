@@ -39,12 +39,14 @@ R = TypeVar("R", bound=MonitorReport)
 class StandaloneMonitor:
     """Sends commands as the service would. ``wait_s`` is the timeout for a report."""
 
-    def __init__(self, folder: Path, *, hang_ms: int = 5_000, command: Sequence[str] = COMMAND, wait_s: float) -> None:
-        self.directory = folder
+    def __init__(
+        self, directory: Path, *, hang_ms: int = 5_000, command: Sequence[str] = COMMAND, wait_s: float
+    ) -> None:
+        self.directory = directory
         self.reports: list[MonitorReport] = []
         self._wait_s = wait_s
         self._reports: queue.SimpleQueue[MonitorReport] = queue.SimpleQueue()
-        self.host = MonitorClient(command, folder, self._reports.put, hang_ms=hang_ms)
+        self.host = MonitorClient(command, directory, self._reports.put, hang_ms=hang_ms)
         self._renewing = threading.Event()
         self._renewer = threading.Thread(target=self._renew, daemon=True)
         self._stopped = threading.Event()

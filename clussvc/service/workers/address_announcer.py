@@ -44,7 +44,7 @@ class AddressAnnouncer:
     def __init__(
         self,
         node: NodeId,
-        home: Endpoint,
+        endpoint: Endpoint,
         *,
         tls: ssl.SSLContext,
         config: Callable[[], Config | None],
@@ -53,12 +53,12 @@ class AddressAnnouncer:
     ) -> None:
         """``tls`` holds this node's certificate. ``reached`` returns the connected nodes."""
         self._node = node
-        self._endpoint = home
+        self._endpoint = endpoint
         self.tls = tls
         self._config = config
         self._is_member = is_member
         self._reached = reached
-        self._peer_addresses = PeerAddresses(node, home)
+        self._peer_addresses = PeerAddresses(node, endpoint)
         self._answers: dict[NodeId, str] = {}
         """The last error from each peer; empty if it accepted the announcement."""
         self._stopped = threading.Event()
@@ -134,12 +134,12 @@ def handle_announcement(
     try:
         question = json.loads(message)
         addresses = tuple(str(ipaddress.ip_address(each)) for each in question["addresses"])
-        home = Endpoint(addresses=addresses, port=int(question["port"]))
+        endpoint = Endpoint(addresses=addresses, port=int(question["port"]))
     except (ValueError, KeyError, TypeError) as error:
         return f"it is malformed: {error}"[:500].encode()
-    bad = check_endpoints(home.addresses, home.port, 0) or check_on_internal_network(config, home.addresses)
-    why = bad.message if bad else node_refusal(config, member.name, home.addresses, home.port)
-    if why:
-        return why.encode()
-    notify(PeerMoved(node=node, endpoint=home))
+    bad = check_endpoints(endpoint.addresses, endpoint.port, 0) or check_on_internal_network(config, endpoint.addresses)
+    reason = bad.message if bad else node_refusal(config, member.name, endpoint.addresses, endpoint.port)
+    if reason:
+        return reason.encode()
+    notify(PeerMoved(node=node, endpoint=endpoint))
     return b""

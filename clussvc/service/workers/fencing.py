@@ -35,13 +35,13 @@ class FencingManager:
         self,
         entries: tuple[str, ...],
         clock: WatchdogClock,
-        ended: Callable[[FenceFinished], None],
+        on_finished: Callable[[FenceFinished], None],
         silence: Callable[[NodeId], tuple[int | None, int]],
         *,
         holds_quorum: Callable[[], bool],
         record: Callable[[RecordFencing], None],
     ) -> None:
-        """``entries`` is ``self_fence`` from the node configuration file. ``ended`` receives the results of fence
+        """``entries`` is ``self_fence`` from the node configuration file. ``on_finished`` receives the results of fence
         orders.
 
         ``silence`` returns how many milliseconds a node has been unreachable (None if it was never reachable), and
@@ -52,7 +52,7 @@ class FencingManager:
         """
         self._means = parse_methods(entries)
         self._clock = clock
-        self._on_result = ended
+        self._on_result = on_finished
         self._silence = silence
         self._holds_quorum = holds_quorum
         self._record = record
@@ -125,17 +125,17 @@ class FencingManager:
 
     # --- Self-fencing -------------------------------------------------------------------------------------------------
 
-    def fence_self(self, why: str) -> None:
+    def fence_self(self, reason: str) -> None:
         """Fence this machine by all configured methods, or log a critical error if there is none. Does not block."""
         if not self._means:
-            log.critical("fence.not-configured", because=why, remedy="set self_fence in the node configuration file")
+            log.critical("fence.not-configured", because=reason, remedy="set self_fence in the node configuration file")
             return
         with self._lock:
             now_s = time.monotonic()
             if self._used_s is not None and now_s - self._used_s < SELF_FENCE_RETRY_S:
                 return
             self._used_s = now_s
-        log.critical("fence.self", because=why, means=[str(means) for means in self._means])
+        log.critical("fence.self", because=reason, means=[str(means) for means in self._means])
         threading.Thread(target=self._run_self_fence, name="fence-self", daemon=True).start()
 
     def _run_self_fence(self) -> None:
@@ -160,12 +160,12 @@ class FencingManager:
             return
         self._on_result(FenceFinished(ticket=order.ticket, off=True, detail=""))
 
-    def switch_level_off(self, devices: Sequence[FenceDevice], node: str, why: str) -> None:
+    def switch_level_off(self, devices: Sequence[FenceDevice], node: str, reason: str) -> None:
         """Power off all devices of a fencing level together. Those with Action=reboot are powered on again afterwards.
 
         Raises ClusterError unless all were off at the same time. Devices that did switch are then powered on again.
         """
-        problems = _for_each(devices, lambda device: self._switch_and_record(device, node, why))
+        problems = _for_each(devices, lambda device: self._switch_and_record(device, node, reason))
         switched = [device for device in devices if device.name not in problems]
         if not problems and len(devices) > 1:
             # One power feed may have come back before the last one went off, in which case the machine never lost
@@ -182,7 +182,7 @@ class FencingManager:
             work = (rebooting, lambda device: self._switch_on(device, node, "its Action is reboot"))
             threading.Thread(target=_for_each, args=work, name="fence-on", daemon=True).start()
 
-    def _switch_and_record(self, device: FenceDevice, node: str, why: str) -> None:
+    def _switch_and_record(self, device: FenceDevice, node: str, reason: str) -> None:
         try:
             self.switch_off(device, node)
         except ClusterError as error:
@@ -192,9 +192,9 @@ class FencingManager:
                 self._last_failure[device.id] = error.message
                 self._note(device, "off-failed", error.message)
             raise
-        log.warning("fence.done", node=node, device=device.name, because=why)
+        log.warning("fence.done", node=node, device=device.name, because=reason)
         self._last_failure.pop(device.id, None)
-        self._note(device, "off", why)
+        self._note(device, "off", reason)
 
     def _require_quorum(self) -> None:
         if not self._holds_quorum():
@@ -206,7 +206,7 @@ class FencingManager:
         if device.verify and not agents.is_off(device.agent, parameters, timeout_ms=device.timeout_ms):
             raise ClusterError("fence-failed", "it was on again before all devices of its level were off")
 
-    def _switch_on(self, device: FenceDevice, node: str, why: str) -> None:
+    def _switch_on(self, device: FenceDevice, node: str, reason: str) -> None:
         """Undo this node's own power-off. That needs no quorum, since quorum may depend on the fenced node's return."""
         try:
             agents.switch_on(device.agent, agent_parameters(device, "on", node), timeout_ms=device.timeout_ms)
@@ -214,8 +214,8 @@ class FencingManager:
             log.error("fence.not-on", node=node, device=device.name, remedy="switch the machine on by hand")
             self._note(device, "on-failed", error.message)
             raise
-        log.info("fence.on", node=node, device=device.name, because=why)
-        self._note(device, "on", why)
+        log.info("fence.on", node=node, device=device.name, because=reason)
+        self._note(device, "on", reason)
 
     def _note(self, device: FenceDevice, step: FenceStep, because: str) -> None:
         self._record(
@@ -278,10 +278,10 @@ class FencingManager:
 
         Until then it may still run resources that need neither disks nor network. Raises ClusterError.
         """
-        begun_s = time.monotonic()
+        started_s = time.monotonic()
         while True:
             silent_ms, needed_ms = self._silence(device.node)
-            waited_ms = (time.monotonic() - begun_s) * 1000
+            waited_ms = (time.monotonic() - started_s) * 1000
             if (waited_ms if silent_ms is None else silent_ms) >= needed_ms:
                 return
             if time.monotonic() >= end_s and waited_ms >= 2 * needed_ms:
@@ -311,10 +311,10 @@ def _for_each(devices: Sequence[FenceDevice], work: Callable[[FenceDevice], None
     return problems
 
 
-def with_suspects(why: str, config: Config, node: NodeId) -> str:
-    """Append the names of the resources that ``why`` mentions by id, or else of those that the node was running."""
+def with_suspects(reason: str, config: Config, node: NodeId) -> str:
+    """Append the names of the resources that ``reason`` mentions by id, or else of those that the node was running."""
     own = [each for each in config.resources.values() if config.groups[each.group].owner == node]
-    named = [each.name for each in own if each.id in why]
+    named = [each.name for each in own if each.id in reason]
     ran = [each.name for each in own if each.state is not ResourceState.OFFLINE]
     names = ", ".join((named or ran)[:10]) + (" and more" if (named or ran)[10:] else "")
-    return f"{why} ({'' if named else 'it ran '}{names})" if names else why
+    return f"{reason} ({'' if named else 'it ran '}{names})" if names else reason

@@ -108,13 +108,13 @@ class HealthProber:
         while not self._stopping.wait(POLL_INTERVAL_S):
             began_s = self._began_s
             stuck = began_s is not None and time.monotonic() - began_s > STUCK_S
-            why = (
+            reason = (
                 f"a write to {self._directory} has not finished for more than {STUCK_S:.0f} s"
                 if stuck
                 else self._unwritable
             )
             unreached = {NodeId(node): problem for node, problem in self._unreached().items()}
-            seen = NodeProbeResult(unwritable=why, stuck=stuck, unreachable=unreached)
-            if seen != reported:
-                reported = seen
-                self._notify(HealthProbed(probe=seen))
+            result = NodeProbeResult(unwritable=reason, stuck=stuck, unreachable=unreached)
+            if result != reported:
+                reported = result
+                self._notify(HealthProbed(probe=result))

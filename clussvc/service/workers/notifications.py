@@ -90,7 +90,7 @@ class Notifier:
     def _work(self, hook: str) -> None:
         while True:
             entries: list[HistoryEntry] = []
-            why = ""
+            reason = ""
             for pause_s in ATTEMPT_DELAYS_S:
                 time.sleep(pause_s)
                 with self._lock:
@@ -101,25 +101,27 @@ class Notifier:
                     if not entries:
                         del self._waiting[hook]
                         return
-                why, final = self._attempt(hook, entries)
-                if why:
-                    log.warning("hook.failed", because=f"{hook}: {why}", events=len(entries))
+                reason, final = self._attempt(hook, entries)
+                if reason:
+                    log.warning("hook.failed", because=f"{hook}: {reason}", events=len(entries))
                 if final:
                     break
-            self._conclude(hook, why)
+            self._conclude(hook, reason)
 
-    def _conclude(self, hook: str, why: str) -> None:
+    def _conclude(self, hook: str, reason: str) -> None:
         """Record the result of a delivery. Only the first loss of a series is reported, since the report is an event
         too and may be lost in turn.
         """
         with self._lock:
             dropped, self._dropped[hook] = self._dropped[hook], 0
-        why = why or (f"{dropped} events were dropped because too many were waiting" if dropped else "")
-        if not why or self._config is None:
+        reason = reason or (f"{dropped} events were dropped because too many were waiting" if dropped else "")
+        if not reason or self._config is None:
             self._failing.pop(hook, None)
             return
         settings, known = _settings(self._config, hook), self._failing.get(hook)
-        text = f"{hook} has lost notifications: {without_secrets(why, secret_texts(self._config))}".replace("; ", ", ")
+        text = f"{hook} has lost notifications: {without_secrets(reason, secret_texts(self._config))}".replace(
+            "; ", ", "
+        )
         self._failing[hook] = settings, text
         if known is None or known[0] != settings:
             self._report(text)

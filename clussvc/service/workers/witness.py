@@ -100,7 +100,7 @@ class WitnessManager:
 
     def _answer(self, question: QueryWitness) -> None:
         share = FileShareWitness(question.witness, self._cluster, self._writer)
-        decision, trouble = None, ""
+        decision, problem = None, ""
         try:
             if question.drop is None:
                 decision = share.read(question.version)
@@ -108,10 +108,10 @@ class WitnessManager:
                 wanted = WitnessDecision(version=question.version, voters=question.voters, dropped=question.drop)
                 decision = share.decide(wanted)
         except ClusterError as error:
-            trouble = error.message
+            problem = error.message
         if decision is not None:
             self._known = question.witness.token, decision
-        self._notify(WitnessAnswered(version=question.version, decision=decision, problem=trouble))
+        self._notify(WitnessAnswered(version=question.version, decision=decision, problem=problem))
 
     def _check(self, witness: Witness) -> str:
         # A dead file server may block this thread for minutes, and the witness must not be shown as reachable

@@ -185,20 +185,20 @@ def test_one_node_at_a_time_has_the_storage(started: Callable[[str], TypeProcess
     """The next owner reads what the previous one wrote, and neither can write out of turn."""
     place = f"locked-file://{tmp_path}/quorum?SizeMB=64"
     one, two = started(place), started(place)
-    first = TypeDevice(one, ends=False)
+    first = TypeDevice(one, owns_process=False)
     assert (first.sectors, first.reservations) == (64 * 256, True)
     long = b"".join(sector(f"number {number}") for number in range(700))
     first.write(100, long)
-    assert code_of(lambda: TypeDevice(two, ends=False)) == "reservation-conflict"
+    assert code_of(lambda: TypeDevice(two, owns_process=False)) == "reservation-conflict"
     first.release(1)
     assert code_of(lambda: first.write(1, sector("late"))) == "device-lost"
-    second = TypeDevice(two, ends=False)
+    second = TypeDevice(two, owns_process=False)
     assert second.read(100, 700) == long
     assert code_of(lambda: second.read(64 * 256 - 1, 2)) == "device-lost"
-    assert code_of(lambda: TypeDevice(one, ends=False)) == "reservation-conflict"
+    assert code_of(lambda: TypeDevice(one, owns_process=False)) == "reservation-conflict"
     second.close()
     pid = one.pid
-    again = TypeDevice(one, ends=True)
+    again = TypeDevice(one, owns_process=True)
     assert one.pid == pid, "the process is used again"
     again.close()
     assert one.pid is None
@@ -209,7 +209,7 @@ def test_one_node_at_a_time_has_the_storage(started: Callable[[str], TypeProcess
 def test_losing_the_file_loses_the_quorum(started: Callable[[str], TypeProcess], tmp_path: Path) -> None:
     """The type reports the loss itself, and every request fails until the quorum is won again."""
     process = started(f"locked-file://{tmp_path}/quorum?SizeMB=64")
-    device = TypeDevice(process, ends=False)
+    device = TypeDevice(process, owns_process=False)
     device.write(1, sector("before"))
     (tmp_path / "quorum").rename(tmp_path / "taken away")
     said: list[str] = []
@@ -225,22 +225,22 @@ def test_losing_the_file_loses_the_quorum(started: Callable[[str], TypeProcess],
     assert said == ["reservation-conflict"]
     assert "No such file" in process.lost_because
     assert code_of(lambda: device.read(1, 1)) == "device-lost"
-    assert TypeDevice(process, ends=False).read(1, 1) == bytes(4096)
+    assert TypeDevice(process, owns_process=False).read(1, 1) == bytes(4096)
 
 
 def test_a_service_that_is_stuck_does_not_keep_the_quorum(site: Path, tmp_path: Path) -> None:
     """It sends no more requests. When it resumes, another node has the quorum."""
     place = f"locked-file://{tmp_path}/quorum?SizeMB=64"
     stuck, other = TypeProcess(place, timeout_ms=5_000, silence_ms=2_000), TypeProcess(place, timeout_ms=5_000)
-    TypeDevice(other, ends=False).close()  # Its start may take longer than the idle timeout.
-    device = TypeDevice(stuck, ends=True)
+    TypeDevice(other, owns_process=False).close()  # Its start may take longer than the idle timeout.
+    device = TypeDevice(stuck, owns_process=True)
     device.write(1, sector("x"))
-    assert code_of(lambda: TypeDevice(other, ends=False)) == "reservation-conflict"
+    assert code_of(lambda: TypeDevice(other, owns_process=False)) == "reservation-conflict"
     found: list[TypeDevice] = []
 
     def won() -> bool:
         with contextlib.suppress(ClusterError):
-            found.append(TypeDevice(other, ends=False))
+            found.append(TypeDevice(other, owns_process=False))
         return bool(found)
 
     wait_until(won)
@@ -307,7 +307,7 @@ def test_a_quorum_log_is_initialized_on_the_types_storage(site: Path, tmp_path: 
 def test_a_failed_arbitration_reports_the_reason(started: Callable[[str], TypeProcess], does: str, code: str) -> None:
     process = started(f"odd-quorum://{does}")
     with pytest.raises(ClusterError) as caught:
-        TypeDevice(process, ends=False)
+        TypeDevice(process, owns_process=False)
     words = "another node owns it" if does == "held" else "RuntimeError: no way (odd_quorum.py line"
     assert (caught.value.code, words in caught.value.message) == (code, True)
 
@@ -318,7 +318,7 @@ def test_a_hanging_arbitration_times_out(
     monkeypatch.setattr(type_device, "ARBITRATE_TIMEOUT_MS", 2_000)
     process = started("odd-quorum://sleep")
     with pytest.raises(ClusterError, match="did not reply in time") as caught:
-        TypeDevice(process, ends=False)
+        TypeDevice(process, owns_process=False)
     assert (caught.value.code, process.pid) == ("device-lost", None)
 
 
@@ -338,7 +338,7 @@ def test_a_fault_in_the_type_fails_the_request(
 ) -> None:
     """The request returns in time, and the quorum can be won again, by a new process if necessary."""
     process = started(f"odd-quorum://{does}", 1_000)
-    device = TypeDevice(process, ends=False)
+    device = TypeDevice(process, owns_process=False)
     device.write(7, sector("seven"))
     pid = process.pid
     with pytest.raises(ClusterError) as caught:
@@ -346,7 +346,7 @@ def test_a_fault_in_the_type_fails_the_request(
     assert (caught.value.code, words in caught.value.message) == (code, True), caught.value
     assert (process.pid is None) is ended
     device.close()
-    again = TypeDevice(process, ends=False)
+    again = TypeDevice(process, owns_process=False)
     again.write(8, sector("eight"))
     assert again.read(8, 1) == sector("eight")
     assert (process.pid != pid) is ended
@@ -355,18 +355,18 @@ def test_a_fault_in_the_type_fails_the_request(
 def test_an_exited_process_is_restarted(started: Callable[[str], TypeProcess]) -> None:
     """The process exits on its own when it is idle."""
     process = started("odd-quorum://nothing")
-    TypeDevice(process, ends=False).close()
+    TypeDevice(process, owns_process=False).close()
     pid = process.pid
     assert pid is not None
     os.kill(pid, signal.SIGKILL)
-    TypeDevice(process, ends=False).close()
+    TypeDevice(process, owns_process=False).close()
     assert process.pid not in (None, pid)
 
 
 def test_a_type_that_does_not_release_is_killed(started: Callable[[str], TypeProcess]) -> None:
     """Killing the process frees whatever it holds."""
     process = started("odd-quorum://stay")
-    device = TypeDevice(process, ends=False)
+    device = TypeDevice(process, owns_process=False)
     pid = process.pid
     assert pid is not None
     device.close()
@@ -395,7 +395,7 @@ def test_a_process_that_violates_the_protocol_is_killed(
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     monkeypatch.setattr(type_device, "PROGRAM", "clussvc_broken_type")
     process = TypeProcess("odd-quorum://x", timeout_ms=5_000)
-    assert code_of(lambda: TypeDevice(process, ends=False)) == "device-lost"
+    assert code_of(lambda: TypeDevice(process, owns_process=False)) == "device-lost"
     assert process.pid is None
 
 
@@ -436,7 +436,7 @@ def test_a_reopened_quorum_counts_as_lost(started: Callable[[str], TypeProcess])
     quorum = Quorum(kind=QuorumKind.DISK, device=process.url, disk=f"{7:016x}", sectors=2048, reservations=True)
 
     def opened() -> TypeDevice:
-        device = TypeDevice(process, ends=False)
+        device = TypeDevice(process, owns_process=False)
         device.write(0, encode_superblock(block))
         return device
 
@@ -479,7 +479,7 @@ class Member:
             boot=1,
             quorum=quorum,
             timing=disk_timing(LOOPBACK),
-            open_device=lambda: TypeDevice(self.process, ends=False),
+            open_device=lambda: TypeDevice(self.process, owns_process=False),
             state_machine=self,
             index=0,
             send=lambda to, frame: None,

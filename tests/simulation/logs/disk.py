@@ -23,7 +23,6 @@ from clussvc.model.settings import PROFILES, Timing, disk_timing
 from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, Superblock
 from clussvc.quorum.disk.log import QuorumDiskLog
 from clussvc.quorum.disk.messages import (
-    ProposalResult,
     DeviceProblem,
     DiskChecked,
     DiskEvent,
@@ -34,6 +33,7 @@ from clussvc.quorum.disk.messages import (
     Diverged,
     OwnerKnown,
     Perform,
+    ProposalResult,
     Send,
     YieldDisk,
 )

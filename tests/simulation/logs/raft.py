@@ -93,7 +93,7 @@ class RaftLog:
             members=begins,
             directory=self.directory_of(machine),
             first_boot=machine.id not in self._booted,
-            begun=begun,
+            initialized=begun,
             state_machine=SimState(self._history, machine, of_log=self._generation),
             settings=settings,
             send=lambda receiver, frame: self._send(machine, receiver, frame),

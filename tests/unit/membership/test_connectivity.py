@@ -222,7 +222,7 @@ def seen_by_first(
     heard: Collection[tuple[NodeId, int]] = ((N2, 0), (N3, 0), (N2, 1), (N3, 1)),
     lately: Collection[NodeId] = (N2, N3),
 ) -> list[tuple[str, tuple[int, ...]]]:
-    view = own_view(config, N1, links=links or {}, heard=heard, recently_heard=lately)
+    view = own_view(config, N1, links=links or {}, reachable=heard, recently_reachable=lately)
     return [(each.trouble, each.silent) for each in view]
 
 
@@ -246,7 +246,7 @@ def test_a_peer_that_is_silent_everywhere_does_not_change_the_report() -> None:
 def test_a_link_that_is_down_lists_no_silent_peers() -> None:
     link = LinkStatus(prefix=24, adapter="eth0", problem="the link is down")
     config = cluster(3, networks=2)
-    view = own_view(config, N1, links={0: link}, heard=[(N2, 1), (N3, 1)], recently_heard=[N2, N3])
+    view = own_view(config, N1, links={0: link}, reachable=[(N2, 1), (N3, 1)], recently_reachable=[N2, N3])
     assert view[0] == Interface(position=0, address="10.0.0.1", prefix=24, adapter="eth0", trouble="the link is down")
     assert has_new_fault(config.nodes[N1].interfaces, view)
     assert not has_new_fault(view, view)

@@ -360,8 +360,8 @@ class Journal:
                 raise self._damaged(f"the record at byte {cut} is unreadable although it had been synced")
             offset = offset + 1 if record is None else record[3]
 
-    def _damaged(self, why: str) -> ClusterError:
-        return ClusterError("journal-damaged", f"The journal {self._path} is damaged: {why}. {_REMEDY}")
+    def _damaged(self, reason: str) -> ClusterError:
+        return ClusterError("journal-damaged", f"The journal {self._path} is damaged: {reason}. {_REMEDY}")
 
 
 _REMEDY = f"A node without its journal must not vote under its old identity. {REJOIN_REMEDY}"

@@ -49,7 +49,7 @@ class FileStorage(Protocol):
     def sync_file(self, path: Path) -> None:
         """Make the content of an existing file durable."""
 
-    def sync_directory(self, folder: Path) -> None:
+    def sync_directory(self, directory: Path) -> None:
         """Make the entries of a directory durable."""
 
 
@@ -116,8 +116,8 @@ class DiskStorage:
     def sync_file(self, path: Path) -> None:
         self._sync(path, os.O_RDONLY)
 
-    def sync_directory(self, folder: Path) -> None:
-        self._sync(folder, os.O_RDONLY | os.O_DIRECTORY)
+    def sync_directory(self, directory: Path) -> None:
+        self._sync(directory, os.O_RDONLY | os.O_DIRECTORY)
 
     @staticmethod
     def _sync(path: Path, flags: int) -> None:

@@ -70,8 +70,8 @@ def initialize_offline(
     storage = storage if storage is not None else DiskStorage()
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir(mode=0o700, parents=True)
-    members, begun = store_initial_snapshot(directory, storage, snapshot, node_id=node_id)
-    assert begun, f"node {node_id} is none of the members {sorted(members)}"
+    members, initialized = store_initial_snapshot(directory, storage, snapshot, node_id=node_id)
+    assert initialized, f"node {node_id} is none of the members {sorted(members)}"
     identity = JournalIdentity(
         cluster_id=snapshot.cluster_id, node_id=node_id, members=tuple(sorted(members)), joining=False
     )

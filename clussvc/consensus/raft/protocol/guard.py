@@ -223,8 +223,8 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
             case "next_node_idx":
                 self._follower.send_reply(peer, message)
             case "request_vote":
-                asked = message["term"], message["last_log_term"], message["last_log_index"]
-                self._link.queue_message(peer, wire.VoteRequest(*asked))
+                requested = message["term"], message["last_log_term"], message["last_log_index"]
+                self._link.queue_message(peer, wire.VoteRequest(*requested))
             case "response_vote":
                 self._elections.cancel()
                 self._elections.reset_timer()

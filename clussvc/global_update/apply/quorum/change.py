@@ -126,8 +126,8 @@ def _refuse_with_witness(before: Quorum, wanted: QuorumKind) -> Report:
     """Refuse the change because there is a witness. Its decisions are valid only for a majority node set and its own
     log.
     """
-    why = "it has a witness; remove that first (cluster /quorum /witness:none)"
-    return quorum_cannot_become(before.kind.value, wanted.value, why)
+    reason = "it has a witness; remove that first (cluster /quorum /witness:none)"
+    return quorum_cannot_become(before.kind.value, wanted.value, reason)
 
 
 def _switch_log(config: Config, wanted: Quorum, voters_version: int, *, anew: bool) -> Result:

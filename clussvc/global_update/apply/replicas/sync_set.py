@@ -83,12 +83,12 @@ def report_replica_status(config: Config, update: ReportReplicaStatus) -> Result
     if leader is None or config.groups[reporter.group].owned != update.node:
         return stale(f"{config.node_name(update.node)} cannot speak for the copies of {reporter.name!r}")
     known = {each.node: each for each in (*leader.standings, *update.standings)}
-    standings = tuple(known[node.name] for node in config.nodes.values() if node.name in known)
+    statuses = tuple(known[node.name] for node in config.nodes.values() if node.name in known)
     if reporter is leader:
         history = _advanced(leader, update) if config.level >= 2 else leader.history
     else:
         history = with_report(leader.history, config.node_name(update.node), update.position)
-    return Accepted(config=with_resources(config, [replace(leader, standings=standings, history=history)]))
+    return Accepted(config=with_resources(config, [replace(leader, standings=statuses, history=history)]))
 
 
 def _advanced(leader: Resource, update: ReportReplicaStatus) -> WalHistory | None:

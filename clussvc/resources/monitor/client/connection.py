@@ -160,7 +160,7 @@ class _MonitorProcess:
         run_dir: Path,
         hang_ms: int,
         on_report: Callable[[MonitorReport], None],
-        ended: Callable[[_MonitorProcess], None],
+        on_exit: Callable[[_MonitorProcess], None],
         descriptors: MonitorDescriptors | None,
     ) -> None:
         self.io_lock = threading.Lock()
@@ -168,7 +168,7 @@ class _MonitorProcess:
         self._active_calls_file = run_dir / "calls"
         self._hang_ms = hang_ms
         self._on_report = on_report
-        self._on_exit = ended
+        self._on_exit = on_exit
         self._lock = threading.Lock()
         self._outbox: deque[bytes] = deque()
         self._encode = command_codec().encode
@@ -267,9 +267,9 @@ class _MonitorProcess:
         with contextlib.suppress(OSError):
             os.eventfd_write(self._wake, 1)
 
-    def _kill(self, why: str) -> None:
+    def _kill(self, reason: str) -> None:
         if not self._killed_because:
-            self._killed_because = why
+            self._killed_because = reason
             with contextlib.suppress(OSError):
                 signal.pidfd_send_signal(self._pidfd, signal.SIGKILL)
 
@@ -412,14 +412,14 @@ class _MonitorProcess:
         how = f"exited with status {status}" if status >= 0 else f"was killed by signal {-status}"
         if status == HUNG_STATUS:
             how = "exited to stop an online call that hung while everything was being terminated"
-        why = f"the resource monitor (process {self.process.pid}) {how}"
+        reason = f"the resource monitor (process {self.process.pid}) {how}"
         if self._killed_because:
-            why = f"the resource monitor (process {self.process.pid}) was killed because {self._killed_because}"
+            reason = f"the resource monitor (process {self.process.pid}) was killed because {self._killed_because}"
         if running:
-            why += f"; entry points were running for {', '.join(running)}"
-        _log.warning("monitor.exited", because=why)
+            reason += f"; entry points were running for {', '.join(running)}"
+        _log.warning("monitor.exited", because=reason)
         culprit = self._gil_holder or (running[0] if len(running) == 1 else None)
-        return MonitorDied(why=why, culprit=culprit, held=self._gil_holder is not None, running=tuple(running))
+        return MonitorDied(why=reason, culprit=culprit, held=self._gil_holder is not None, running=tuple(running))
 
 
 def _start(

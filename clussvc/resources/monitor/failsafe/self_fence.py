@@ -36,15 +36,15 @@ class SelfFenceTimer:
         self._then = then
         self._thread.start()
 
-    def arm(self, lease_ended_ms: int, why: str) -> int:
+    def arm(self, lease_ended_ms: int, reason: str) -> int:
         """Set the deadline for a terminate-all whose lease expired, or will expire, at that time. Returns its
         number.
         """
         with self._changed:
             self._count += 1
             budget_ms = self._budget_ms()
-            why = f"{why}, and not everything was terminated {budget_ms} ms after the lease"
-            self._armed[self._count] = lease_ended_ms + budget_ms, why
+            reason = f"{reason}, and not everything was terminated {budget_ms} ms after the lease"
+            self._armed[self._count] = lease_ended_ms + budget_ms, reason
             self._changed.notify()
             return self._count
 
@@ -64,7 +64,7 @@ class SelfFenceTimer:
                 if not self._armed:
                     self._changed.wait()
                     continue
-                number, (due_ms, why) = min(self._armed.items(), key=lambda item: item[1])
+                number, (due_ms, reason) = min(self._armed.items(), key=lambda item: item[1])
                 left_ms = due_ms - boottime_ms()
                 if left_ms > 0:
                     self._changed.wait(min(left_ms, POLL_INTERVAL_MS) / 1000)
@@ -72,7 +72,7 @@ class SelfFenceTimer:
                 del self._armed[number]
                 self._changed.release()
                 try:
-                    self._fence(why)
+                    self._fence(reason)
                     self._then()
                 finally:
                     self._changed.acquire()

@@ -70,34 +70,34 @@ class TerminateRequests:
         self.terminate_or_fence(ended_ms, "the lease of this node expired", answer)
 
     def start_in_thread(
-        self, name: str, why: str, then: Callable[[Survivors], None], *, piecemeal: bool = False
+        self, name: str, reason: str, then: Callable[[Survivors], None], *, piecemeal: bool = False
     ) -> None:
         """Terminate everything in a new thread of that name."""
         threading.Thread(
-            target=self.terminate_all, args=(why, then), kwargs={"piecemeal": piecemeal}, name=name, daemon=True
+            target=self.terminate_all, args=(reason, then), kwargs={"piecemeal": piecemeal}, name=name, daemon=True
         ).start()
 
-    def terminate_or_fence(self, lease_ended_ms: int, why: str, then: Callable[[Survivors], None]) -> None:
+    def terminate_or_fence(self, lease_ended_ms: int, reason: str, then: Callable[[Survivors], None]) -> None:
         """Terminate everything, and self-fence if that is not done one release budget after the lease
         expired. Blocks.
         """
         if self._self_fence is None:
-            self.terminate_all(why, then)
+            self.terminate_all(reason, then)
             return
-        number = self._self_fence.arm(lease_ended_ms, why)
-        left = self.terminate_all(why, then)
+        number = self._self_fence.arm(lease_ended_ms, reason)
+        left = self.terminate_all(reason, then)
         self._self_fence.finish(number, clean=not left)
 
-    def terminate_all(self, why: str, then: Callable[[Survivors], None], *, piecemeal: bool = False) -> Survivors:
+    def terminate_all(self, reason: str, then: Callable[[Survivors], None], *, piecemeal: bool = False) -> Survivors:
         """Terminate everything. Blocks until that is done; ``then`` runs in the main loop."""
         with self._gate.lock:
             self.in_progress += 1
         left = self._terminator.terminate_all(piecemeal=piecemeal)
-        self._loop.post(lambda: self._finish(why, left, then))
+        self._loop.post(lambda: self._finish(reason, left, then))
         return left
 
-    def _finish(self, why: str, left: Survivors, then: Callable[[Survivors], None]) -> None:
+    def _finish(self, reason: str, left: Survivors, then: Callable[[Survivors], None]) -> None:
         with self._gate.lock:
             self.in_progress -= 1
-        self._states.handle_all_terminated(why, left)
+        self._states.handle_all_terminated(reason, left)
         then(left)

@@ -99,8 +99,8 @@ class MonitorCgroups:
         if self._base is not None:
             return
         try:
-            home = own_group()
-            base = ControlGroup(home.path / f"clussvc-{secrets.token_hex(4)}")
+            own = own_group()
+            base = ControlGroup(own.path / f"clussvc-{secrets.token_hex(4)}")
             self._write([*self._former, base])
             base.make()
             monitor = ControlGroup(base.path / "monitor")
@@ -111,7 +111,7 @@ class MonitorCgroups:
         if not monitor.add(os.getpid()):
             base.remove()
             return
-        self._original, self._base = home, base
+        self._original, self._base = own, base
         threading.Thread(target=self._sort_when_wanted, name="sorter", daemon=True).start()
 
     def leave(self) -> None:

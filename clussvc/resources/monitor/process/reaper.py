@@ -48,10 +48,10 @@ class OrphanReaper:
         """Reap all exited orphans. Call this on SIGCHLD."""
         assert threading.current_thread() is threading.main_thread()
         with contextlib.suppress(ChildProcessError):
-            while ended := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT | _WNOTHREAD):
-                if not self._is_orphan(ended.si_pid):
+            while exited := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT | _WNOTHREAD):
+                if not self._is_orphan(exited.si_pid):
                     break
-                os.waitpid(ended.si_pid, os.WNOHANG)
+                os.waitpid(exited.si_pid, os.WNOHANG)
             else:
                 return
             # A child that must not be reaped hides the others from waitid(P_ALL).

@@ -34,10 +34,10 @@ from clussvc.resources.monitor.process.tags import ProcessTags
 class ManagedProcess:
     """A process started for a resource. ``pidfd`` becomes readable when it exits."""
 
-    def __init__(self, popen: subprocess.Popen[bytes], words: Sequence[str]) -> None:
+    def __init__(self, popen: subprocess.Popen[bytes], argv: Sequence[str]) -> None:
         self._popen = popen
         self.pid = popen.pid
-        self.argv = tuple(words)
+        self.argv = tuple(argv)
         self.pidfd = os.pidfd_open(popen.pid)
 
     @property

@@ -114,8 +114,8 @@ class ScheduledTask(ResourceType):
             raise ClusterError(
                 "one-node", "a task runs on one node, but its group runs on several: move it to an ordinary group"
             )
-        if lacking := self.ready({name: self._text(name) for name in ("CommandLine", "User")}):
-            raise ClusterError("not-ready", "; ".join(lacking))
+        if problems := self.ready({name: self._text(name) for name in ("CommandLine", "User")}):
+            raise ClusterError("not-ready", "; ".join(problems))
         schedule, now = CronSchedule(self._text("Schedule"), self._text("TimeZone")), datetime.now(UTC)
         last, outcome = _parse_last_run(self._text(LAST_RUN))
         if last is None:

@@ -125,8 +125,8 @@ class Container(ServerType):
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
         """Check that podman is installed and has the image."""
-        if lacking := super().ready(values):
-            return lacking
+        if missing := super().ready(values):
+            return missing
         argv = [*PODMAN, "image", "exists", "--", str(values["Image"])]
         done = subprocess.run(argv, capture_output=True, timeout=QUERY_TIMEOUT_S, check=False)
         return [done.stderr.decode(errors="replace").strip() or _no_image_message(values)] if done.returncode else ()

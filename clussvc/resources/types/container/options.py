@@ -25,15 +25,15 @@ def conflicting(options: str) -> list[str]:
 def ineffective(options: str) -> list[str]:
     """Return a problem for each option that podman would accept and ignore. ``options`` must be valid shell syntax."""
     found = []
-    for word in shlex.split(options):
-        if _PORTS.fullmatch(word) and not _RESERVED_OPTIONS.match(word):
+    for token in shlex.split(options):
+        if _PORTS.fullmatch(token) and not _RESERVED_OPTIONS.match(token):
             found.append(
-                f"Options: {word} has no effect, because the container uses the network of its node. Remove it, and"
+                f"Options: {token} has no effect, because the container uses the network of its node. Remove it, and"
                 " let the program listen at $CLUSSVC_ADDRESS"
             )
-        elif _LIMITS.fullmatch(word):
+        elif _LIMITS.fullmatch(token):
             found.append(
-                f"Options: {word} has no effect, because the container has no control group of its own. Remove it, or"
+                f"Options: {token} has no effect, because the container has no control group of its own. Remove it, or"
                 " run the container from a systemd unit as a Generic Service"
             )
     return found

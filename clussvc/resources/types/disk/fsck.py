@@ -111,7 +111,7 @@ def run_with_progress(resource: Resource, argv: Sequence[str], device: str) -> F
     """Run a long command while the resource is pending. Progress is reported as long as the device completes I/O."""
     done = threading.Event()
 
-    def say_so() -> None:
+    def report_progress() -> None:
         count, before = 0, io_statistics(device)
         while not done.wait(resource.pending_timeout_ms / 4000):
             now = io_statistics(device)
@@ -119,7 +119,7 @@ def run_with_progress(resource: Resource, argv: Sequence[str], device: str) -> F
                 resource.report_progress(count := count + 1)
             before = now
 
-    threading.Thread(target=say_so, name="progress", daemon=True).start()
+    threading.Thread(target=report_progress, name="progress", daemon=True).start()
     try:
         return resource.run(argv, limit_ms=LONG_TIMEOUT_MS, environment={"LC_ALL": "C"})
     finally:

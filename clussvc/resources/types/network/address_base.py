@@ -116,7 +116,7 @@ class AddressType(ResourceType):
     def make_announcer(self, link: Link) -> Announcer:
         """Create the announcer for this link. Nothing is announced yet."""
 
-    def prepare(self, place: InterfaceChoice) -> None:
+    def prepare(self, choice: InterfaceChoice) -> None:
         """Prepare the interface before the address is added."""
 
     def wait_until_usable(self) -> None:
@@ -144,19 +144,19 @@ class AddressType(ResourceType):
     def online(self) -> None:
         """Check for a duplicate, add the address, and announce it."""
         address, configured_prefix = self.configured_address()
-        place = find_interface(address, text_property(self.resource, "Network"), configured_prefix)
-        check_peers_stay_reachable(address, place, self.resource.peer_addresses)
-        link, self._in_subnet = place.link, place.in_subnet
-        if place.prefix != configured_prefix:
+        choice = find_interface(address, text_property(self.resource, "Network"), configured_prefix)
+        check_peers_stay_reachable(address, choice, self.resource.peer_addresses)
+        link, self._in_subnet = choice.link, choice.in_subnet
+        if choice.prefix != configured_prefix:
             self.resource.log_information(
-                f"{address} uses the prefix length {place.prefix} of {link.name} instead of {configured_prefix}"
+                f"{address} uses the prefix length {choice.prefix} of {link.name} instead of {configured_prefix}"
             )
         self._check_free(address, link)
-        self.prepare(place)
+        self.prepare(choice)
         if link.uses_arp:
             self._announcer = self.make_announcer(link)
         self._watch()
-        self._add(Address(index=link.index, address=address, prefix=place.prefix), link)
+        self._add(Address(index=link.index, address=address, prefix=choice.prefix), link)
         self.wait_until_usable()
         if self._announcer is not None:
             self._announcer.announce()

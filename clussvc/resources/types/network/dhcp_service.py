@@ -87,8 +87,8 @@ class DHCPService(ServerType):
         # The process ids in these files may have been reused.
         for stale in (*directory.glob("*.pid"), *runtime_directory(self.resource).glob("*.pid")):
             stale.unlink()
-        words = ["kea-dhcp4", "-c", str(self._write(self._configuration()))]
-        self.resource.start_process(words, environment=self._environment)
+        args = ["kea-dhcp4", "-c", str(self._write(self._configuration()))]
+        self.resource.start_process(args, environment=self._environment)
 
     def reload(self, changed: Sequence[str]) -> bool:
         """Apply new scopes and reservations at once, if Kea accepts them."""
@@ -183,17 +183,17 @@ def _subnet_settings(values: Values) -> dict[str, Any]:
 
 
 def _scope(text: str) -> tuple[IPv4Network, dict[str, Any]]:
-    first, *words = re.sub(r"\s*([-=])\s*", r"\1", text).split()
+    first, *args = re.sub(r"\s*([-=])\s*", r"\1", text).split()
     network, pools, options = IPv4Network(first), [], dict[str, list[str]]()
-    for word in words:
-        name, is_option, value = word.partition("=")
+    for token in args:
+        name, is_option, value = token.partition("=")
         if is_option:
             options.setdefault(name, []).append(value)
             continue
-        low, high = map(IPv4Address, word.partition("-")[::2])
+        low, high = map(IPv4Address, token.partition("-")[::2])
         if not network[0] < low <= high < network[-1]:
-            raise ValueError(f"{word} is not a range within {network}")
-        pools.append({"pool": word})
+            raise ValueError(f"{token} is not a range within {network}")
+        pools.append({"pool": token})
     return network, {
         "id": int(network[0]),  # Leases refer to the id, so it must not change with the order of the scopes.
         "subnet": str(network),

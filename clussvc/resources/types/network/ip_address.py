@@ -81,10 +81,10 @@ class IPAddress(AddressType):
             heeds_others=self.checks_duplicates,
         )
 
-    def prepare(self, place: InterfaceChoice) -> None:
+    def prepare(self, choice: InterfaceChoice) -> None:
         """Enable ``promote_secondaries``, since other cluster addresses may be secondary to this one."""
         with contextlib.suppress(OSError):
-            setting = Path(f"/proc/sys/net/ipv4/conf/{place.link.name}/promote_secondaries")
+            setting = Path(f"/proc/sys/net/ipv4/conf/{choice.link.name}/promote_secondaries")
             if setting.read_text().strip() == "0":
                 setting.write_text("1")
 

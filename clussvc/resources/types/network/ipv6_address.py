@@ -81,14 +81,14 @@ class IPv6Address(AddressType):
             heeds_others=self.checks_duplicates,
         )
 
-    def prepare(self, place: InterfaceChoice) -> None:
+    def prepare(self, choice: InterfaceChoice) -> None:
         """Choose flags that leave the routes of a known subnet unchanged, and enable optimistic DAD."""
         self.address_flags = (OPTIMISTIC if self.checks_duplicates else NO_DUPLICATE_CHECK) | (
-            NO_ROUTE if place.in_subnet else 0
+            NO_ROUTE if choice.in_subnet else 0
         )
         # Without this setting the address is usable only after the kernel's DAD. It affects only new addresses.
         with contextlib.suppress(OSError):
-            setting = Path(f"/proc/sys/net/ipv6/conf/{place.link.name}/optimistic_dad")
+            setting = Path(f"/proc/sys/net/ipv6/conf/{choice.link.name}/optimistic_dad")
             if setting.read_text().strip() == "0":
                 setting.write_text("1")
 

@@ -325,9 +325,9 @@ class NetworkLoadBalancing(ResourceType):
 
     def _undo(self) -> None:
         self._process = None
-        made, self._undo_record = self._undo_record, None
-        if made is not None:
-            _undo(made)
+        record, self._undo_record = self._undo_record, None
+        if record is not None:
+            _undo(record)
             self.resource.forget()
 
 

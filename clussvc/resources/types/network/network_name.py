@@ -133,8 +133,12 @@ class NetworkName(ResourceType):
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check the syntax of the names, servers and key."""
-        lacks = values.get("RequireKerberos") == 1 and not values.get("Keytab")
-        return [*check_names(values), *check_absolute(values, "Keytab"), *["RequireKerberos needs a Keytab"] * lacks]
+        keytab_missing = values.get("RequireKerberos") == 1 and not values.get("Keytab")
+        return [
+            *check_names(values),
+            *check_absolute(values, "Keytab"),
+            *["RequireKerberos needs a Keytab"] * keytab_missing,
+        ]
 
     def open(self) -> None:
         """Import the DNS library before a failover needs it."""

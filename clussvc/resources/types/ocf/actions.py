@@ -152,8 +152,8 @@ class AgentActions:
         return ocf.describe_exit(answer.status, answer.output) + self._unanswered()
 
     def _unanswered(self) -> str:
-        asked = take_unanswered(self._shim_directory)
-        return f"; it sent a query that only Pacemaker can answer: {asked}" if asked else ""
+        unanswered = take_unanswered(self._shim_directory)
+        return f"; it sent a query that only Pacemaker can answer: {unanswered}" if unanswered else ""
 
 
 def query_agent(
@@ -198,13 +198,13 @@ def _progress(resource: Resource) -> Iterator[None]:
     """Report progress while the block runs, so that the pending timeout does not expire."""
     finished = threading.Event()
 
-    def tell() -> None:
+    def report() -> None:
         checkpoint = 0
         while not finished.wait(resource.pending_timeout_ms / 4000):
             checkpoint += 1
             resource.report_progress(checkpoint)
 
-    thread = threading.Thread(target=tell, name="ocf-progress", daemon=True)
+    thread = threading.Thread(target=report, name="ocf-progress", daemon=True)
     thread.start()
     try:
         yield

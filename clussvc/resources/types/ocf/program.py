@@ -113,7 +113,7 @@ def find_agent(name: str) -> Agent:
         parts = parts[1:]
     if len(parts) == 1:
         parts = ["heartbeat", *parts]
-    if len(parts) != 2 or not all(re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_.-]*", word) for word in parts):
+    if len(parts) != 2 or not all(re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_.-]*", part) for part in parts):
         raise ClusterError(
             "bad-property", f"Agent is {name!r}; name an agent as ocf:heartbeat:IPaddr2, heartbeat/IPaddr2 or IPaddr2"
         )

@@ -455,8 +455,8 @@ class PostgreSQLReplica(ResourceType):
         """Put the streamed timeline into the replica's application_name. Only then does the primary count its
         confirmations.
         """
-        ((leads, timeline, pid, replayed),) = session.query("execute follows")
-        self._configuration.update_access(session, leads=leads == "t")
+        ((is_primary, timeline, pid, replayed),) = session.query("execute follows")
+        self._configuration.update_access(session, is_primary=is_primary == "t")
         now_s = time.monotonic()
         if timeline != self._sent:
             # A timeline known at the start may be the old one of a future primary, which is about to begin its own.
@@ -465,7 +465,7 @@ class PostgreSQLReplica(ResourceType):
         # A diverged replica is repeatedly sent WAL that it already has.
         self._steady = self._steady + 1 if timeline and timeline == self._timeline else 0
         self._progress.update(replayed, sent=bool(timeline))
-        if leads == "t" or (
+        if is_primary == "t" or (
             self._steady > STEADY_POLLS and not self._progress.is_diverged(timeline, self._upstream.timeline)
         ):
             self._followed_s, self._repair_attempts, self._last_warning = now_s, 0, ""

@@ -147,7 +147,7 @@ class PostgreSQL(ResourceType):
         data.remove_stale_locks(directory)
         settings = data.settings_for(directory, addresses(self.resource), self._port())
         argv = [str(self._programs(directory) / "postgres"), "-D", str(directory)]
-        argv += [word for name, value in settings.items() for word in ("-c", f"{name}={value}")]
+        argv += [arg for name, value in settings.items() for arg in ("-c", f"{name}={value}")]
         self._server = self.resource.start_process(argv, user=user, essential=False)
         self._pidfd = os.pidfd_open(self._server.pid)
         self.resource.watch_fd(self._pidfd, self._on_exit)

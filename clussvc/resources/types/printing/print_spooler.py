@@ -146,7 +146,7 @@ def _settings(values: Values, where: Sequence[str], runtime: Path) -> str:
 
 def _files(directory: Path, runtime: Path) -> str:
     """Return the text of cups-files.conf."""
-    lines = [f"{word} {directory / name}" for word, name in DIRECTORIES.items()]
+    lines = [f"{directive} {directory / name}" for directive, name in DIRECTORIES.items()]
     lines += [f"StateDir {runtime}/state", f"Printcap {runtime}/printcap", f"PageLog {directory}/page_log"]
     lines += [
         "ErrorLog stderr",

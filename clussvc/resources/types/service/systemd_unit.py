@@ -175,9 +175,9 @@ class SystemdUnit:
         """Kill the unit and wait until it is gone. Raises ClusterError: ``still-running``, ``cannot-ask``."""
         if self._kill_without_systemd():
             return
-        begun_ms = monotonic_ms()
+        started_ms = monotonic_ms()
         while running := self._running(family := self._known()):
-            passed_ms = monotonic_ms() - begun_ms
+            passed_ms = monotonic_ms() - started_ms
             if passed_ms >= limit_ms:
                 raise ClusterError(STILL_RUNNING, f"it was killed but is still running: {_describe(running)}")
             self._kill([unit for unit in running if passed_ms >= UNDO_MS or not unit.undone_by_commands])

@@ -83,14 +83,14 @@ def reload_without(client: Systemctl, units: Sequence[UnitStatus]) -> None:
     _reload_unless(client, units, lambda unit: not any(f"/{STEM}-" in path for path in unit.drop_ins))
 
 
-def _reload_unless(client: Systemctl, units: Sequence[UnitStatus], right: Callable[[UnitStatus], bool]) -> None:
-    """Run ``daemon-reload`` unless all these units satisfy ``right``, now or after a query has loaded them."""
+def _reload_unless(client: Systemctl, units: Sequence[UnitStatus], is_expected: Callable[[UnitStatus], bool]) -> None:
+    """Run ``daemon-reload`` unless all these units satisfy ``is_expected``, now or after a query has loaded them."""
     names = [unit.id for unit in units]
-    if all(map(right, units)) or all(map(right, client.show(names))):
+    if all(map(is_expected, units)) or all(map(is_expected, client.show(names))):
         return
     with _reloading:
         # The previous holder of the lock may have reloaded for us as well.
-        if all(map(right, client.show(names))):
+        if all(map(is_expected, client.show(names))):
             return
         status, output = client.call("daemon-reload", limit_ms=RELOAD_TIMEOUT_MS)
         if status != 0:

@@ -95,8 +95,8 @@ class KernelNFSShare(ResourceType):
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that the programs are installed and the kernel's server is not in use."""
-        if lacking := missing(programs=PROGRAMS):
-            return (f"{lacking[0]}: install the package nfs-kernel-server",)
+        if problems := missing(programs=PROGRAMS):
+            return (f"{problems[0]}: install the package nfs-kernel-server",)
         return (ALREADY_RUNNING,) if _nfsd_is_running() else ()
 
     @classmethod
@@ -124,7 +124,7 @@ class KernelNFSShare(ResourceType):
         grace = str(values["GracePeriod"])
         self._run(
             *("rpc.nfsd", "-N", "3", "-L", grace, "-G", grace),
-            *(word for address in where for word in ("-H", address)),
+            *(arg for address in where for arg in ("-H", address)),
             str(values["Threads"]),
             host_name=server_name(self.resource),
         )

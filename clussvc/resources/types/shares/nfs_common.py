@@ -34,7 +34,7 @@ STATE_DIRECTORY: Final = PropertyInfo(
 def rights_of(values: Mapping[str, PropertyValue]) -> Iterator[tuple[str, str]]:
     """Yield each client of the property Access with its right. Raises ValueError with a message for the user."""
     fields = values.get("Access")
-    fields = tuple(str(word).strip() for word in fields) if isinstance(fields, tuple) else ()
+    fields = tuple(str(field).strip() for field in fields) if isinstance(fields, tuple) else ()
     if len(fields) % 3:
         raise ValueError("each entry must have three parts, CLIENT,grant,RIGHT or CLIENT,deny,F")
     for who, verb, right in zip(fields[::3], fields[1::3], fields[2::3], strict=True):

@@ -115,7 +115,9 @@ class NFSShare(ResourceType):
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that Ganesha is installed, and that no other server listens on the port at all addresses."""
-        return tuple(f"{why}: {REMEDY}" for why in missing(programs=(PROGRAM,), ports=(PORT,), address="127.0.0.1"))
+        return tuple(
+            f"{reason}: {REMEDY}" for reason in missing(programs=(PROGRAM,), ports=(PORT,), address="127.0.0.1")
+        )
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:

@@ -128,7 +128,7 @@ def _listed(names: Sequence[str]) -> str:
 def access_of(values: Mapping[str, PropertyValue]) -> AccessList:
     """Parse the property Security. Raises ValueError."""
     fields = values.get("Security")
-    return read_access([str(word).strip() for word in fields] if isinstance(fields, tuple) else [])
+    return read_access([str(field).strip() for field in fields] if isinstance(fields, tuple) else [])
 
 
 def global_section(name: str, addresses: Sequence[str], port: int, state: str, directory: str) -> str:

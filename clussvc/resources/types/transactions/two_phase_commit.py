@@ -65,9 +65,9 @@ class Coordinator:
 
     def begin(self) -> str:
         """Begin a transaction and return its id."""
-        made = f"clussvc-{uuid.uuid4().hex}"
-        self._execute("insert into transactions values (?, ?, ?, '[]')", made, OPEN, time.time())
-        return made
+        new_id = f"clussvc-{uuid.uuid4().hex}"
+        self._execute("insert into transactions values (?, ?, ?, '[]')", new_id, OPEN, time.time())
+        return new_id
 
     def state(self, transaction: str) -> str:
         """Return the state of a transaction; empty if it is unknown."""

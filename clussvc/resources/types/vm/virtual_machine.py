@@ -143,7 +143,7 @@ class VirtualMachine(ServerType):
         if probe is None or not 0 < int(probe[1] or 1) < 65_536:
             problems.append("Probe must be like 192.0.2.7:22")
         try:
-            taken = {word.lstrip("-") for word in shlex.split(str(values["Options"]))} & {"daemonize", "incoming"}
+            taken = {arg.lstrip("-") for arg in shlex.split(str(values["Options"]))} & {"daemonize", "incoming"}
         except ValueError as error:
             return [*problems, f"Options cannot be split into words: {error}"]
         return problems + [f"Options: leave -{each} to the cluster" for each in sorted(taken)]
@@ -151,12 +151,12 @@ class VirtualMachine(ServerType):
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
         """Check that QEMU, KVM, the bridges and the disks are available."""
-        lacking = list(super().ready(values))
+        missing = list(super().ready(values))
         if values["Accelerator"] == "kvm" and not os.path.exists("/dev/kvm"):
-            lacking.append("this node has no /dev/kvm: enable hardware virtualization, or set Accelerator=tcg")
+            missing.append("this node has no /dev/kvm: enable hardware virtualization, or set Accelerator=tcg")
         disks = [each for each in items(values, "Disks") if each.startswith("/") and not os.path.exists(each)]
-        lacking += _format_problems(Path(each) for each in items(values, "Disks") if each.startswith("/"))
-        return lacking + [f"there is no {each} on this node" for each in (*_missing_bridges(values), *disks)]
+        missing += _format_problems(Path(each) for each in items(values, "Disks") if each.startswith("/"))
+        return missing + [f"there is no {each} on this node" for each in (*_missing_bridges(values), *disks)]
 
     @classmethod
     def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:
@@ -176,7 +176,7 @@ class VirtualMachine(ServerType):
         argv += ["-accel", str(values["Accelerator"]) if os.path.exists("/dev/kvm") else "tcg"]
         if values["Accelerator"] == "tcg" or os.path.exists("/dev/kvm"):
             argv += ["-smp", str(values["Processors"])]
-            argv += [word for pair in itertools.pairwise(options) if pair[0] in TRIED_OPTIONS for word in pair]
+            argv += [arg for pair in itertools.pairwise(options) if pair[0] in TRIED_OPTIONS for arg in pair]
         # QEMU checks the names of all options first, and then stops at -version before it acts on any other.
         done = trial.run([QEMU, "-version", *options]) if options else None
         if done is None or not done.status:
@@ -185,12 +185,12 @@ class VirtualMachine(ServerType):
             raise ClusterError(CANNOT_CHECK, f"{QEMU} is not installed")
         return rejection(trial, "QEMU", done.output) if done.status else ()
 
-    def expect(self, journey: LiveMigration) -> None:
+    def expect(self, migration: LiveMigration) -> None:
         """Start a paused QEMU that receives the guest's memory."""
         if self._can_migrate:
             self._launch("-incoming", "defer")
             port = self.number("MigrationPort")
-            QemuMigration(self.resource).listen(journey.epoch, journey.address, port, self._hardware_digest())
+            QemuMigration(self.resource).listen(migration.epoch, migration.address, port, self._hardware_digest())
 
     def find_running(self) -> str:
         """Report another QEMU, such as one of libvirt, that has a disk of the guest open."""
@@ -198,8 +198,8 @@ class VirtualMachine(ServerType):
 
     def start(self) -> None:
         """Resume the guest after a live migration, or else boot it."""
-        journey, migration = self.resource.journey, QemuMigration(self.resource)
-        arrived = self._qemu is not None and journey is not None and migration.has_arrived(journey.epoch)
+        live_migration, migration = self.resource.journey, QemuMigration(self.resource)
+        arrived = self._qemu is not None and live_migration is not None and migration.has_arrived(live_migration.epoch)
         migration.forget()
         self._arrived = arrived
         if not arrived:
@@ -215,8 +215,8 @@ class VirtualMachine(ServerType):
 
     def _launch(self, *more: str) -> None:
         disks = [on_disk(self.resource, each) for each in items(self.values, "Disks")]
-        if lacking := self.ready(self.values) or _format_problems(disks):
-            raise ClusterError("not-ready", "; ".join(lacking))
+        if missing := self.ready(self.values) or _format_problems(disks):
+            raise ClusterError("not-ready", "; ".join(missing))
         self._started_with = self.values
         self._disk_identities = {disk: qemu_disks.identity(disk) for disk in disks}
         argv, directory = [QEMU, "-S", *self._options(), *more], str(private_run_directory(self.resource))
@@ -346,12 +346,12 @@ class VirtualMachine(ServerType):
         self.resource.stop_processes(STOP_GRACE_MS)
 
     def _migrate_away(self) -> bool:
-        journey, migration = self.resource.journey, QemuMigration(self.resource)
-        if journey is None or journey.address or not self._can_migrate:
+        live_migration, migration = self.resource.journey, QemuMigration(self.resource)
+        if live_migration is None or live_migration.address or not self._can_migrate:
             return False
         try:
             self._require_unchanged()
-            migration.send(journey.epoch, 1000 * self.number("MigrationTimeout"), self._hardware_digest())
+            migration.send(live_migration.epoch, 1000 * self.number("MigrationTimeout"), self._hardware_digest())
         except ClusterError as error:
             self.resource.log_warning(f"live migration is not possible, so the guest is shut down: {error.message}")
             return False

@@ -108,7 +108,9 @@ def _missing_libraries(settings: Mapping[str, str], data: Path, programs: Path) 
         search = "$libdir/plugins" if setting.startswith("local") else settings.get("dynamic_library_path", "$libdir")
         for name in filter(None, (each.strip().strip('"') for each in settings.get(setting, "").split(","))):
             places = [name] if "/" in name else [f"{directory}/{name}" for directory in search.split(":")]
-            paths = [data / (place.replace("$libdir", str(libdir)) + end) for place in places for end in ("", ".so")]
+            paths = [
+                data / (candidate.replace("$libdir", str(libdir)) + end) for candidate in places for end in ("", ".so")
+            ]
             if not any(path.is_file() for path in paths):
                 yield f"{setting} names {name}, which is not installed in {libdir}. Correct it, or install it first"
 

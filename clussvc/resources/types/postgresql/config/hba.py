@@ -53,22 +53,22 @@ class HbaRules:
         """The problem if it lies in the property Access, and not in a file of this node."""
         return self.problem if self.problem.startswith("rule ") else ""
 
-    def update(self, talk: SqlSession, *, leads: bool) -> None:
+    def update(self, talk: SqlSession, *, is_primary: bool) -> None:
         """Check changed rules, and make the server use the last ones that were valid."""
         layout = self._layout
         shared, shared_files = with_absolute_paths((layout.directory / "clients").read_text(), layout.directory)
         local, files = with_absolute_paths((layout.data / "pg_hba.conf").read_text(errors="replace"), layout.data)
         state = (shared, local, *(path.exists() and path.stat().st_mtime_ns for path in shared_files + files))
         changed = state != self._checked
-        if changed and self._accept(talk, shared, local, leads=leads):
+        if changed and self._accept(talk, shared, local, is_primary=is_primary):
             self._checked = state
-        if layout.write_access(leads=leads) or changed:
+        if layout.write_access(is_primary=is_primary) or changed:
             talk.query("select pg_reload_conf()")
 
-    def _accept(self, session: SqlSession, shared: str, local: str, *, leads: bool) -> bool:
+    def _accept(self, session: SqlSession, shared: str, local: str, *, is_primary: bool) -> bool:
         """Store the rules to be used. Return False if the check was disturbed and must be repeated."""
         layout, rules = self._layout, shared + local
-        verdict = self._first_error(session, rules, leads=leads)
+        verdict = self._first_error(session, rules, is_primary=is_primary)
         if verdict is None:
             return False
         line, error = verdict
@@ -78,9 +78,9 @@ class HbaRules:
             where = (
                 f"line {line - count} of {layout.data / 'pg_hba.conf'}" if line > count else f"rule {line} of Access"
             )
-            kept = layout.accepted_rules
-            if kept and self._first_error(session, kept, leads=leads) in (None, (0, "")):
-                rules, effect = kept, "The last valid rules stay in effect"
+            accepted = layout.accepted_rules
+            if accepted and self._first_error(session, accepted, is_primary=is_primary) in (None, (0, "")):
+                rules, effect = accepted, "The last valid rules stay in effect"
             else:
                 # The first matching rule decides, so a prefix admits no client that the whole file would reject.
                 rules = "".join(rules.splitlines(keepends=True)[: max(line - 1, 0)])
@@ -91,12 +91,12 @@ class HbaRules:
         self.problem = problem
         return True
 
-    def _first_error(self, session: SqlSession, rules: str, *, leads: bool) -> tuple[int, str] | None:
+    def _first_error(self, session: SqlSession, rules: str, *, is_primary: bool) -> tuple[int, str] | None:
         """Return the first invalid line and the reason, or ``(0, "")``. None if the primary's resource replaced the
         file.
         """
         layout = self._layout
-        head = layout.own_rules + ("" if layout.admits_clients(leads=leads) else REJECT_ALL)
+        head = layout.own_rules + ("" if layout.admits_clients(is_primary=is_primary) else REJECT_ALL)
         layout.write("access.conf", head + rules)
         errors = session.query(INVALID_RULES)
         if (layout.directory / "access.conf").read_text() != head + rules:

@@ -37,7 +37,7 @@ class ConfigManager:
         with self._lock:
             self.settings.origin = origin
             self.settings.read()
-            self.settings.write(leads=False)
+            self.settings.write(is_primary=False)
             if is_restart:
                 self.settings.lower()
             self.settings.starting()
@@ -45,14 +45,14 @@ class ConfigManager:
     def update(self, talk: SqlSession, changed: Collection[str] = ()) -> list[str]:
         """Apply settings and rules, and return the problems with the ``changed`` properties, named in lower case."""
         self.update_settings(talk)
-        self.update_access(talk, leads=talk.query(f"select {IS_PRIMARY}") == [("t",)])
+        self.update_access(talk, is_primary=talk.query(f"select {IS_PRIMARY}") == [("t",)])
         problems = {"settings": self.settings.problem, "access": self._access.property_problem}
         return [problem for name, problem in problems.items() if problem and name in changed]
 
-    def update_access(self, session: SqlSession, *, leads: bool) -> None:
+    def update_access(self, session: SqlSession, *, is_primary: bool) -> None:
         """Make the server reload changed access rules."""
         with self._lock:
-            self._access.update(session, leads=leads)
+            self._access.update(session, is_primary=is_primary)
             self._warn("access", self._access.problem)
 
     def update_settings(self, session: SqlSession) -> bool:
@@ -61,7 +61,7 @@ class ConfigManager:
         ((standby, paused),) = session.query(RECOVERY_STATE)
         with self._lock:
             settings.started()
-            if (settings.read() or paused == "t" or settings.raised) and settings.write(leads=standby != "t"):
+            if (settings.read() or paused == "t" or settings.raised) and settings.write(is_primary=standby != "t"):
                 session.query("select pg_reload_conf()")
             self._warn("settings", settings.problem)
             names = ", ".join(settings.overridden)

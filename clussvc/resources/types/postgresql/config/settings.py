@@ -117,8 +117,8 @@ class ServerSettings:
         }
         if int(data.version_of(layout.data).partition(".")[0]) >= ALTER_SYSTEM_SWITCH_VERSION:
             settings["allow_alter_system"] = "on"
-        output = (word for name, value in settings.items() for word in ("-c", f"{name}={value}"))
-        return [str(self._programs / "postgres"), *first, "-D", str(layout.data), *output]
+        args = (arg for name, value in settings.items() for arg in ("-c", f"{name}={value}"))
+        return [str(self._programs / "postgres"), *first, "-D", str(layout.data), *args]
 
     def _recovery(self) -> dict[str, str]:
         """Return recovery settings that override whatever a backup tool has left in any file."""
@@ -231,9 +231,9 @@ class ServerSettings:
         if text != self._stored(name):
             self._layout.write(name, text, durable=True)
 
-    def write(self, *, leads: bool) -> bool:
+    def write(self, *, is_primary: bool) -> bool:
         """Write the file that the server reads. Return whether it has changed."""
-        control = {} if leads else self.control()
+        control = {} if is_primary else self.control()
         needed = {name: int(control.get(f"{known} setting", 0)) for name, known in AT_LEAST_PRIMARY.items()}
         self.raised = {name: value for name, value in needed.items() if value > self._configured[name]}
         text = self._text + "".join(f"{name} = {value}\n" for name, value in self.raised.items())
@@ -249,14 +249,14 @@ class ServerSettings:
         A former primary that was shut down cleanly is started once for that, in single-user mode.
         """
         if self.raised and self.control()["Database cluster state"] == "shut down":
-            self.write(leads=True)
+            self.write(is_primary=True)
             self._run([*self.argv("--single"), "template1"])
-            self.write(leads=False)
+            self.write(is_primary=False)
 
     def control(self) -> dict[str, str]:
         """Return the fields of the control file, from pg_controldata."""
-        output = self._run([str(self._programs / "pg_controldata"), str(self._layout.data)])
-        return {name: value.strip() for name, _, value in (line.partition(":") for line in output.splitlines())}
+        args = self._run([str(self._programs / "pg_controldata"), str(self._layout.data)])
+        return {name: value.strip() for name, _, value in (line.partition(":") for line in args.splitlines())}
 
     def _run(self, argv: Sequence[str]) -> str:
         done = self._resource.run(argv, user=self._layout.user, environment={"LC_ALL": "C"})

@@ -33,14 +33,14 @@ def await_confirmation(resource: Resource, copies: Copies) -> Copies:
     A failure would move the group to a node that still has the data which the restore is meant to undo.
     """
     node = resource.node_name
-    words = (
+    text = (
         "is a restored backup and waits for confirmation. To discard all later commits on all nodes, run:"
         f' cluster res "{resource.name}" /forceleader:{node} /yes. To keep them, move the group to another node'
     )
-    resource.log_warning(f"the database on {node} {words}")
+    resource.log_warning(f"the database on {node} {text}")
 
     def term_is_over() -> bool:
-        resource.tell_standings([ReplicaStatus(node=node, fitness=0, words=words)])
+        resource.tell_standings([ReplicaStatus(node=node, fitness=0, words=text)])
         try:
             resource.tell_copies(copies.nodes, term=copies.term)
         except ClusterError as error:

@@ -41,11 +41,11 @@ def replica_statuses(
     the preferred owners decide among them.
     """
     written, written_ms = progress.written
-    words = "; ".join([f"is the primary on timeline {timeline}", *remarked])
-    yield ReplicaStatus(node=primary, fitness=written, until_ms=written_ms, words=words)
+    text = "; ".join([f"is the primary on timeline {timeline}", *remarked])
+    yield ReplicaStatus(node=primary, fitness=written, until_ms=written_ms, words=text)
     for node, (at, at_ms) in progress.replicas.items():
         lag = (
             f"{written - at:,} bytes and {(written_ms - at_ms) / 1000:.1f} s behind" if at < written else "with no lag"
         )
-        words = f"{'streams' if node in progress.connected else 'has left'} timeline {timeline}, {lag}"
-        yield ReplicaStatus(node=node, fitness=written if node in in_sync else at, until_ms=at_ms, words=words)
+        text = f"{'streams' if node in progress.connected else 'has left'} timeline {timeline}, {lag}"
+        yield ReplicaStatus(node=node, fitness=written if node in in_sync else at, until_ms=at_ms, words=text)

@@ -163,7 +163,7 @@ class SyncStandbyManager:
         self._skipped = SkippedTimelines(self._layout, skipped)
         self._mark_forced_start()
         self._require(self._agreed - {self._me})
-        self._layout.write_access(leads=True)
+        self._layout.write_access(is_primary=True)
         self.query("select pg_reload_conf()")
         self._thread.start()
         threading.Thread(target=self._checkpoint, name="checkpoint", daemon=True).start()

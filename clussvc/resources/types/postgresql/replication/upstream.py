@@ -73,9 +73,9 @@ class ReplayProgress:
 class Upstream:
     """One replica's access to its primary. Raises ClusterError(``leader-refuses``)."""
 
-    def __init__(self, resource: Resource, home: ReplicaLayout, programs: Callable[[], Path]) -> None:
+    def __init__(self, resource: Resource, layout: ReplicaLayout, programs: Callable[[], Path]) -> None:
         self._resource = resource
-        self._layout = home
+        self._layout = layout
         self._programs = programs
         self._last_error = ""
         self._pause_s = RETRY_S
@@ -184,7 +184,7 @@ class Upstream:
     def _query(self, *queries: str, limit_ms: int = CHECKPOINT_TIMEOUT_MS) -> str:
         """Run queries on the primary with psql, and return the last line of the output."""
         argv = [str(self._programs() / "psql"), "-XAtqw", "-d", f"{self.conninfo()} dbname=postgres"]
-        argv += [word for query in queries for word in ("-c", query)]
+        argv += [arg for query in queries for arg in ("-c", query)]
         done = self._resource.run(argv, user=self._layout.user, limit_ms=limit_ms, environment=SESSION)
         if done.status:
             raise ClusterError("leader-refuses", f"the primary refuses this replica: {done.output}")
@@ -226,8 +226,8 @@ class Upstream:
         try:
             self.ensure_slot()
             self._resource.log_information(f"taking a base backup of the primary into {layout.data}")
-            ended = self._run_without_timeout("pg_basebackup", "-D", str(new), "-c", "fast", "-d", self.conninfo())
-            if ended:
+            result = self._run_without_timeout("pg_basebackup", "-D", str(new), "-c", "fast", "-d", self.conninfo())
+            if result:
                 raise ClusterError("not-copied", data.failure_reason(self._resource.last_output()))
         except ClusterError as error:
             if error.code == "not-permitted":
@@ -238,7 +238,7 @@ class Upstream:
         self._resource.clear_warning("base-backup")
         if not discard:
             self._refuse_to_replace()  # Data may have been put there meanwhile.
-        layout.install(new, lambda made: record_origin(layout, Origin.MADE, made))
+        layout.install(new, lambda directory: record_origin(layout, Origin.MADE, directory))
         if replaced:
             self._resource.report_event(f"the data in {layout.data} were replaced by a base backup of the primary")
 

@@ -122,16 +122,16 @@ class ReplicaLayout:
         path = self.directory / ACCEPTED_RULES
         return path.read_text() if path.exists() else ""
 
-    def admits_clients(self, *, leads: bool) -> bool:
+    def admits_clients(self, *, is_primary: bool) -> bool:
         """Return whether the rules for clients apply on this node."""
-        return leads or bool((self.directory / "readable").stat().st_size)
+        return is_primary or bool((self.directory / "readable").stat().st_size)
 
-    def write_access(self, *, leads: bool) -> bool:
+    def write_access(self, *, is_primary: bool) -> bool:
         """Write the authentication rules. Return whether they have changed, so that the server must reload them.
 
         Unless Readable is set, only the primary admits clients, because a standby may briefly lack the newest commits.
         """
-        rules = self.own_rules + (self.accepted_rules if self.admits_clients(leads=leads) else "")
+        rules = self.own_rules + (self.accepted_rules if self.admits_clients(is_primary=is_primary) else "")
         path = self.directory / "access.conf"
         if path.exists() and path.read_text() == rules:
             return False
