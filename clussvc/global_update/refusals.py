@@ -130,8 +130,8 @@ def network_needed(network: str, reason: str) -> Report:
     return Report(
         code="network-needed",
         status=5066,
-        message=f"Network {network!r} must stay internal: {reason}. Repair that first, or give another network the role 1"
-        " or 3.",
+        message=f"Network {network!r} must stay internal: {reason}. Repair that first, or give another network the"
+        " role 1 or 3.",
     )
 
 

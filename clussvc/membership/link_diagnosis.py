@@ -75,7 +75,8 @@ def diagnose_peer(
         if fault is not HealthFault.NONE:
             return LinkProblem(
                 kind=fault.value,
-                text=f"{_describe_fault(label.name, fault, reason)}; it has stopped all its resources until it recovers",
+                text=f"{_describe_fault(label.name, fault, reason)}; it has stopped all its resources until it"
+                " recovers",
             )
         if reason is not None:
             return _key_mismatch(label.name, my_name, reason)
@@ -112,8 +113,8 @@ def _key_mismatch(name: str, my_name: str, reason: str) -> LinkProblem | None:
         return None
     return LinkProblem(
         kind="different keys",
-        text=f"{problem} ({reason}). A node that was restored to a state before 'cluster /rotatekeys' cannot rejoin: evict"
-        " it, run 'cluster node /forcecleanup' on it, and add it again",
+        text=f"{problem} ({reason}). A node that was restored to a state before 'cluster /rotatekeys' cannot rejoin:"
+        " evict it, run 'cluster node /forcecleanup' on it, and add it again",
     )
 
 

@@ -93,8 +93,8 @@ def _describe_owner(location: str, block: Superblock, cluster_id: str) -> str:
             "not the current one, use /force to overwrite it; otherwise choose another disk."
         )
     return (
-        f"{location} is the quorum disk of cluster {block.cluster_name!r} ({block.cluster}). If that cluster is gone, or"
-        " has another quorum now, use /force to overwrite it; else choose another disk."
+        f"{location} is the quorum disk of cluster {block.cluster_name!r} ({block.cluster}). If that cluster is gone,"
+        " or has another quorum now, use /force to overwrite it; else choose another disk."
     )
 
 

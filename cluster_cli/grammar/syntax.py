@@ -212,8 +212,8 @@ def _is_legacy_cluster_name(args: Sequence[str]) -> bool:
 
 def _take_cluster(rest: list[str]) -> str | None:
     if rest and is_option(rest[0]):
-        token, argument = _split_option(rest[0])
-        if token == "cluster":
+        keyword, argument = _split_option(rest[0])
+        if keyword == "cluster":
             if not argument:
                 raise SyntaxProblem("/cluster needs the name of a cluster: /cluster:NAME.")
             rest.pop(0)
@@ -233,30 +233,30 @@ def _take_object(rest: list[str]) -> ObjectSpec | None:
     return None
 
 
-def is_option(token: str) -> bool:
+def is_option(arg: str) -> bool:
     """Return whether a word is an option. A path has a second slash before any ``:`` or ``=``."""
-    return len(token) > 1 and token[0] in "/-" and not _PATH.match(token)
+    return len(arg) > 1 and arg[0] in "/-" and not _PATH.match(arg)
 
 
 _PATH: Final = re.compile(r"/[^:=]*/")
 
 
-def _split_option(token: str) -> tuple[str, str | None]:
+def _split_option(arg: str) -> tuple[str, str | None]:
     """Split ``/moveto:NODE2`` into ``moveto`` and ``NODE2``. Without a separator the argument is None."""
-    match = re.match(r"(?:/|--?)([^:=]*)(?:[:=](.*))?\Z", token, re.DOTALL)
+    match = re.match(r"(?:/|--?)([^:=]*)(?:[:=](.*))?\Z", arg, re.DOTALL)
     assert match is not None
     return match[1].casefold(), match[2]
 
 
 def _read_option(spec: ObjectSpec, rest: Sequence[str]) -> tuple[Option, int]:
     """Parse the option at the start of ``rest``, and return it with the number of words that it used."""
-    token, argument = _split_option(rest[0])
-    if token == "cluster" and argument:
+    keyword, argument = _split_option(rest[0])
+    if keyword == "cluster" and argument:
         return Option(name="cluster", argument=argument), 1
-    found = spec.option(token)
+    found = spec.option(keyword)
     if found is None:
         known = ", ".join(f"/{option.name}" for option in spec.options if not option.windows_only)
-        hint = suggestion(token, (name for each in spec.options for name in (each.name, *each.aliases)), "/")
+        hint = suggestion(keyword, (name for each in spec.options for name in (each.name, *each.aliases)), "/")
         raise SyntaxProblem(f"{spec.name} has no option {rest[0]!r}; {hint or f'its options are: {known}.'}", spec.name)
     if argument is None and rest[1:2] and rest[1] in ("/?", "-?", "/help", "--help"):
         return Option(name=found.name), 1

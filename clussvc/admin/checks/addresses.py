@@ -127,6 +127,6 @@ def _address_in_use(resource: Resource, address: IPv4Address | IPv6Address, reas
     return Report(
         code="address-in-use",
         status=_STATUS_ADDRESS_IN_USE,
-        message=f"Resource {resource.name!r} cannot have the address {address}: {reason}. Choose a free address. Nothing "
-        "was changed.",
+        message=f"Resource {resource.name!r} cannot have the address {address}: {reason}. Choose a free address."
+        " Nothing was changed.",
     )

@@ -105,8 +105,8 @@ class UpkeepHandler(ConsoleAccess):
 
     @query(Role.ADMINISTRATOR)
     def rotate_keys(self, dry: bool = False, why: str = "") -> Plain:
-        """Rotate the keys on all ``nodes``, or complete an ``unfinished`` rotation. The ``valid_names`` certificates stay
-        valid.
+        """Rotate the keys on all ``nodes``, or complete an ``unfinished`` rotation. The ``valid_names`` certificates
+        stay valid.
         """
         self.reason = self.checked_reason(why)
         if not self.config.level:
