@@ -14,7 +14,7 @@ Invariants:
 
 Fields with defaults may be absent, so data written by an older release stays readable after an upgrade. A proposal
 carries the lowest format version that has all its fields, so an older release can read every proposal that uses nothing
-new. :mod:`clussvc.global_update.forms` lists what each version added.
+new. :mod:`clussvc.global_update.format_versions` lists what each version added.
 """
 
 from __future__ import annotations

@@ -78,7 +78,7 @@ class PeerOnOldLog:
 class LeadershipChanged:
     """The leader of the replicated log as this node knows it.
 
-    ``leads`` is true if this node is the leader and has had recent contact with a majority.
+    ``is_leader`` is true if this node is the leader and has had recent contact with a majority.
     """
 
     leader: NodeId | None
@@ -177,7 +177,7 @@ class PeerMoved:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WitnessChecked:
-    """Result of checking the witness from this node. ``trouble`` is empty if the witness is reachable."""
+    """Result of checking the witness from this node. ``problem`` is empty if the witness is reachable."""
 
     problem: str
 

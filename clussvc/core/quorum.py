@@ -27,7 +27,7 @@ from clussvc.quorum.majority import votes_needed
 from clussvc.quorum.witness import WitnessAnswered, WitnessClient
 
 _NOT_SEEKING = SeekQuorumDisk(wanted=False, client_networks=1)
-"""The initial state of a quorum disk log."""
+"""The request that a newly opened quorum disk log assumes: do not acquire the disk."""
 
 
 class QuorumState:
@@ -36,7 +36,7 @@ class QuorumState:
     def __init__(self, context: NodeContext, settings: Quorum) -> None:
         self._context = context
         self.settings = settings
-        """The quorum whose replicated log this node uses."""
+        """The quorum settings of the replicated log that this node currently uses."""
         self.lease = QuorumLease(
             context.node,
             settings,
@@ -45,7 +45,7 @@ class QuorumState:
             now_ms=context.now_ms,
         )
         self._seeking = _NOT_SEEKING
-        """The last such action given to the quorum disk log."""
+        """The last SeekQuorumDisk action given to the quorum disk log."""
         self.access = QuorumAccess(context.node)
         self.witness = WitnessClient(context.node, context.now_ms)
         self._watched_witness: Witness | None = None
@@ -104,7 +104,9 @@ class QuorumState:
     # --- changes of the configuration -------------------------------------------------------------------------------
 
     def switch(self, config: Config) -> None:
-        """Adopt a quorum with another replicated log. The context must still have the old timing and leader."""
+        """Switch to quorum settings that use a different replicated log. The context must still have the old timing
+        and leader.
+        """
         context = self._context
         self.settings = config.quorum
         self.lease.change(
@@ -180,7 +182,8 @@ class QuorumState:
         """Seek or release the quorum disk; see :mod:`clussvc.quorum.disk_ownership`."""
         context, config, disk = self._context, self._context.config, self.disk
         assert disk is not None
-        # A node evicted while it was down can win the disk before it reads that, and would then admit no other node.
+        # A node that was evicted while it was down can win the disk before it learns of its eviction. It would then
+        # admit no other node.
         evicted = disk.owns and config is not None and context.node in config.evicted
         if (disk.yields_to is not None or evicted) and holds_nothing:
             self.release_disk()

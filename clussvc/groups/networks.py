@@ -68,7 +68,9 @@ def properties_on_node(config: Config, resource: Resource, node: NodeId) -> dict
 
 
 def peer_addresses(config: Config, resource: Resource, node: NodeId) -> tuple[tuple[str, str], ...]:
-    """Return the names and addresses of the other nodes if the resource is an address, which must not hide them."""
+    """Return the other nodes' names and addresses if the resource is an IP address, which must not make them
+    unreachable.
+    """
     if resource.type.casefold() not in _ADDRESS_TYPES:
         return ()
     return tuple(

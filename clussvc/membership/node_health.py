@@ -6,7 +6,7 @@ report results. Such a node looks healthy to the others, is assigned groups and 
 take those groups: they might be running, and only the node's own statement or its silence proves otherwise (rules R1
 and R3). So the node itself must notice the fault, stop its resources and stay out until it has recovered.
 
-**Faults** (:class:`~clussvc.model.states.Ailment`), in the order in which they are checked:
+**Faults** (:class:`~clussvc.model.states.HealthFault`), in the order in which they are checked:
 
 * UNWRITABLE, STUCK: writing a small file in the data directory fails or hangs.
 * MUTE: the node cannot connect to the log leader, or to any node.

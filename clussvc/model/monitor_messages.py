@@ -110,6 +110,7 @@ class ResourceSpec:
     leader: Primary | None = None
     """The current primary among those replicas."""
     journey: LiveMigration | None = None
+    """The live migration by which the resource is leaving or arriving, if any."""
     instances: int = 0
     """The number of instances of its parallel group; 0 if its group runs on one node."""
     peer_addresses: tuple[tuple[str, str], ...] = ()

@@ -62,7 +62,7 @@ class LiveView:
     checked yet.
     """
     disk_problem: str | None = None
-    """Like ``witness_trouble``, for the quorum disk."""
+    """Like ``witness_problem``, for the quorum disk."""
     trials: Mapping[NodeId, NodeUptime] = field(default_factory=dict)
     """The uptime of each up node."""
     note: str = ""

@@ -128,7 +128,7 @@ def parse_admin_states(texts: Iterable[str]) -> tuple[dict[str, AdminState], tup
 
 def format_admin_states(wishes: Mapping[str, AdminState]) -> tuple[str, ...]:
     """Format desired states as ``HostStates`` strings, in a fixed order. This is the inverse of
-    :func:`parse_wishes`.
+    :func:`parse_admin_states`.
     """
     lines = []
     for node in sorted(wishes):

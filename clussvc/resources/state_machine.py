@@ -99,7 +99,7 @@ class LocalResource:
     change: int = 0
     """The latest value of ``Resource.unproven`` that was seen."""
     change_told: int = 0
-    """The latest change that was reported as proven."""
+    """The latest change that was reported as stable (proven)."""
     changed_running_ms: int | None = None
     """When it was changed during its current run."""
     was_changed_running: bool = False

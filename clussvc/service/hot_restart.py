@@ -54,6 +54,7 @@ class Handover:
     heartbeats: int
     """Number of heartbeats sent in this boot."""
     estate: RestartState
+    """The restart state of the node core."""
     ties: Mapping[str, MonitorDescriptors]
     monitors_release: str
 

@@ -156,11 +156,15 @@ class RaftNode:
             directory, members, first_boot=first_boot, joining=joining, initialized=initialized
         )
         self._context = LibraryContext(now_s=now_s, rng=rng, journal=self._journal)
+        self._start(directory, snapshot, lambda: self._make_guard(send, rng, wall_s, prior, snapshot))
+
+    def _start(self, directory: Path, snapshot: Snapshot | None, make_guard: Callable[[], Guard]) -> None:
+        """Reconcile the journal with the snapshot and start the library. Close the journal if that fails."""
         try:
             reconcile(self._journal, snapshot, self._snapshot_path)
             base = self._journal.identity.members if snapshot is None else snapshot.members
-            self._members = RaftMembers(self._journal, frozenset(base), self._failure, now_s)
-            self._guard = self._make_guard(send, rng, wall_s, prior, snapshot)
+            self._members = RaftMembers(self._journal, frozenset(base), self._failure, self._now_s)
+            self._guard = make_guard()
             self._raft = self._start_library(directory, snapshot)
         except BaseException:
             self._journal.close()

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.updates import Batch, DropVote, NodeDown, Proposal, Update
@@ -43,6 +44,9 @@ class Coordination:
     next_wall_ms: int | None = None
     add_log_members: tuple[NodeId, ...] = ()
     remove_log_members: tuple[NodeId, ...] = ()
+
+
+_plan_one_batch = partial(plan, max_decisions=GROUPS_PER_PLAN_MAX)
 
 
 def coordinate(
@@ -79,12 +83,10 @@ def coordinate(
     """
     unfit = unfit or {}
     admitted = regroup.admit(config, table, node=node, own=own_request, now_ms=now_ms, wall_ms=wall_ms)
+    failed = regroup.declare_down(config, table, node=node, failure_quorum=failure_quorum, now_ms=now_ms)
     members: list[Update] = [
         *fenced,
-        *(
-            _with_health_fault(down, table, unfit)
-            for down in regroup.declare_down(config, table, node=node, failure_quorum=failure_quorum, now_ms=now_ms)
-        ),
+        *(_with_health_fault(down, table, unfit) for down in failed),
         *regroup.settled(config, table, node=node, announced_version=reported_version),
         *(each for each in admitted if each.node == node or each.node not in unfit),
     ]
@@ -96,14 +98,7 @@ def coordinate(
     if members or plan_due:
         expected = _config_after(config, members, node, wall_ms) if members else config
         uptimes = uptime.uptimes(expected, now_ms) if uptime is not None else None
-        planned = plan(
-            expected,
-            now_ms=wall_ms,
-            unfit=unfit,
-            uptimes=uptimes,
-            holds_elapsed=holds_elapsed,
-            max_decisions=GROUPS_PER_PLAN_MAX,
-        )
+        planned = _plan_one_batch(expected, now_ms=wall_ms, unfit=unfit, uptimes=uptimes, holds_elapsed=holds_elapsed)
     # Start timeouts are decided on the current configuration, so only when nothing else changes in this batch.
     quiet = not members and not (planned and planned.updates)
     start_timeout_moves = move_unstarted(config, unstarted, unfit=unfit, wall_ms=wall_ms) if unstarted and quiet else ()

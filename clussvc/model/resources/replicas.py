@@ -23,6 +23,7 @@ class ReplicaStatus:
     in bytes. 0 if both are unknown.
     """
     words: str = ""
+    """The status as text for the administrator."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -56,7 +56,7 @@ class ProbeConnection:
         self._selector.register(self._socket, selectors.EVENT_WRITE, self._connected)
 
     def cancel(self) -> None:
-        """Abort the probe without calling ``ended``."""
+        """Abort the probe without calling ``on_done``."""
         self._close()
 
     def _connected(self) -> None:

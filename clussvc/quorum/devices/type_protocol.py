@@ -2,8 +2,8 @@
 
 Each frame (:mod:`clussvc.framing`) holds one MessagePack object tagged with its message type. Each side accepts only
 the messages that the other may send. Anything else, or a frame above ``FRAME_BYTES_MAX``, is a protocol error. Nothing
-is unpickled. Each request gets one reply with the same number before the next request is sent. ``Lost`` and ``LogLine``
-may arrive at any time.
+is unpickled. Each request gets one reply with the same number before the next request is sent. ``Lost`` and
+``LogRequest`` may arrive at any time.
 """
 
 from __future__ import annotations

@@ -55,7 +55,7 @@ class AppliedLog:
         self._marks = deque([self.state.mark])
 
     def mark_at(self, index: int) -> str:
-        """Return the mark of the state after entry ``index``, which must be at least ``first_kept - 1``."""
+        """Return the mark of the state after entry ``index``, which must be at least ``first_retained - 1``."""
         return self._marks[index - self.index - 1]
 
     def check_mark(self, index: int, mark: str) -> None:
@@ -75,7 +75,7 @@ class AppliedLog:
 
     @property
     def first_retained(self) -> int:
-        """The index of the oldest entry that :meth:`kept_from` can return."""
+        """The index of the oldest entry that :meth:`retained_from` can return."""
         return self.index - len(self._retained) + 1
 
     def retained_from(self, index: int, *, bytes_max: int) -> tuple[bytes, ...]:

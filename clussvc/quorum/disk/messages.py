@@ -257,7 +257,7 @@ CommandCallback = Callable[[ProposalResult, str], None]
 
 class DiskStateMachine(Protocol):
     """The deterministic state machine that the log drives. See
-    :class:`clussvc.global_update.raft.values.StateMachine`.
+    :class:`clussvc.consensus.raft.values.StateMachine`.
     """
 
     @property

@@ -1,4 +1,4 @@
-"""Resource monitor: runs resource types as the service commands, and detects failures. It makes no policy decisions.
+"""Resource monitor: executes the service's commands and detects resource failures. It makes no policy decisions.
 
 One thread, the main loop (``main_loop``), owns the resource states and never blocks. It receives commands
 (``service_link``), validates them (``commands``), updates the states (``state_table``), detects timeouts
@@ -96,7 +96,9 @@ from clussvc.resources.monitor.sync_set_client import SyncSetClient
 from clussvc.resources.types.base import Copies
 
 FINAL_CHECK_MS: Final = 50
-"""Total time for asking all scripts whether their service still runs, before the last will is sent."""
+"""Total time for asking all scripts whether their service still runs, before the monitor's final report (its last
+will) is sent.
+"""
 HOUSEKEEPING_MS: Final = 2_000
 
 
@@ -214,7 +216,8 @@ class ResourceMonitor(HandleSink):
         self._schedule.every(SCAN_INTERVAL_MS, "checkpoints", lambda: self._loop.post(self._scan_checkpoints))
         self._link.start()
         self._link.report(MonitorStarted(pid=os.getpid()))
-        # Clean up unasked: a predecessor's leftovers run without a lease, and a stalled service cannot request it.
+        # Clean up without waiting for a command: an earlier monitor's leftovers run without a lease, and a stalled
+        # service cannot request the cleanup.
         self._terminate_requests.start_in_thread("first", "left by an earlier monitor", lambda _: None, piecemeal=True)
         while not self._done:
             self._loop.run_once(self._states.calls.next_check_ms)

@@ -1,4 +1,4 @@
-"""Probes for services that run outside the cluster: calls ``find_running`` of types with a read-only resource."""
+"""Probes for services that run outside the cluster. Each calls a type's ``find_running`` on a read-only handle."""
 
 from __future__ import annotations
 

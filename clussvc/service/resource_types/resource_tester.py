@@ -69,6 +69,7 @@ class ResourceTestStep:
     name: str
     took_ms: int
     trouble: str = ""
+    """The error; empty if the step succeeded."""
 
 
 @dataclass(slots=True, kw_only=True)

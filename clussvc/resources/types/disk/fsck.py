@@ -26,7 +26,7 @@ STORE_TIMEOUT_MS: Final = 10_000
 DIAGNOSE_TIMEOUT_MS: Final = 20_000
 """Timeout for the read-only check that follows a failed mount."""
 CHECK_MODES: Final = {0: "quick", 1: "thorough", 2: "thorough", 4: "", 5: "read_only_check"}
-"""The command of :class:`clussvc.linux.file_systems.Kind` for each value of DiskRunChkDsk."""
+"""The command of :class:`clussvc.linux.storage.file_systems.FileSystemTools` for each value of DiskRunChkDsk."""
 DAMAGE_SIGNS: Final = ("needs cleaning", "bad superblock", "nput/output error")
 """Phrases in the output of mount(8) that indicate damage."""
 

@@ -2,7 +2,7 @@
 
 Online finds the disk, acquires it exclusively, identifies and checks its file system, and mounts it. Offline kills the
 remaining users and unmounts it. The resource counts as offline only when the kernel confirms that the device is free;
-see :mod:`clussvc.linux.unmounting`.
+see :mod:`clussvc.linux.storage.unmounting`.
 
 :mod:`.layers` describes how other nodes are kept from using the disk.
 

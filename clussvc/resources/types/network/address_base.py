@@ -7,8 +7,8 @@ later monitor can remove the address. The kernel reports a link that goes down, 
 Network managers remove addresses that they did not configure. The resource then adds its address again and stays
 online, provided that the node still holds its lease and no other host has taken the address.
 
-If no process is left to remove the address, it expires by itself (:mod:`clussvc.linux.kept_address`). A node that takes
-over repeats the duplicate check until the address is gone.
+If no process is left to remove the address, it expires by itself (:mod:`clussvc.linux.net.expiring_address`). A node
+that takes over repeats the duplicate check until the address is gone.
 
 The address gets the prefix length of the interface's subnet, whatever was configured. With a shorter prefix the node
 would look on the local segment for hosts that are behind its routers. With a longer one its own connections to
@@ -88,7 +88,7 @@ class AddressType(ResourceType):
     """
 
     address_flags = 0
-    """Flags with which the kernel adds the address; see :mod:`clussvc.linux.rtnetlink`."""
+    """Flags with which the kernel adds the address; see :mod:`clussvc.linux.net.rtnetlink`."""
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)

@@ -30,12 +30,12 @@ class NameRequest(NamedTuple):
 
     @property
     def key(self) -> tuple[str, str, bool]:
-        """The identity of the request, which survives a change of its name, as with HideSubDirShares."""
+        """The identity of the request. It stays the same if the share is renamed, for example by HideSubDirShares."""
         return self.resource, self.path, self.configured
 
 
 def choose(state: Path, online: Mapping[str, Sequence[tuple[str, str]]], before: Mapping[str, str]) -> dict[str, str]:
-    """Update the record, and return the directory that holds each name, by the name in folded case.
+    """Update the record, and return the directory that holds each name, keyed by the case-folded name.
 
     ``online`` has the names and directories of each online resource, its configured share first. ``before`` is the
     previous result; it keeps running shares in place if the record could not be written to a full disk.
@@ -67,7 +67,9 @@ def choose(state: Path, online: Mapping[str, Sequence[tuple[str, str]]], before:
 
 
 def _is_kept(request: NameRequest, online: Collection[str], with_subfolders: Collection[str]) -> bool:
-    """Return whether an absent request keeps its rank: its resource is offline, or shares no subdirectory now."""
+    """Return whether a name that is no longer requested keeps its priority: its resource is offline, or currently
+    shares no subdirectory.
+    """
     return request.resource not in (online if request.configured else with_subfolders)
 
 

@@ -194,7 +194,7 @@ class ServerSettings:
         return bool(self._harmful) and not self._harmful_in(text)
 
     def starting(self) -> None:
-        """Fix the limits for a start. Only the command line can raise one that ALTER SYSTEM has set."""
+        """Pin the limits for a server start. Only the command line can raise one that ALTER SYSTEM has set."""
         self._pinned = {name: value for name, value in self.raised.items() if name in self._altered}
         self._running, self._starting = self._configured | self.raised, self._text
 
