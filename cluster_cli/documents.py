@@ -51,7 +51,9 @@ def to_yaml(document: Any) -> str:
 
 
 def read(name: str) -> dict[str, Any]:
-    """Read a document from a file, or from standard input for ``-``. Raises Failed with the line and a remedy."""
+    """Read a document from a file, or from standard input for ``-``. Raises CommandFailed with the line and a
+    remedy.
+    """
     try:
         data = sys.stdin.buffer.read(BYTES_MAX + 1) if name == "-" else _content(Path(name))
         if len(data) > BYTES_MAX:
@@ -69,7 +71,7 @@ def _content(path: Path) -> bytes:
 
 
 def write(name: str, text: str) -> None:
-    """Write a file atomically. Raises Failed."""
+    """Write a file atomically. Raises CommandFailed."""
     path = Path(name)
     try:
         replace_file(path, text.encode(), temporary=path.with_name(f".{path.name}.{os.getpid()}"))

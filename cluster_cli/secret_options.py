@@ -19,7 +19,7 @@ _PRIVATE: Final = "privproperties"
 
 def with_files_read(invocation: Invocation) -> Invocation:
     """Return the command as if the values of ``/secretfile`` had been typed and marked with ``/secret``.
-    Raises Failed.
+    Raises CommandFailed.
     """
     if not invocation.has("secretfile"):
         return invocation
@@ -78,7 +78,7 @@ def secret_names(invocation: Invocation) -> list[str]:
 
 def with_marks(invocation: Invocation, session: Session) -> Invocation:
     """Return the command with ``/secret`` turned into an action and the properties that it has to set. Raises
-    Failed.
+    CommandFailed.
     """
     names = secret_names(invocation)
     if not names or invocation.has("template"):

@@ -14,7 +14,7 @@ from cluster_cli.pacemaker.resources import translate_resources
 
 
 def translate(text: str) -> ImportPlan:
-    """Translate a CIB. Raises Failed."""
+    """Translate a CIB. Raises CommandFailed."""
     cib, plan = read_cib(text), ImportPlan()
     translate_resources(cib, plan)
     translate_constraints(cib, plan)

@@ -73,7 +73,7 @@ class Cib:
 
 
 def read_cib(text: str) -> Cib:
-    """Parse CIB XML. Raises Failed."""
+    """Parse CIB XML. Raises CommandFailed."""
     try:
         if "<!ENTITY" in text:
             raise ValueError("it defines entities")

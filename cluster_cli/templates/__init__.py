@@ -80,7 +80,7 @@ class Template:
     def resources_for(self, group: str, given: Mapping[str, str]) -> list[tuple[Any, ...]]:
         """Return the changes that fill the new group and create any additional groups.
 
-        Raises Failed with a list of all problems in the values.
+        Raises CommandFailed with a list of all problems in the values.
         """
         known = self._complete(group, given)
         groups: list[tuple[Any, ...]] = []
@@ -134,7 +134,7 @@ T = TypeVar("T", TemplateValue, TemplateResource, TemplateGroup)
 
 
 def find(name: str) -> Template:
-    """Return the template with that name. Raises Failed."""
+    """Return the template with that name. Raises CommandFailed."""
     paths = _paths()
     name = resolve_alias("template", name, paths)
     if name.casefold() not in paths:
@@ -157,7 +157,7 @@ def _paths() -> dict[str, Path]:
 
 
 def _read(path: Path) -> Template:
-    """Parse a template file. Raises Failed with the file name."""
+    """Parse a template file. Raises CommandFailed with the file name."""
     try:
         content = _content(path)
         template = Template(
