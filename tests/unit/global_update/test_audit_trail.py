@@ -141,6 +141,6 @@ def test_author_needs_format_13() -> None:
     assert codec.encode_proposal(proposal(update))[0] == format_of_proposal(proposal(update)) == 13
     assert codec.decode_proposal(codec.encode_proposal(proposal(update))) == proposal(update)
     older = bytes([12]) + codec.encode_proposal(proposal(update))[1:]
-    with pytest.raises(Exception, match="form 12"):
+    with pytest.raises(Exception, match="format version 12"):
         codec.decode_proposal(older)
     assert format_of(Batch(updates=(update,), whole=True)) == 13
