@@ -332,7 +332,9 @@ def _encode(message: object, what: str, max_bytes: int, *, version: int = FORMAT
 
 
 def _numbers_fit(value: object) -> bool:
-    """Return whether the database can store all integers. Checked before the log obliges every node to store them."""
+    """Return whether the database can store all integers in the value. This is checked before a proposal enters the
+    log, because every node must store a committed entry.
+    """
     if value is None or isinstance(value, str):
         return True
     if isinstance(value, int):

@@ -122,7 +122,8 @@ class HttpServer:
         """Start a thread for the connection if the table has room. Connections are admitted in order of arrival."""
         with contextlib.ExitStack() as cleanup:
             cleanup.enter_context(connection)
-            # TLS takes over the descriptor of the first socket object, so other threads disconnect through a second.
+            # TLS takes over the descriptor of the original socket object, so other threads need a duplicate to
+            # disconnect the client.
             handle = cleanup.enter_context(connection.dup())
             slot = self._table.admit(peer[0], lambda: shut_down(handle))
             if slot is None:

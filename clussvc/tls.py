@@ -35,9 +35,9 @@ def server_context(*, require_client: bool) -> ssl.SSLContext:
 
 
 def load_keys(context: ssl.SSLContext, authority: Path, own: Path, key: Path | None, *, for_people: bool) -> None:
-    """Load a certificate, its key and the trusted authorities (see :mod:`clussvc.comms.key_ring`).
+    """Load a certificate, its key and the trusted authorities (see :mod:`clussvc.comms.key_ring`). Raises OSError.
 
-    With ``for_people``, authorities from before a key rotation are trusted too. Raises OSError.
+    ``for_people`` is for connections of administrators: authorities from before a key rotation are trusted too.
     """
     with locked_directory(authority.parent):
         context.load_verify_locations(authority)

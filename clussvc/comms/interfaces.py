@@ -43,7 +43,7 @@ REMOVAL_GRACE_S: Final = 2.0
 """How long an address may be missing from a working link before that is reported. Network managers remove and add all
 addresses when they set up an interface again. Leases do not wait for this."""
 REMOVALS_GRACE_S: Final = 10.0
-"""The limit for removals that follow each other so closely that their grace periods overlap."""
+"""The total time limit for a series of removals whose grace periods overlap."""
 
 log = structlog.get_logger()
 

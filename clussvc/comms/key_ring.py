@@ -53,13 +53,14 @@ class KeyRing:
             return cls(cluster_id, {each.name: each.read_bytes() if each.exists() else b"" for each in paths})
 
     def write(self, directory: Path, before: KeyRing) -> None:
-        """Write, all together, the files that differ from ``before``. Raises ClusterError."""
+        """Write the files that differ from ``before``, all of them or none. Raises ClusterError."""
         replace_together(directory, {name: new for name, new in self.files.items() if new != before.files[name]})
 
     @property
     def steps(self) -> int:
-        """The rotation steps taken since the cluster was created. It is a multiple of STEPS unless one is in
-        progress.
+        """The number of rotation steps taken since the cluster was created.
+
+        It is a multiple of STEPS unless a rotation is in progress.
         """
         exchanges = len(self.files["former.key"]) // SECRET_BYTES
         return STEPS * exchanges + (1 if self.files["next.json"] else -1 if self.files["other.key"] else 0)

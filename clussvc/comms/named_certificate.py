@@ -1,8 +1,8 @@
 """The node's certificate with host names and addresses added, for clients that verify them.
 
 The stored certificate names only the node's identity, because addresses change. Every node has the key of the
-certificate authority, so it derives a certificate with its present names in memory. Nothing stored has to be reissued
-after an upgrade, a change of address or an exchange of keys.
+certificate authority, so it derives a certificate with its current names in memory. Nothing stored has to be reissued
+after an upgrade, a change of address or a key rotation.
 """
 
 from __future__ import annotations

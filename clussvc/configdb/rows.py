@@ -1,7 +1,8 @@
 """Conversion between configuration objects and database rows.
 
 Each :class:`Section` describes one mapping of the configuration and its table. The store compares and writes sections
-generically. Everything specific to a kind of object is in this module.
+generically. Everything specific to a kind of object is in this module. *Later fields* are fields added since release
+0.1.0, which have no columns; see :mod:`clussvc.configdb.tables`.
 """
 
 from __future__ import annotations

@@ -102,7 +102,7 @@ class _Changes:
     relisted: list[Any]
     """Changed objects whose lists have changed."""
     later: list[Any]
-    """New and changed objects whose later fields have changed."""
+    """New and changed objects whose later fields (those added since release 0.1.0) have changed."""
 
 
 class SqliteConfigStore:

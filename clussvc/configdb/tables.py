@@ -388,7 +388,7 @@ later_fields = Table(
     Column("key", Text, primary_key=True),
     Column("values", JSON, nullable=False),
 )
-"""The later fields of objects (:mod:`clussvc.global_update.format_versions`), by table and key."""
+"""The fields added since release 0.1.0 (:mod:`clussvc.global_update.format_versions`), by table and key."""
 
 event_details = Table(
     "event_details",

@@ -46,7 +46,9 @@ class LogEngine(Protocol):
         """Use changed settings of the same quorum."""
 
     def forget_leader(self, node: int) -> None:
-        """Handle the certain exit of a node's process, so that an election need not wait for a timeout."""
+        """Handle the news that a node's process has definitely exited, so that an election need not wait for
+        a timeout.
+        """
 
     def use_decision(self, decision: WitnessDecision) -> None:
         """Apply the witness's decision."""

@@ -15,11 +15,13 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 
 MARK_REQUESTS: Final = 8
-"""More than one, because a client may repeat a request on both sides of a split."""
+"""Number of request ids in a history mark. One is not enough, because a client may repeat a request on both sides of a
+split.
+"""
 
 
 def mark_of(config: Config | None) -> str:
-    """A short hash of the newest request ids. It is equal on all nodes that applied the same entries."""
+    """Return the history mark: a short hash of the newest request ids, equal on all nodes with the same entries."""
     newest = itertools.islice(reversed(config.recent.keys()), MARK_REQUESTS) if config is not None else ()  # type: ignore[call-overload]  # a dict
     return hashlib.blake2b("\n".join(newest).encode(), digest_size=8).hexdigest()
 
@@ -33,7 +35,7 @@ def has_applied(config: Config | None, command: bytes) -> bool:
 
 
 def precedes(config: Config | None, image: bytes) -> bool:
-    """Whether an encoded configuration still lists the newest request of this one.
+    """Return whether the encoded configuration ``image`` still lists the newest request id of ``config``.
 
     The bytes are searched instead of decoded: decoding a large configuration would delay a takeover.
     """

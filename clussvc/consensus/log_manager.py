@@ -182,8 +182,9 @@ class LogManager:
     # --- Messages between nodes ---------------------------------------------------------------------------------------
 
     def send_frame(self, generation: int, kind: FrameKind, node: int, frame: bytes) -> None:
-        """Send a frame of a log. Generation 0 uses the engine's own frame kind; later ones are prefixed with their
-        number.
+        """Send a frame of a log.
+
+        Generation 0 uses the engine's own frame kind. Frames of later generations are prefixed with the generation.
         """
         if generation:
             self._send(node, FrameKind.LATER_LOG, _GENERATION.pack(generation) + frame)

@@ -55,7 +55,7 @@ class ReplicatedState:
 
     @property
     def readmitted(self) -> bool:
-        """Whether the node was admitted with its current boot counter, which cannot have been requested earlier."""
+        """Whether the node was admitted with its current boot counter, which only this run can have requested."""
         node, boot = self._node_and_boot
         known = self._config.nodes.get(NodeId(node)) if self._config is not None else None
         return known is not None and known.boot == boot

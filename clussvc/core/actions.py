@@ -54,7 +54,10 @@ class PingNetworks:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SeekQuorumDisk:
-    """Start or stop polling the quorum disk in order to take it over. Wanted while no grant of an owner arrives."""
+    """Start or stop polling the quorum disk in order to take it over.
+
+    ``wanted`` is true while this node receives no lease grants from an owner of the disk.
+    """
 
     wanted: bool
     client_networks: int

@@ -72,7 +72,7 @@ class CommandChecks:
         return reports.cannot_raise_level(reason) if reason else None
 
     def _moves_to_unhealthy_node(self, config: Config, update: Update) -> Report | None:
-        """Refuse a move to an unhealthy node, because the group would be stopped only to go elsewhere."""
+        """Refuse a move to an unhealthy node: the group would be stopped and then placed on some other node."""
         if not isinstance(update, MoveGroup) or update.to is None:
             return None
         reason, target = self._health.unhealthy_nodes(config).get(update.to), config.nodes.get(update.to)

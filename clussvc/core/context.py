@@ -64,9 +64,10 @@ class NodeContext:
         return self.node if self.leader.here else self.leader.node
 
     def propose(self, purpose: str, update: Update, *, request: RequestId | None = None) -> RequestId:
-        """Propose an update of the service itself, unless one with the same purpose is in flight.
+        """Propose an update that the service itself originates, unless one with the same purpose is in flight.
 
-        Return the request id of the proposal that is in flight for this purpose.
+        ``purpose`` is a key that names the kind of proposal, such as ``"fencing"``. Return the request id of the
+        proposal that is in flight under this key.
         """
         if not self.proposals.is_busy(purpose):
             assert allowed_at_level(self.config, update), update

@@ -118,7 +118,9 @@ class CoordinatorRole:
         )
 
     def _change_log_members(self, decided: Coordination) -> None:
-        """Request each change of the log members, again after a pause until the log shows it."""
+        """Request each change of the log's members, and repeat the request after a pause until the log shows the
+        change.
+        """
         changes: list[AddLogMember | RemoveLogMember] = [AddLogMember(node=each) for each in decided.add_log_members]
         changes += [RemoveLogMember(node=each) for each in decided.remove_log_members]
         for change in changes:

@@ -75,7 +75,7 @@ class HealthSupervisor:
         member = context.member
         recorded_up = member is not None and member.up
         if context.phase is NodePhase.ASKING and (context.admission.has_requested or recorded_up):
-            # It may have been admitted and assigned groups without having read that yet.
+            # The log may already have admitted this node and assigned it groups, in entries that it has not read yet.
             own.mark_withdrawn(context.now_ms)
             context.admission.cancel_request()
         return ""

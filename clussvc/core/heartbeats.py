@@ -62,7 +62,10 @@ class HeartbeatControl:
             context.actions.append(action)
 
     def timing_changes(self, old: Timing, new: Timing, announced_version: int) -> None:
-        """Protect the leases of the old timing. ``announced_version`` is the one announced before the change."""
+        """Keep the leases of the old timing profile safe during a change of profile.
+
+        ``announced_version`` is the version that this node announced before the change.
+        """
         now_ms = self._context.now_ms
         if new.faster_than(old):
             # Leases and deadman timers of the slower timing are still running, so do not announce the faster one yet.

@@ -148,7 +148,7 @@ class NodeCore:
         self._check_deadmen()
         self._dispatch(event)
         if self._quorum.lease.try_settle(context.table, context.timing, now_ms, active=context.admission.active):
-            # Without the majority's leases the node may have no quorum left.
+            # The node has just stopped relying on the leases of the former majority, so it may have no quorum left.
             self._check_lease(now_ms)
         self._resources.update_monitors()
         if reason := self._health.evaluate():
@@ -470,7 +470,7 @@ class NodeCore:
             return "it neither owns the quorum disk nor reaches its owner"
         return f"it has {held} of {needed} votes needed"
 
-    # --- incarnations (rules R2 and R4) -----------------------------------------------------------------------------
+    # --- incarnations (rules R2 and R4 in docs/safety.md) -------------------------------------------------------------
 
     def _check_lease(self, at_ms: int) -> None:
         """Handle quorum loss: release all resources if the lease known so far had expired by ``at_ms``."""
@@ -533,7 +533,8 @@ class NodeCore:
                 return
             admission.cleaned()
             if self._health.own.withdrawn:
-                # Only now can its heartbeats state that it runs nothing, so restart the time until they are suppressed.
+                # Heartbeats can state that this node runs nothing only from now on, so restart the delay before they
+                # are suppressed.
                 self._health.own.mark_withdrawn(context.now_ms)
         elif not clean and admission.phase is NodePhase.ASKING:
             admission.unclean()

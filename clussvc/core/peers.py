@@ -104,7 +104,10 @@ class PeerNetwork:
             context.actions.append(SendQuorumChange(node=node, index=context.index, config=config))
 
     def send_member_lists(self) -> None:
-        """Send the members to nodes that the log does not reach. Its leader may have joined after they last read it."""
+        """Send the member list to nodes that receive no messages of the replicated log.
+
+        Such a node may not know the leader, which may have joined after the node last read the log.
+        """
         context, config = self._context, self._context.config
         if config is None or context.phase is not NodePhase.MEMBER:
             return

@@ -52,7 +52,7 @@ class QuorumState:
         self.witness_problem: str | None = None
         """Why this node cannot use the witness; empty if it can; None if that has not been checked."""
 
-    # --- the lease (rule R2) ----------------------------------------------------------------------------------------
+    # --- the quorum lease (rule R2 in docs/safety.md) -----------------------------------------------------------------
 
     def until_ms(self, now_ms: int | None = None) -> int:
         """Return until when this node has quorum without further heartbeats, as of ``now_ms`` (default: now)."""
@@ -77,7 +77,7 @@ class QuorumState:
         return 1 if self.disk is not None else votes_needed(len(self.voter_sets[-1]))
 
     def lease_from_ms(self, peer: NodeId) -> int:
-        """Return the expiry of the lease from one peer, of the kind that currently counts."""
+        """Return the expiry of the lease from one peer: its vote under a majority, or its grant under a quorum disk."""
         table = self._context.table
         return table.lease_until_ms(peer) if self.disk is None or self.lease.by_majority else table.granted_by_ms(peer)
 
@@ -104,8 +104,9 @@ class QuorumState:
     # --- changes of the configuration -------------------------------------------------------------------------------
 
     def switch(self, config: Config) -> None:
-        """Switch to quorum settings that use a different replicated log. The context must still have the old timing
-        and leader.
+        """Switch to quorum settings that use a different replicated log.
+
+        Call this before the timing and the leader in the context are updated, because it needs the old ones.
         """
         context = self._context
         self.settings = config.quorum

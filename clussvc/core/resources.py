@@ -40,7 +40,7 @@ from clussvc.resources.property_changes import PropertyChanges
 from clussvc.resources.replicas.sync_set_proposals import SyncSetProposals
 
 STATE_REPORT = "report"
-"""The purpose under which resource states are proposed."""
+"""The key (``purpose``) under which the proposal tracker follows reports of resource states."""
 
 
 class LocalResources:
@@ -118,7 +118,7 @@ class LocalResources:
                 self._context.actions += self.monitors.notify_network_healed()
 
     def deadman_expiry_reason(self) -> str:
-        """Return the reason to release if the core was too late to renew a monitor's deadman, else an empty string.
+        """Return why the node must stop its resources if a monitor's deadman timer has expired, else an empty string.
 
         That monitor has terminated everything. Its report may still be queued, so the core must not wait for it.
         """

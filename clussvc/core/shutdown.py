@@ -31,7 +31,9 @@ class StopSequence:
         return self._leave_by_ms if self._context.phase is NodePhase.STOPPING else None
 
     def request(self) -> str:
-        """Begin to stop. Return the reason if the node must release right away, otherwise an empty string."""
+        """Begin to stop. Return the reason if the node must terminate its resources right away, else an empty
+        string.
+        """
         admission = self._context.admission
         if admission.stop_wanted:
             return ""
@@ -92,7 +94,7 @@ class StopSequence:
             context.propose("farewell", down)
 
     def _vote_still_needed(self, config: Config) -> bool:
-        """Return whether the others have no majority without this node yet, but soon will through dynamic votes."""
+        """Return whether this stopping node must stay until dynamic votes give the others a majority without it."""
         me, leader = self._context.node, self._context.leader
         if not config.dynamic_votes or self._quorum.disk is not None:
             return False

@@ -1,16 +1,14 @@
-"""Service log: one structured line per event, written to standard error and to a size-limited file with log rotation.
+"""Service log: structured logging as text or JSON, to standard error and to a size-limited file with log rotation.
 
-All code logs with ``structlog.get_logger()``, and :func:`configure` sets the destination once per process. Messages
-that libraries send through the standard ``logging`` module go there too.
+Each event is one line. All code logs with ``structlog.get_logger()``, and :func:`configure` sets the destination once
+per process. Messages that libraries send through the standard ``logging`` module go there too.
 
-The logging thread formats a line and a separate thread writes it, so a slow disk never delays the core, on whose timing
+The calling thread formats a line and a separate thread writes it, so a slow disk never delays the core, on whose timing
 the leases depend. If the writer falls more than LINES_WAITING_MAX lines behind, further lines are dropped and their
 number is logged. A ``critical`` line waits briefly until it is written, since the process usually exits afterwards.
 
 When the file would exceed its size, it is renamed to ``NAME.1``, replacing the previous one. That gives two files of 8
 MiB, the size of the MSCS cluster log. Times are UTC.
-
-This structured logging has two log formats, text and JSON.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Watchdog: a hardware or kernel timer that resets the machine unless it is fed in time.
+"""Watchdog: a hardware timer, or the kernel's softdog, that resets the machine unless it is fed in time.
 
 This uses the Linux interface (``Documentation/watchdog/watchdog-api.rst``), a device file with a few ioctls. Opening it
 arms the watchdog. The effect of closing it depends on the driver:
@@ -10,8 +10,6 @@ arms the watchdog. The effect of closing it depends on the driver:
 
 A separate thread feeds the watchdog while the core shows that it is alive. If the service is frozen, hangs or has
 crashed, the machine is reset after the watchdog's timeout, whatever the monitors do.
-
-The device is a hardware watchdog timer, or the kernel's softdog.
 """
 
 from __future__ import annotations

@@ -2,12 +2,12 @@
 
 A proposal is written in the oldest format that can express it. *Every* new update or field, and every change in the
 meaning of a field, needs a new version: a node that skipped an unknown precondition would apply the entry differently
-from the others. Each functional level allows formats up to a given version (:mod:`clussvc.model.levels`).
+from the others. Each functional level allows formats up to a given version (:mod:`clussvc.model.levels`), so nodes need
+no version negotiation.
 
-Fields that were added to the configuration after release 0.1.0 are omitted from its encoding and digests while they
-have their default value. Older releases therefore compute the same digest and can open the stored data.
-
-The functional level takes the place of version negotiation between nodes.
+Fields that were added to the configuration after release 0.1.0 (*later fields*) are omitted from its encoding and
+digests while they have their default value. Older releases therefore compute the same digest and can open the stored
+data.
 """
 
 from __future__ import annotations
@@ -52,7 +52,10 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("ReportStandings", "term"): 14,
     ("SetHold", "left_ms"): 14,
 }
-"""The format version that introduced each later field of an update. Such a field is omitted while it is empty."""
+"""The format version that added each of these fields to an existing update. Such a field is omitted while it is empty.
+
+LATER_FIELDS is the counterpart for the classes of the configuration.
+"""
 
 _NEW_UPDATES: Final[Mapping[str, int]] = {
     "CreateFenceDevice": 3,

@@ -1,7 +1,7 @@
 """Queue of warnings, events and failed reloads from this node's resources that are not in the replicated log yet.
 
-They are proposed one at a time and in order, each under one request id until the log has answered. Below functional
-level 2 the update types for them are not available, so they become plain node events.
+They are proposed one at a time and in order. Each keeps its request id until it is accepted or refused. Below
+functional level 2 their update types are not available, so they become plain node events.
 """
 
 from __future__ import annotations
@@ -79,7 +79,8 @@ class NoticeQueue:
             return SetResourceWarning(resource=resource, node=node, key=notice.key, text=text)
         if isinstance(notice, EventReported):
             return ReportResourceEvent(resource=resource, node=node, text=text, error=notice.error)
-        # State properties must never be rolled back, because that would undo an operator's command to an NLB host.
+        # State properties must never be rolled back. That could undo, for example, an operator's command to an NLB
+        # host, which is stored in such a property.
         good = {name: value for name, value in notice.last_good.items() if not is_state(type_name, name)}
         if not good or len(repr((notice.rejected, good))) > VALUES_LENGTH_MAX:
             text = f"it could not reload {', '.join(notice.rejected)}: {text}"

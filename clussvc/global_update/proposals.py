@@ -1,20 +1,21 @@
 """Tracks this node's pending proposals: the service's own, and administrators' commands.
 
-The module is pure. Every proposal ends in a :data:`ProposalResult`, and the caller handles all results in one place:
+The module does no I/O. Every proposal ends in a :data:`ProposalResult`, and the caller handles all results in one
+place:
 
   ======================  ==============================================  ==================================
   outcome                 the service's own proposal                      an administrator's command
   ======================  ==============================================  ==================================
-  the log answers         :class:`Decided`                                the administrator gets the answer
+  accepted or refused     :class:`Decided`                                the administrator gets the answer
   certainly not applied   :class:`Dropped`, then a short pause            proposed again until it times out
   unknown                 :class:`Dropped`, then a short pause            "outcome unknown"
   cannot be encoded       :class:`Decided` (refused), then a short pause  refused
   timed out               :class:`Dropped`                                "outcome unknown"
   ======================  ==============================================  ==================================
 
-The service's own proposals are keyed by purpose, with at most one in progress for each. They are all safe to repeat,
-and are rebuilt from the current state. A command keeps its request id, so it takes effect once however often it is
-proposed.
+Each of the service's own proposals has a *purpose*: a key such as ``"interfaces"``, with at most one proposal in
+progress for each. They are all safe to repeat, and are rebuilt from the current state. A command keeps its request id,
+so it takes effect once however often it is proposed.
 """
 
 from __future__ import annotations
@@ -41,7 +42,10 @@ RETRY_PAUSE_MS = 100
 
 REFUSED_REPORT_PAUSE_MS = 1_000
 REPORTS = frozenset({"report", "interfaces", "gone"})
-"""Purposes that pause after a refusal, because the same report would immediately be refused again."""
+"""The purposes whose next proposal is delayed after a refusal, because it would immediately be refused again.
+
+They report resource states, interface states, and this node's withdrawal.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,7 +93,9 @@ class _Command:
     deadline_ms: int
     again_ms: int | None = None
     uncertain: bool = False
-    """The command may have been applied in a previous log that this node did not read to the end."""
+    """The command may have been applied before a quorum change, in a part of the old log that this node has
+    not read.
+    """
 
 
 class ProposalTracker:
@@ -153,8 +159,9 @@ class ProposalTracker:
         return [Decided(request=request, purpose=purpose, refusal=refusal)]
 
     def failed(self, request: RequestId, reason: str, *, certain: bool, node: str, now_ms: int) -> list[ProposalResult]:
-        """Handle a proposal that the log did not take. ``certain`` means it never will. ``node`` is this
-        node's name.
+        """Handle a proposal that was not committed, or whose outcome is unknown.
+
+        ``certain`` means that this attempt will never be applied. ``node`` is this node's name.
         """
         command = self._commands.get(request)
         if command is None:

@@ -22,7 +22,7 @@ from clussvc.model.security.secrets import (
 )
 
 Secret = tuple[str, str, str]
-"""A marked property: the kind of its object, the name of the object at the time, and its own name in folded case."""
+"""A property marked as secret: the kind of its object, the object's name at the time, and its own case-folded name."""
 
 
 def redacted(record: Record, redactor: Redactor, marked: frozenset[Secret]) -> Record:
@@ -35,7 +35,8 @@ def redacted(record: Record, redactor: Redactor, marked: frozenset[Secret]) -> R
         changes.append(hidden)
 
     def clean(text: str) -> str:
-        # An operator chooses the reason, so an event that quotes one is not compared with the known values.
+        # An operator chooses the reason, so an event that quotes one is redacted by pattern only. Masking by value
+        # would confirm a guessed secret.
         return _BY_PATTERN.by_pattern(text if record.author.why else redactor.by_value(text))
 
     author = replace(record.author, why=clean(record.author.why)) if record.author.why else record.author
@@ -43,7 +44,9 @@ def redacted(record: Record, redactor: Redactor, marked: frozenset[Secret]) -> R
 
 
 _BY_PATTERN = Redactor()
-"""Knows no marked names: a mark on one object must not hide the property of that name in the events of others."""
+"""A redactor without marked names: a property marked secret on one object must not be masked in the events of other
+objects.
+"""
 
 
 def _hidden(change: ValueChange, marked: frozenset[Secret]) -> ValueChange:

@@ -1,7 +1,7 @@
-"""The secrets among the private properties of an object.
+"""Finds and masks the secrets among the private properties of an object.
 
-A whole property is secret if its type declares that, its name says so, or the user has marked it. Any other property
-may have a secret inside it, such as the password in a URL.
+A whole property is secret if its type declares it secret, its name indicates a secret, or the user has marked it. Any
+other property may have a secret inside it, such as the password in a URL.
 """
 
 from __future__ import annotations
@@ -94,8 +94,9 @@ def _declared_in_quorum_path(config: Config) -> list[str]:
 
 
 def with_placeholder_secrets(config: Config, token: str) -> Config:
-    """Return the configuration with every secret replaced by ``token``, so that nothing derived from it can confirm a
-    guess.
+    """Return the configuration with every secret replaced by ``token``.
+
+    No output derived from the result can then confirm a guessed secret.
     """
 
     def private(holder: Holder) -> dict[str, PropertyValue]:

@@ -158,8 +158,7 @@ def own_view(
     """Build this node's report about its addresses.
 
     ``links`` is the kernel's view by address position, ``reachable`` lists whose heartbeats arrive at which position,
-    and
-    ``recently_reachable`` lists the peers whose heartbeats arrive anywhere. The report on a peer that is silent
+    and ``recently_reachable`` lists the peers whose heartbeats arrive anywhere. The report on a peer that is silent
     everywhere stays unchanged: it is about to be declared down, which is not a network problem. A peer that reports a
     local fault on a network is never listed as silent there.
     """

@@ -1,11 +1,12 @@
-"""Failure quorum: the voters whose missed heartbeats can declare a node down, and the earliest time for it (rule R3).
+"""Failure quorum: the voters whose silence reports can declare a node down, and the earliest time for it (rule R3).
 
-With a majority quorum these are the voters; see :mod:`clussvc.membership.heartbeat`. With a quorum disk the owner
-decides alone, because only an owner grants leases. That is safe because any lease of a node n comes from the current
-owner or an earlier one:
+A node is *silent at* a voter while that voter receives no heartbeats from it. With a majority quorum, the failure
+quorum is any majority of the voters; see :mod:`clussvc.membership.heartbeat`. With a quorum disk the owner decides
+alone, because only an owner grants leases. That is safe because any lease of a node n comes from the current owner or
+an earlier one:
 
-* A lease from the current owner ends one lease after n fell silent there, because the heartbeat that it acknowledges
-  arrived before.
+* A lease from the current owner ends at most one lease after n fell silent there, because the heartbeat that it
+  acknowledges arrived before the silence began.
 * A lease from an earlier owner ends one lease after the previous owner's disk lease expired (`over_ms`). Still earlier
   disk leases expired before that.
 * The previous owner itself ran on its disk lease alone, having discarded the leases granted to it.

@@ -308,7 +308,7 @@ class HeartbeatTable:
     ) -> int:
         """Return how long ``node`` has been silent at a majority of the voters simultaneously, or 0.
 
-        With ``blocking``, it takes only so many voters that the rest are no majority, which suffices to end the node's
+        With ``blocking``, just enough voters count that the rest are not a majority, which suffices to end the node's
         quorum. Only silence since the node's current incarnation was read from the log counts. If this process has
         never received the node's heartbeat, its silence starts ``newborn_grace_ms`` later, to give nodes time to appear
         when the whole cluster starts.

@@ -28,7 +28,9 @@ later.
 """
 
 FRESH_ROUNDS = 3
-"""The first round renews this node's lease and the second the peers' leases. By the third, both have arrived."""
+"""Number of probe rounds that fully refresh the leases. The first renews this node's lease and the second the peers'
+leases. By the third, both renewals have arrived.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

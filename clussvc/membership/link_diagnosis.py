@@ -24,12 +24,14 @@ from clussvc.model.settings import Timing
 from clussvc.model.states import HealthFault
 
 NO_HEARTBEAT_MS = 7_000
-"""Longer than TCP takes to notice that a peer has lost power."""
+"""How long a peer's heartbeats must be missing before that is reported. This is longer than TCP takes to notice that a
+peer has lost power.
+"""
 
 CHECK_INTERVAL_MS = 1_000
 SHOW_AFTER_MS = 2_000
 REPORT_AFTER_MS = 4_000
-"""Shorter problems are not worth an event."""
+"""How long a problem must last before it is reported as an event."""
 FORGET_AFTER_MS = 60_000
 """A problem that recurs within this time counts as the same one."""
 SUMMARY_MAX = 3

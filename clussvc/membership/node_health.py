@@ -52,10 +52,14 @@ from clussvc.model.states import HealthFault
 
 REPORT_AFTER_MS = 1_000
 WITHDRAW_AFTER_MS = 5_000
-"""A connection that loses its packets is dropped after 3 s, and a new one is made within 1 s."""
+"""Minimum duration of a fault before the node withdraws. This allows for a reconnect: a connection that loses its
+packets is dropped after 3 s, and a new one is made within 1 s.
+"""
 
 BEHIND_MS = 60_000
-"""Long enough to transfer a snapshot of the largest configuration over a slow link."""
+"""How long a node may apply nothing while the leader is ahead. This is long enough to transfer a snapshot of the
+largest configuration over a slow link.
+"""
 
 SILENCE_MARGIN_MS = 2_000
 """Extra time for which heartbeats are suppressed, so that the coordinator can notice the silence and decide."""
@@ -181,8 +185,9 @@ class NodeHealth:
             self._faulty_from_ms = now_ms if self._faulty_from_ms is None else self._faulty_from_ms
 
     def mark_withdrawn(self, now_ms: int) -> None:
-        """Record that the node is stopping its resources, has stopped them or has dropped its request, due to
-        a fault.
+        """Record that the node withdraws because of a fault.
+
+        It is stopping its resources, has stopped them, or has cancelled its admission request.
         """
         self._withdrawn_from_ms = now_ms
 

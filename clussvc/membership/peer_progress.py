@@ -43,10 +43,10 @@ class PeerProgress:
 
 
 def was_reverted_to_single_node(config: Config, *, caller: int, highest_known: int) -> bool:
-    """Return whether a connection from ``caller`` proves that this node was reverted to when it was the only node.
+    """Return whether a connection from ``caller`` proves that this node was reverted to a time when it was alone.
 
     No node can join a single-node cluster without that node, so this node should know the caller. However, every log
-    starts with one node. A node that knows of a later node (``highest_known``, including its own number) is merely
-    replaying that start.
+    starts with one node, so a node that is replaying the start of its log looks the same. Such a node is recognized by
+    knowing a later node: ``highest_known`` is the highest node number that it knows, including its own.
     """
     return len(config.nodes) == 1 and highest_known < config.next_node_id <= caller

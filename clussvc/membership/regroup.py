@@ -27,7 +27,7 @@ cluster starts, the machines come up one by one, and waiting avoids needless gro
 
 RESTART_GRACE_MS = 10_000
 """Time for a restarted service to clean up after the previous process. A node that takes longer self-fences. Its groups
-wait for it until a lease and the release budget after that.
+move once this time, a lease and the release budget have passed.
 """
 
 
@@ -81,8 +81,8 @@ def required_silence_ms(
 ) -> int:
     """Return how long the node has been silent at the failure quorum.
 
-    After a change from a majority to a quorum disk, an unsettled node may run on either kind of lease. It must then be
-    silent both at the owner and at so many former voters that the rest are no majority.
+    After a change from a majority to a quorum disk, an unsettled node (see ``Node.unsettled``) may run on either kind
+    of lease. It must then be silent both at the owner and at so many former voters that the rest are not a majority.
     """
     silence_ms = failure_quorum.silence_ms(table, member.id, now_ms, newborn_grace_ms=FORMATION_GRACE_MS)
     if member.unsettled and silence_ms:

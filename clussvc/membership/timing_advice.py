@@ -77,7 +77,8 @@ def ruled_out(timing: Timing, round_trips_ms: Mapping[str, int]) -> str:
 
 def _advice(timing: Timing, measured: TimingMeasured) -> ProfileAdvice:
     jitter_max_ms = delay_max_ms(timing) - measured.round_trip_ms
-    # A late core renews the monitors' deadlines late, and that renewal has a quarter of a lease in reserve.
+    # If the core is late, it renews the monitors' deadman timers late. The renewal has a margin of a quarter of a
+    # lease.
     core_max_ms = timing.lease_ms // 4
     problems = []
     if too_far := ruled_out(timing, measured.round_trips_ms):

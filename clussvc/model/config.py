@@ -165,7 +165,7 @@ class Node:
     example).
     """
     quorum_trouble: str = ""
-    """Why it cannot use the quorum disk or the witness, as it reported last; empty if it can."""
+    """Why the node cannot use the quorum disk or the witness, as it last reported; empty if it can."""
     secret_properties: tuple[str, ...] = ()
     """The private properties that the user has marked as secret."""
 
@@ -315,7 +315,9 @@ class Resource:
     """None lets the owner choose the backoff; see :mod:`clussvc.resources.restart_policy`."""
     pending_timeout_ms: int = 180_000
     alternatives: tuple[tuple[ResourceId, ...], ...] = ()
-    """Provider sets of which one must be online. A provider that is in no set is always required."""
+    """Alternative sets of dependencies, of which one must be fully online. A dependency that is in no set is always
+    required.
+    """
     depends_on: tuple[ResourceId, ...] = ()
     possible_owners: tuple[NodeId, ...] | None = None
     """None means every node."""
@@ -330,8 +332,8 @@ class Resource:
     maintenance: bool = False
     """Maintenance mode of this resource: failures are ignored while it is online."""
     in_step: tuple[NodeId, ...] = ()
-    """For a primary resource, the synchronous set: the nodes whose replicas have every commit. Only they may own it. If
-    empty, any node may.
+    """For a primary resource, the synchronous set: the nodes whose replicas have every commit. Only these nodes may own
+    the resource. If the set is empty, any node may.
     """
     term: int = 0
     """Incremented whenever a replica is promoted."""
@@ -340,7 +342,9 @@ class Resource:
     history: WalHistory | None = None
     """The recorded WAL position and timelines of the database for which this is the primary resource."""
     unproven: int = 0
-    """The number of the change that created or reconfigured it, until it has run with those values; then 0."""
+    """The number (``Config.changes``) of the change that created or reconfigured the resource. It is reset to 0 once
+    the resource has run with those values.
+    """
     reload_failure: ReloadFailure | None = None
     """Kept until an administrator next sets private properties."""
     warnings: Mapping[str, str] = field(default_factory=dict)
@@ -376,8 +380,8 @@ class Checkpoint:
     secret: bool = False
     """The content is encrypted wherever the configuration is stored."""
     node: NodeId | None = None
-    """The node that saved it last, or None. It is never restored on that node, whose local version can only
-    be newer.
+    """The node that last saved the checkpoint, or None. The checkpoint is never restored on that node, whose local
+    files can only be newer.
     """
     version: int = 0
     """Incremented on every save."""
@@ -472,8 +476,8 @@ class Config:
     networks: Mapping[NetworkId, Network] = field(default_factory=dict)
     """The networks that differ from the defaults. :attr:`all_networks` includes the others."""
     fencing_required: bool = False
-    """An unreachable node that has fence devices counts as down only after it was fenced or an administrator confirmed
-    it.
+    """If true, an unreachable node that has fence devices counts as down only after it was fenced or an administrator
+    confirmed that it is down.
     """
     quarantine_threshold: int = 0
     """A node is quarantined after this many failures within the period; 0 disables quarantine."""
@@ -493,8 +497,8 @@ class Config:
     its end is committed to the replicated log.
     """
     holds_left: Mapping[str, int] = field(default_factory=dict)
-    """The milliseconds that each maintenance period had left when this was written. If present, it determines
-    the end.
+    """The milliseconds that each maintenance period had left when this value was written. Where present, this value
+    determines the end of the period, instead of the wall-clock time in ``holds``.
     """
     key_exchanges: int = 0
     """The number of key rotations started. After the first one, only recorded certificates are valid."""
@@ -614,7 +618,7 @@ class Config:
 
     @property
     def quorum_device_description(self) -> str:
-        """ "the quorum disk" or "the witness" for use in messages; empty if the cluster has neither."""
+        """The phrase "the quorum disk" or "the witness", for messages; empty if the cluster has neither."""
         if self.quorum.on_disk:
             return "the quorum disk"
         return "the witness" if self.witness.configured else ""

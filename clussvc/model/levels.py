@@ -1,8 +1,9 @@
 """Functional levels: which Raft log formats the nodes of a cluster may write.
 
-During a rolling upgrade, nodes of two releases apply the same Raft log and must reach the same configuration. A node
-therefore writes only what the cluster's level allows. A new cluster starts at the newest level of the release that
-creates it. ``cluster /upgrade`` raises the level once every node supports the new one, and cannot be undone.
+The level is a feature gate that keeps a mixed-version cluster backward compatible despite the version skew. During a
+rolling upgrade, nodes of two releases apply the same Raft log and must reach the same configuration. A node therefore
+writes only what the cluster's level allows. A new cluster starts at the newest level of the release that creates it.
+``cluster /upgrade`` raises the level once every node supports the new one, and cannot be undone.
 
 | level | first release | Raft log entries |
 |---|---|---|
@@ -12,9 +13,6 @@ creates it. ``cluster /upgrade`` raises the level once every node supports the n
 
 A released level is frozen: a new update, field, property or rule of ``apply`` needs the next level. Each node reports
 the newest level it supports in its heartbeats. docs/releases.md lists the features of each level.
-
-The level thus acts as a feature gate that keeps a mixed-version cluster working, and provides backward compatibility
-despite the version skew.
 """
 
 from __future__ import annotations

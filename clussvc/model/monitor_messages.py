@@ -45,7 +45,9 @@ class ProviderSpec:
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
     """The declared, non-secret private properties with defaults filled in, as the node interprets them."""
     stands_for: str = ""
-    """Another type that this provider satisfies when a resource asks for that type; empty if none."""
+    """The name of a type that this provider can substitute for, such as IP Address for an IPv6 Address; empty
+    if none.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -401,7 +403,10 @@ class EventReported:
 @tagged("ReloadFailed")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReloadFailed:
-    """A running resource rejected changed properties and runs on with the previous values. None: not set."""
+    """A running resource rejected changed properties and keeps running with the previous values.
+
+    In ``rejected`` and ``last_good``, None means that the property is not set.
+    """
 
     resource: ResourceId
     text: str

@@ -61,8 +61,8 @@ class Quorum:
     former_silence_ms: int = 0
     """The time after which an unreachable node that still uses the previous timing has stopped its resources.
 
-    Set only if that timing was slower and no faster one has been set since; otherwise 0. Every up node had confirmed
-    that it used the previous timing.
+    It is set only if the previous timing was slower, and no faster one has been set since; otherwise it is 0. When the
+    quorum changed, every node that was up had confirmed that it used the previous timing.
     """
 
     @property

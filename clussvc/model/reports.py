@@ -60,8 +60,8 @@ def resource_not_found(name: str) -> Report:
 
 
 def type_not_found(name: str, known: Iterable[str], *, installed: bool = False) -> Report:
-    """The cluster has no resource type of that name. ``installed`` means that the queried node has a package
-    with it.
+    """The cluster has no resource type of that name. ``installed`` means that the type is installed on the queried node
+    but not registered.
     """
     message = f"There is no resource type {name!r}; the types are: {_listed(known)}."
     if installed:
@@ -110,8 +110,8 @@ def type_missing(group: str, node: str, resource: str, type_name: str) -> Report
 
 
 def claimed_twice(resource: str, kind: str, item: str, other: str, *, shared: bool = False) -> Report:
-    """An address, disk, name or port is already in use. ``shared`` means that one user has it on several
-    nodes at once.
+    """An address, disk, name or port is already in use. ``shared`` means that one of the two resources uses the item on
+    several nodes at once.
     """
     reason = f" What several nodes have at once can be no other's {kind}." if shared else ""
     return Report(

@@ -188,7 +188,9 @@ QUARANTINE_THRESHOLD_MAX = 100
 PROPERTY_BYTES_MAX = 65_536
 CHECKPOINTS_MAX = 500
 CHECKPOINT_BYTES_MAX = 262_144
-"""The compressed size of one checkpoint. Below functional level 2 its base64 text counts, which is a third longer."""
+"""The maximum compressed size of one checkpoint. Below functional level 2 the limit applies to its base64 text, which
+is a third longer.
+"""
 RESOURCE_CHECKPOINT_BYTES_MAX = 524_288
 """The total for all checkpoints of one resource, which its monitor receives in one message."""
 CHECKPOINT_BYTES_SUM_MAX = 4_194_304

@@ -21,7 +21,7 @@ CHUNKS_MAX = 257
 @tagged("Notice")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GenerationNotice:
-    """The generation of the log that the sender uses."""
+    """A message that names the generation of the log that the sender uses."""
 
     generation: int
 

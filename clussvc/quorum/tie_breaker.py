@@ -1,5 +1,9 @@
 """Tie-breaker management: the coordinator's steps that keep a witness or a dropped vote in force.
 
+A tiebreaker lets exactly one half of the voters continue after an even split. With dynamic votes (dynamic quorum), the
+cluster can shrink to the last man standing. :mod:`clussvc.quorum.virtual_voter` explains dropped votes and virtual
+voters. The witness is *open* while it may break a tie for the current voters, and *closed* otherwise.
+
 Two sets change independently, one step at a time and each by its own rules: the voters in the configuration, whose
 leases and silences count, and the members of the Raft log, whose journals count. This module chooses the next step for
 both, so that they converge on the same voters, with a tie-breaker if their number is even
@@ -14,9 +18,6 @@ both, so that they converge on the same voters, with a tie-breaker if their numb
 
 If the witness is closed and the log still has the virtual voter of an earlier version, the node whose vote was dropped
 leaves the log first, then the virtual voter. After that, nodes join and leave according to their heartbeats.
-
-The tiebreaker lets exactly one half continue after an even split. With dynamic votes (dynamic quorum), the cluster can
-shrink to the last man standing.
 """
 
 from __future__ import annotations
@@ -131,10 +132,10 @@ def _is_reachable(
 
 
 def _is_awaited(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId, now_ms: int) -> bool:
-    """Return whether the node is reachable, allowing for the timing profile that it may still be using.
+    """Return whether the node is reachable, allowing for a slower timing profile that it may still be using.
 
-    A node outside the log has not learned of a faster profile and would seem lost between two heartbeats. The steps
-    that prepare for it would then be done and undone repeatedly.
+    A node outside the log has not learned of a faster profile, and would seem unreachable between two of its
+    heartbeats. The steps that prepare for adding the node would then be done and undone repeatedly.
     """
     last = table.last(node)
     if last is not None and last.phase is NodePhase.ASKING and last.voters_version < config.timing_version:
@@ -200,7 +201,10 @@ def _while_closed(state: _Situation, decision: WitnessDecision | None) -> VoteSt
 
 
 def _remove_virtual_voter(state: _Situation, decision: WitnessDecision | None) -> VoteStep:
-    """Remove an obsolete virtual voter, but first the node whose vote it dropped, or the rest may be no majority."""
+    """Remove an obsolete virtual voter.
+
+    The node whose vote it dropped is removed first. Otherwise the remaining nodes might not be a majority.
+    """
     assert state.virtual_voter is not None
     dropped = dropped_by(state.virtual_voter)
     if dropped is None and decision is not None and decision.version == version_of(state.virtual_voter):

@@ -37,8 +37,8 @@ FOLLOWER_HEARTBEATS = 3.0
 """Intervals of silence after which the half without the leader queries the witness."""
 
 LEASE_SHARE = 0.2
-"""Fraction of a lease. With only this much left, the voter that gave the lease counts as being in the other partition
-even if its heartbeats arrive, and either half queries the witness.
+"""Fraction of a lease. When only this much of a lease is left, the voter that gave it counts as being in the other
+partition even if its heartbeats arrive, and either half queries the witness.
 """
 
 

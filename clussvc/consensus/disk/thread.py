@@ -65,8 +65,9 @@ _KINDS = {
 
 
 def reservation_key(cluster_id: str, node: int, boot: int) -> int:
-    """Return the reservation key of this boot of a node. It is unique, except that two clusters collide 1 in 16 million
-    times.
+    """Return the reservation key of this boot of a node.
+
+    The key is unique within a cluster. Two clusters share keys with a probability of 1 in 16 million.
     """
     return int(cluster_id[:6], 16) << 40 | (node & 0xFF) << 32 | boot & 0xFFFFFFFF
 

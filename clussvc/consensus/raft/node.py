@@ -150,7 +150,7 @@ class RaftNode:
             node_id, settings, self._failure, boot=rng.getrandbits(62), now_s=now_s, applied=lambda: self._applied
         )
         self._fallback_from_s = float("inf")
-        """When the leader's step-down timeout switches to the changed times."""
+        """When the library's step-down timeout for a leader switches to the new timing; see :meth:`set_timing`."""
         self._inbox = FrameQueue(frames_max=settings.inbox_frames_max, bytes_max=settings.inbox_bytes_max)
         snapshot = self._open_journal(
             directory, members, first_boot=first_boot, joining=joining, initialized=initialized
@@ -320,9 +320,9 @@ class RaftNode:
         self._expire()
         self._proposals.route()
         self._compact_if_due()
-        # Membership entries take effect when they are appended. Applying them again in this tick would restore a change
-        # that a later entry has undone, so only a change requested right now may take effect. A leader that requests
-        # one has no unapplied membership entries.
+        # Membership entries take effect when they are appended. If the library applied them again in this tick, it
+        # could restore a change that a later entry has undone. So only a change that was just requested may take
+        # effect. A leader that requests one has no unapplied membership entries.
         self._replaying = not (self._members.submitted and self._guard.is_leader)
         # Entries that this node reports as applied must be on its disk, because the other nodes check that
         # (docs/decisions/nodes-put-back.md).
@@ -402,8 +402,8 @@ class RaftNode:
         self._settings = self._proposals.settings = fresh
         self._guard.set_settings(fresh)
         self._set_library_times(fresh)
-        # The leader has had no replies since its last heartbeat, and a shorter timeout would make it step down for
-        # that.
+        # The leader has had no replies since its last heartbeat, so a shorter timeout could make it step down at once.
+        # Keep the longer timeout for now.
         self._library_settings.leaderFallbackTimeout = max(former.election_timeout_s_max, fresh.election_timeout_s_max)
         self._fallback_from_s = self._now_s() + former.election_timeout_s_max
 
@@ -413,8 +413,9 @@ class RaftNode:
             setattr(self._library_settings, name, value)
 
     def forget_leader(self, node_id: int) -> None:
-        """Handle the certain exit of a node's process. If it was the leader, the election need not wait for a
-        timeout.
+        """Handle the news that a node's process has definitely exited.
+
+        If that node was the leader, the election need not wait for a timeout.
         """
         if self._failure.error is None and not self._closed:
             with node_context(self._context):
@@ -558,8 +559,9 @@ class RaftNode:
             self._raft.forceLogCompaction()
 
     def _write_snapshot(self, path: str, data: tuple[Entry, Entry, Iterable[RaftPeer]]) -> None:
-        """Write a snapshot for the library, which then renames the file. Errors are recorded because it
-        swallows them.
+        """Write a snapshot for the library, which then renames the file.
+
+        Errors are recorded here, because the library swallows exceptions.
         """
         last, previous, _ = data
         try:
@@ -578,13 +580,15 @@ class RaftNode:
         # The library trims the journal up to these entries in its next tick. Until then, older changes are replayed on
         # top of the newer members. That is harmless, because the last change for each node wins.
         self._members.base = frozenset(snapshot.members)
-        # The entry that added this node may be trimmed before it has been checked for.
+        # Compaction may trim the entry that added this joining node before the guard has seen it, so pass the members
+        # on now.
         self._guard.log_replaced(self._members.base)
         self._snapshots_written += 1
 
     def _load_snapshot(self, path: str) -> tuple[Entry, Entry, list[RaftPeer]]:
-        """Load a snapshot for the library, at start or after receiving one. Errors are recorded because it swallows
-        them.
+        """Load a snapshot for the library, at start or after receiving one.
+
+        Errors are recorded here, because the library swallows exceptions.
         """
         try:
             self._storage.sync_file(Path(path))

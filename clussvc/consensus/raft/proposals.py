@@ -246,9 +246,7 @@ class PendingProposals:
             heapq.heapify(self._deadlines)
 
     def state_replaced(self) -> None:
-        """Handle the installation of the leader's snapshot. It is unknown whether it contains the commands proposed
-        here.
-        """
+        """Handle the installation of the leader's snapshot, which may or may not contain the commands proposed here."""
         self.send_again(self._node_id)
         self._forwarded.clear()
 

@@ -1,8 +1,8 @@
 """Handlers for administrators' certificates (issue, revocation), key rotation and audit events.
 
 A certificate is identified by its key, which is kept on renewal. Certificates issued by earlier releases or without
-quorum were never recorded, so a whole name can be revoked as well. After that, only certificates recorded later are
-valid for the name.
+quorum were never recorded, so all certificates of a name can also be revoked at once. After that, only certificates
+recorded later are valid for the name.
 """
 
 from __future__ import annotations

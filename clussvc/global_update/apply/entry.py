@@ -96,7 +96,7 @@ def _apply_all(config: Config, proposal: Proposal) -> tuple[Config, Report | Non
     before = config
     for each in updates:
         if len(updates) > 1 and isinstance(each, SetQuorum) and each.quorum is not None:
-            # The updates after it would have been decided by the old quorum.
+            # Refuse a quorum change inside a batch: the old quorum would have decided the updates that follow it.
             result: Result = quorum_in_batch()
         else:
             result = _apply_one(config, each, proposal)

@@ -239,8 +239,9 @@ def _group_without(group: Group, node: NodeId) -> Group:
 
 
 def _resource_without(resource: Resource, node: NodeId) -> Resource:
-    """Remove the node from the possible owners. A list that becomes empty stays so, since the other nodes were
-    excluded.
+    """Remove the node from the possible owners.
+
+    A list that becomes empty stays empty, because the other nodes were excluded on purpose.
     """
     possible = resource.possible_owners
     if possible is None or node not in possible:

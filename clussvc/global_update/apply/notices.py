@@ -1,4 +1,4 @@
-"""Handlers for notices from running resources: warnings, events, failed reloads and proven values."""
+"""Handlers for notices from running resources: warnings, events, failed reloads, and stable runs with new values."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from clussvc.resources.known_types import find_type
 
 
 def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
-    """Raise, reword or clear a warning. From a former owner it is only an event."""
+    """Raise, reword or clear a warning. A warning from a node that no longer owns the group only adds an event."""
     resource = find_resource(config, update.resource)
     if isinstance(resource, Report):
         return resource
@@ -70,12 +70,12 @@ def without_reload_failures(config: Config, resource: Resource) -> Config:
 
 
 def as_unproven(config: Config, resources: Iterable[Resource]) -> list[Resource]:
-    """Mark these resources as not having run with their current values. Below level 2 there is no such mark."""
+    """Mark these resources as not having run with their current values (``unproven``), from functional level 2 on."""
     return [replace(each, unproven=config.changes + 1) if config.level >= 2 else each for each in resources]
 
 
 def resources_stable(config: Config, update: ResourcesStable) -> Result:
-    """Remove the mark from the resources that were not changed again in the meantime."""
+    """Clear ``unproven`` on the reported resources, except those that were changed again in the meantime."""
     known = (config.resources[each] for each in update.changes if each in config.resources)
     stable = [replace(each, unproven=0) for each in known if 0 != each.unproven == update.changes[each.id]]
     return Accepted(config=with_resources(config, stable))

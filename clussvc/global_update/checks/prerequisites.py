@@ -31,8 +31,9 @@ def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report
 
 
 def _primary_problems(config: Config, primary: Resource, name: str) -> tuple[str, ...]:
-    """Check that exactly one primary resource manages the replicas, in a group with one owner. That ensures a single
-    primary.
+    """Check that exactly one primary resource manages the replicas, and that its group is not parallel.
+
+    That ensures a single primary.
     """
     replicated = config.resource_named(name)
     if replicated is None or not config.groups[replicated.group].parallel:

@@ -1,4 +1,4 @@
-"""Updates for notices from running resources: warnings, events, failed reloads and proven values."""
+"""Updates for notices from running resources: warnings, events, failed reloads, and stable runs with new values."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class ReportResourceEvent:
 @tagged("ReportReloadFailure")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportReloadFailure:
-    """A running resource has rejected these values and keeps the last good ones. None: not set."""
+    """A running resource has rejected these values and keeps the last good ones. A value of None means not set."""
 
     resource: ResourceId
     node: NodeId
@@ -47,6 +47,6 @@ class ReportReloadFailure:
 @tagged("ResourcesProven")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourcesStable:
-    """These resources have run with the values of these changes; see ``Resource.unproven``."""
+    """These resources have run with the values of the given change numbers; see ``Resource.unproven``."""
 
     changes: Mapping[ResourceId, int]

@@ -25,7 +25,7 @@ class SetQuorum:
     voters_version: int = 0
     """With ``quorum``, the version of the voters that every up node has confirmed."""
     anew: bool = False
-    """With ``quorum``, allows the current quorum model, to start a new log after a node has lost its Raft log."""
+    """With ``quorum``, start a new log without changing the quorum model. Used after a node has lost its Raft log."""
 
 
 @tagged("ReportQuorumAccess")

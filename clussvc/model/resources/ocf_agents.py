@@ -29,8 +29,8 @@ _PACEMAKER_ONLY: Final[Mapping[str, str]] = {
 """Agents that do not work without Pacemaker, with the reason."""
 
 RUN_UNPROMOTED: Final = frozenset({"SAPInstance", "db2", "mysql", "pgsql"})
-"""Promotable agents that are only started here, because their replicas would query the node attributes of
-their peers.
+"""Promotable agents that this cluster starts but never promotes, because their replicas would query the node attributes
+of their peers.
 """
 
 

@@ -20,11 +20,13 @@ class Evidence(Enum):
     CERTAIN = "certain"
     """The service is active on this node."""
     REPORTED = "reported"
-    """A check reports the service as active, but might do so on any node. It counts only if as many nodes report the
-    opposite.
+    """A check reports the service as active, but might do so on any node. This counts only if at least as many other
+    nodes report it as inactive.
     """
     CLAIMED = "claimed"
-    """The kernel reports a device as busy, but its user is not visible. Nodes that share a kernel all report that."""
+    """The kernel reports a device as busy, but the process that uses it is not visible. All nodes that share a kernel
+    get this result.
+    """
     SIMILAR = "similar"
     """Something of the same kind is active, which may be unrelated. It causes a warning only."""
     UNKNOWN = "unknown"
@@ -35,7 +37,7 @@ class Evidence(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceProbe:
-    """The question about one resource. It carries all values, because the resource may not have been created yet."""
+    """A request to probe one resource. It carries all values, because the resource may not have been created yet."""
 
     resource: ResourceId
     name: str

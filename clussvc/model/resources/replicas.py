@@ -52,12 +52,16 @@ class WalHistory:
     """The recorded WAL position and timelines of a replicated database. It needs functional level 2."""
 
     position: WalPosition | None = None
-    """Every in-sync node has reached it, and a node is promoted only if its data contain it."""
+    """The position that every in-sync node has reached. A replica is promoted only if its WAL contains this
+    position.
+    """
     allotted: int = 0
     """The highest timeline that was reserved for a promotion."""
     started: int = 0
     """The highest timeline on which a primary reported a position."""
     awaited: tuple[str, ...] = ()
-    """After a forced start: the nodes, by name, that must report the end of their WAL before the next promotion."""
+    """After a start with force quorum: the names of the nodes that must report the end of their WAL before the next
+    promotion.
+    """
     forced_start: int = 0
-    """Identifies the last forced start, unless an administrator has chosen the primary since; then 0."""
+    """Identifies the last start with force quorum. It is reset to 0 when an administrator chooses the primary."""

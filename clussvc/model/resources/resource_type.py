@@ -85,8 +85,8 @@ class TypeDeclaration:
     """
     claims: tuple[ExclusiveClaim, ...] = ()
     leads: str = ""
-    """For a primary resource, the property that names the replicated resource in a parallel group. The replica on the
-    same node is passed to it like a dependency.
+    """For a primary resource, the name of the property that identifies the replicated resource in a parallel group. The
+    primary resource receives the replica on its own node as if it were a dependency.
     """
     travels: bool = False
     """The type supports live migration. The next owner is prepared through the entry point ``expect``."""

@@ -20,20 +20,24 @@ STATE: Final[Mapping[str, tuple[str, ...]]] = {
     "Scheduled Task": ("LastRun",),
     "Virtual Machine": ("Migration",),
 }
-"""Never exported, applied, pruned or restored."""
+"""Runtime state, by resource type. These properties are never exported, applied, pruned or restored."""
 
 LEARNED: Final[Mapping[str, tuple[str, ...]]] = {
     "Physical Disk": ("Signature",),
     "Virtual Machine": ("Machine",),
 }
-"""Filled in at the first start unless an administrator gave a value. A file may set them, but never removes them."""
+"""Properties that are filled in at the first start unless an administrator gave a value. A configuration file may set
+them, but never removes them.
+"""
 
 ONE_SHOT: Final[Mapping[str, tuple[str, ...]]] = {
     "Generic Script": ("Initialize",),
     "PostgreSQL": ("Initialize",),
     "PostgreSQL Leader": ("Initialize",),
 }
-"""Permissions that the resource withdraws after using them. A file does not change them once they are 0."""
+"""One-time permissions, which the resource sets to 0 after using them. A configuration file does not change them once
+they are 0.
+"""
 
 NOT_RECOVERED: Final[Mapping[str, tuple[str, ...]]] = {"Scheduled Task": ("LastRun",)}
 """State that is dropped when a cluster is recovered from a backup. An old LastRun would run a task a second time."""

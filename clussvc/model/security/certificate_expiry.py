@@ -11,12 +11,14 @@ def is_past(moment_ms: int, clocks_ms: Sequence[int]) -> bool:
 
 
 def has_expired(end_ms: int, clocks_ms: Sequence[int], nodes: int) -> bool:
-    """Whether a certificate is refused. One clock decides alone only in a cluster of one node."""
+    """Return whether a certificate counts as expired. At least two clocks must be known, except in a single-node
+    cluster.
+    """
     return is_past(end_ms, clocks_ms) and len(clocks_ms) >= min(2, nodes)
 
 
 def issue_time_ms(clocks_ms: Sequence[int]) -> int:
-    """Return the median of the clocks. Of two, it is the later one, because a certificate that expires late locks no
-    one out.
+    """Return the median of the clocks. With two clocks, return the later one, because a certificate that expires late
+    locks no one out.
     """
     return sorted(clocks_ms)[len(clocks_ms) // 2]

@@ -1,10 +1,9 @@
-"""Redaction: removes secrets from messages, log lines and program output.
+"""Redaction (secret masking): removes secrets from messages, log lines and program output.
 
-A secret is found in two ways. *By pattern* means by its position in a URL, a command line or one of our own sentences.
+A secret is found in two ways. *By pattern* means by its position in a URL, a command line or one of our own messages.
 *By value* means by comparison with the secrets that the cluster knows. Text that a caller with a lower role can choose
-must only be redacted by pattern: a mask in place of a guess would confirm the guess.
-
-Redaction is also called secret masking.
+must only be redacted by pattern. Otherwise the caller could submit a guessed secret and see from the mask that the
+guess is right.
 """
 
 from __future__ import annotations

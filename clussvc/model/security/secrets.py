@@ -36,8 +36,9 @@ _PATH: Final = re.compile(r"/[a-z]+(?:/[\w.@+-]*)+")
 _NO_SECRET: Final = re.compile(r"yes|no|true|false|on|off|none|\$\{\w+\}|\$[A-Z_]+", re.IGNORECASE)
 
 _HINTS: Final = b"pass pw secret token key credential community masterauth psk kg pin webhook".split()
-"""Every secret name contains one of these. Values may be long and are examined by the thread that keeps the lease, so
-the patterns below only run near such a word."""
+"""Substrings of which every secret name contains one. Values may be long and are examined by the thread that renews the
+lease, so the patterns below run only near such a substring.
+"""
 _NAME_END: Final = re.compile(rb"""[\w.-]{0,20}[= \t"':]""")
 _NEAR: Final = 120
 _CACHED_FROM: Final = 500
@@ -55,13 +56,15 @@ _NAMED: Final = tuple(
         (r"\b(?P<name>[Xx]-[\w-]{1,60}): ?", r"""[^\s"']+"""),
     )
 )
-"""A name and the value after it, which is secret if the name says so: a whole line of an environment (only in property
-values), ``NAME=VALUE``, an entry of an ODBC string, ``--NAME VALUE``, JSON, and an HTTP header."""
+"""Patterns for a name and the value after it. The value is secret if the name indicates a secret. In order: a whole
+line of an environment (only in property values), ``NAME=VALUE``, an entry of an ODBC string, ``--NAME VALUE``, JSON,
+and an HTTP header.
+"""
 _POSITIONAL: Final = tuple(
     (hints.encode().split(), re.compile(pattern))
     for hints, pattern in (
         ("://", r"://(?P<name>[^\s/:@\[]{0,99}):(?P<secret>[^\s/]{1,999}|(?!\d+[/?,])[^\s@]{1,200})@"),
-        # Cut off before the @.
+        # A URL that was truncated before the @.
         ("://", r"://(?P<name>[^\s/:@\[]{0,99}):(?!\d+\b)(?P<secret>[^\s@]{1,99}?)['\"]?\.\.\."),
         # A password with both @ and /, whose middle would pass for a host name.
         ("://", r"://(?P<name>[^\s/:@\[]{0,99}):(?P<secret>[^\s/@]{1,99}@[^\s/@.:]{0,99}/[^\s@:?]{0,99})@"),
@@ -118,8 +121,10 @@ def _words(name: str) -> str:
 
 
 def spans_in(text: str, *, is_value: bool = False) -> tuple[Span, ...]:
-    """The secrets inside a text, in order and without overlap. ``is_value``: the text is a property value, in which a
-    line ``NAME=VALUE`` is one entry, and not a message."""
+    """Return the positions of the secrets inside a text, in order and without overlap.
+
+    ``is_value`` means that the text is a property value and not a message, so a line ``NAME=VALUE`` is one entry.
+    """
     return (_cached_spans if len(text) >= _CACHED_FROM else _merged_spans)(text, is_value)
 
 
@@ -156,7 +161,7 @@ def _spans(text: str, *, is_value: bool) -> Iterator[Span]:
 
 
 def _windows(lower: bytes) -> list[tuple[int, int]]:
-    """The parts of a text in which a secret name can stand, in order and without overlap."""
+    """Return the ranges of a text that may contain a secret name, in order and without overlap."""
     found = []
     for hint in _HINTS:
         at = lower.find(hint)
@@ -206,9 +211,9 @@ def masked_value(value: PropertyValue, mask: str = MASK) -> PropertyValue:
 
 
 def with_secrets_kept(given: PropertyValue, present: PropertyValue | None, *, whole: bool) -> PropertyValue | None:
-    """The value that is meant by one that was copied from a listing: each mask stands for the present secret.
+    """Replace the masks in a value that was copied from a listing with the secrets of the ``present`` value.
 
-    ``whole``: the entire property is a secret. Returns None if it is not clear which secret a mask stands for.
+    ``whole`` means that the entire property is a secret. Return None if it is not clear which secret a mask stands for.
     """
     if whole and given in (MASK, (MASK,)):
         return present

@@ -35,7 +35,7 @@ EVENT_NAMES: Final = {
 """The usual events by their first word, for finding typing errors. An event that is missing here still works."""
 
 WILDCARDS_MAX: Final = 4
-"""A pattern with more is not tried, since that could take long."""
+"""A pattern with more wildcards than this is accepted unchecked, because matching it could take long."""
 
 _EVENTS: Final = tuple(f"{first}.{rest}" for first, names in EVENT_NAMES.items() for rest in names.split())
 _SEVERITIES: Final = tuple(each.value for each in Severity)
@@ -50,7 +50,10 @@ def event_patterns(text: str) -> list[str]:
 
 
 def check_event_patterns(text: str) -> list[str]:
-    """Refuse words that cannot match any event. Returns those that match no usual event, but might match a rare one."""
+    """Raise ValueError for a pattern that cannot match any event.
+
+    Return the patterns that match no usual event but might match a rare one.
+    """
     doubtful = []
     for pattern in event_patterns(text):
         if re.fullmatch(r"[0-9*?\[\]!-]+", pattern) or _matches_some(pattern):

@@ -1,8 +1,9 @@
 """Unicode handling for text that users type, paste and save: encodings, normalisation and sanitising.
 
-Names that look alike become equal, and no input can forge a line of output. Use this only at the product's boundaries
-(commands, remote administration, files). Unicode tables differ between Python versions, so the deterministic
-:func:`~clussvc.global_update.apply.entry.apply` must not depend on them.
+Names that differ only in Unicode composition, kind of space or invisible characters become equal, and no input can
+forge a line of output. Use this only at the product's boundaries (commands, remote administration, files). Unicode
+tables differ between Python versions, so the deterministic :func:`~clussvc.global_update.apply.entry.apply` must not
+depend on them.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ DASHES = "‐‑‒–—―−"
 """Characters that word processors substitute for a hyphen."""
 
 _INVISIBLE = frozenset("\u200b\u2060\ufeff\u00ad")
-"""Zero-width characters that no word needs."""
+"""Invisible characters that are removed from names. Joiners are not among them, because some scripts need them."""
 _DIRECTIONS = frozenset("\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
 """Bidirectional control characters."""
 

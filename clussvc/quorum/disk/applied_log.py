@@ -30,7 +30,9 @@ class AppliedLog:
         """The most recently applied entries. The newest has the index ``index``."""
         self._retained_bytes = 0
         self._marks: deque[str] = deque([state.mark])
-        """The mark of the state before the oldest kept entry, and after each of them."""
+        """The history marks (hashes that identify the applied entries): before the oldest kept entry, and after each
+        kept entry.
+        """
 
     def apply(self, index: int, command: bytes) -> None:
         """Apply the next entry."""
@@ -55,11 +57,11 @@ class AppliedLog:
         self._marks = deque([self.state.mark])
 
     def mark_at(self, index: int) -> str:
-        """Return the mark of the state after entry ``index``, which must be at least ``first_retained - 1``."""
+        """Return the history mark after entry ``index``, which must be at least ``first_retained - 1``."""
         return self._marks[index - self.index - 1]
 
     def check_mark(self, index: int, mark: str) -> None:
-        """Raise Diverged if the owner's mark at that index differs from this node's."""
+        """Raise Diverged if ``mark``, the owner's history mark after entry ``index``, differs from this node's."""
         if self.first_retained - 1 <= index <= self.index and mark != self.mark_at(index):
             raise _diverged(index)
 

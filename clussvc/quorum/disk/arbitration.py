@@ -168,8 +168,9 @@ class OwnerWatch:
         return hold_ms + 1 + hold_ms * self.drift_ppm // 1_000_000
 
     def over_ms(self) -> int:
-        """Return when the owner's disk lease has certainly expired if its slot stays unchanged. It grants nothing
-        later.
+        """Return when the owner's disk lease has certainly expired if its slot stays unchanged.
+
+        The owner grants no leases after that time.
         """
         assert self.since_ms >= 0, "nothing was read yet"
         if self.owner is None or not self.owner.held:

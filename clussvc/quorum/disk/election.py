@@ -74,8 +74,8 @@ class DiskCandidate:
         self.next_poll_ms = max(self.next_poll_ms, self._context.now_ms + timing.poll_ms)
 
     def disk_replaced(self) -> None:
-        """Discard all observations and wait for one disk lease, because a copy of the disk does not show the current
-        one.
+        """Discard all observations and wait for one disk lease, because a copy of the disk may not show the current
+        lease.
         """
         lease_wait_ms = self._watch.lease_wait_ms
         self.reset()

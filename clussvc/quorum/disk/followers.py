@@ -29,8 +29,10 @@ MESSAGE_BYTES_MAX = 1024 * 1024
 ANNOUNCE_MS = 500
 """Interval between the owner's announcements."""
 AHEAD_MS = 4 * ANNOUNCE_MS
-"""An owner that meets a node with a longer history within this time after taking over stops, so that an administrator
-can choose. Later the cluster has moved on, and the other node gets this much time to stop instead.
+"""Time limit for resolving a conflict with a node that has entries which this log lacks.
+
+If the owner finds such a node within this time after taking over, the owner stops, so that an administrator can choose
+between the two histories. If it finds the node later, the node gets this much time to stop instead.
 """
 
 
@@ -81,7 +83,7 @@ class DiskFollowers:
         self._out.put(Send(node=node, message=message))
 
     def announce(self, node: NodeId) -> None:
-        """Send a node the owner's epoch, log index and slot counter."""
+        """Send a node the owner's epoch and log index, and the write counter of the owner's slot on the disk."""
         self.send(node, OwnerAnnouncement(epoch=self._lease.epoch, index=self._applied.index))
         self.send(node, SlotWritten(epoch=self._lease.epoch, counter=self._lease.written))
 
@@ -97,7 +99,7 @@ class DiskFollowers:
                 self.announce(node)
 
     def send_last_entries(self) -> None:
-        """Send the final entries of a retired log to every node whose position is known."""
+        """Send the last entries to every node whose position is known, after a quorum change has ended this log."""
         for node, follower in self._connected.items():
             if follower.confirmed >= 0:
                 self._send_entries(node, follower)
@@ -117,14 +119,16 @@ class DiskFollowers:
             # Nothing is known to be in flight, so resume from the node's position.
             follower.sent = ack.index
         if follower.confirmed < 0 and ack.index == self._applied.index:
-            # No entry follows that would carry the mark.
+            # The node is up to date, so no entries will be sent. Send the history mark alone, so that the node can
+            # check that it has the same history.
             self._send_mark(sender, ack.index)
         follower.confirmed = ack.index
 
     def _refuse(self, node: NodeId, follower: _Follower, index: int) -> None:
-        """Notify a node that its history differs from this log.
+        """Notify a node that it has entries which this log lacks, by sending it an empty history mark.
 
-        Earlier releases ignore the notice. In that case this node stops, because the two must not both continue.
+        The node then stops. Earlier releases ignore the notice, and in that case this node stops instead, because two
+        different histories must not both continue. See AHEAD_MS.
         """
         now_ms = self._context.now_ms
         follower.confirmed = -1

@@ -35,10 +35,10 @@ class DiskHealth:
 
     @property
     def content_is_bad(self) -> bool:
-        """Whether the problem is what the disk contains, so that a successful request does not disprove it."""
+        """Whether the problem lies in the disk's content, so that a successful request does not clear it."""
         return self._status is not None and (self._status[0] in _LOG_FAULTS or self._status[0] == STALE)
 
     def passed(self, *, has_owner: bool) -> None:
-        """Record a successful check. ``has_owner``: some node is running the log on this disk."""
+        """Record a successful check. ``has_owner`` is true if some node is running the log on this disk."""
         if has_owner or self._status is None or self._status[0] not in _LOG_FAULTS:
             self.failed("", "")

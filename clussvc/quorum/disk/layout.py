@@ -64,7 +64,9 @@ _ENTRY = struct.Struct("<I")
 _FIRST = struct.Struct("<Q")
 _SUPERBLOCK_MAGIC, _SLOT_MAGIC, _SECTOR_MAGIC = b"CLQDISK\x01", b"CLQSLOT\x01", b"CLQL"
 _LEFT_MAGIC = b"CLQLEFT\x01"
-"""Replaces the superblock's magic on a disk that was left. Releases that do not know it treat the disk as foreign."""
+"""Replaces the superblock's magic once the cluster has switched to another quorum. Releases that do not know it treat
+the disk as foreign.
+"""
 _PAYLOAD = SECTOR_BYTES - _SECTOR.size
 
 BATCH_SECTORS_MAX = -(-(BATCH_BYTES_MAX + _FIRST.size) // _PAYLOAD)

@@ -157,7 +157,10 @@ class ForwardResult:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogMark:
-    """The mark of the owner's history after entry ``index``; empty if its log is shorter. Precedes new entries."""
+    """The owner's history mark, a hash that identifies its entries up to ``index``; empty if its log is shorter.
+
+    It is sent before new entries, so that the receiver can check that it has the same history.
+    """
 
     epoch: int
     index: int
@@ -270,14 +273,15 @@ class DiskStateMachine(Protocol):
 
     @property
     def mark(self) -> str:
-        """A short text that identifies the commands applied so far; never empty."""
+        """The history mark: a short text that identifies the commands applied so far; never empty."""
 
     def has_applied(self, command: bytes) -> bool:
         """Return whether this is one of the most recently applied commands."""
 
     def precedes(self, image: bytes) -> bool:
-        """Return whether a snapshot includes the newest command applied here. Only called for one that is not far
-        ahead.
+        """Return whether a snapshot includes the newest command applied here.
+
+        This is called only for a snapshot whose index is not far ahead of this state's.
         """
 
     def apply(self, index: int, command: bytes) -> bytes:

@@ -236,13 +236,15 @@ class DiskOwner:
         return self._standby_reads and not self._context.election_wanted
 
     def _check_as_standby(self) -> Task:
-        """Read the slots, so that a disk which this node could not take over is reported before that is needed."""
+        """Read the slots, so that a problem with the disk is reported before this node has to take it over."""
         self._next_check_ms = self._context.now_ms + CHECK_MS
         yield from self._candidate.read_current(self._slots_in_use)
         self._health.passed(has_owner=self._tracker.leader is not None)
 
     def _check_as_owner(self) -> Task:
-        """Detect a restore that overwrote the log after it had passed the slots."""
+        """Read back the end of the log, to detect a restore that overwrote the log after it had overwritten
+        the slots.
+        """
         self._next_check_ms = self._context.now_ms + CHECK_MS
         if not (yield from self.writer.end_is_intact()):
             self._replaced()
@@ -371,7 +373,8 @@ class DiskOwner:
             return
         try:
             yield from self._slots.write(self.writer.with_tail)
-            # Use the time that the slot tells others to wait, since the timing may have changed during the write.
+            # Use the disk lease stored in the slot, which is how long other nodes wait. The timing may have changed
+            # during the write.
             written_ms = self._slots.mine.hold_ms
             slots = yield from self._slots.read(self._slots_in_use)
         except DiskFailed as failure:

@@ -1,4 +1,4 @@
-"""Tracks the quorum disk's owner on a standby node, and receives snapshots from it."""
+"""Tracks the quorum disk's owner on a follower (a node that does not own it), and receives snapshots from the owner."""
 
 from __future__ import annotations
 

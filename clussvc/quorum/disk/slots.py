@@ -116,7 +116,7 @@ class SlotAccess:
         mine = self.mine
         changed = request.change(mine)
         if self._lease.is_over(self._context.now_ms) and changed.epoch == mine.epoch:
-            # Clear the flag, or other nodes would keep waiting for an expired disk lease as long as this slot changes.
+            # Clear ``held``, or other nodes would keep waiting for an expired disk lease as long as this slot changes.
             changed = replace(changed, held=False)
         self._mine = replace(
             changed,

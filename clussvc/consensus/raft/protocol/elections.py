@@ -2,10 +2,10 @@
 
 PySyncObj has neither pre-votes nor stickiness, so the guard has its own timer. A node that has no leader asks the
 others whether they would vote for it, and the library campaigns only if a majority would. A node that has recently
-heard from a leader grants neither votes nor pre-votes. Leader leases depend on that.
+heard from a leader grants neither votes nor pre-votes (*stickiness*). Leader leases depend on that.
 
 The messages are Raft's RequestVote and PreVote. The election timeout is randomized, so that a split vote rarely
-repeats.
+repeats. There is no Raft leadership transfer.
 """
 
 from __future__ import annotations
@@ -104,7 +104,10 @@ class Elections:
             self._schedule_fast_election(self._leader_seen_s + self._link.settings.election_timeout_s)
 
     def forget_leader(self, node_id: int) -> None:
-        """Handle the certain exit of a node's process. If it was the leader, its lease is gone and stickiness ends."""
+        """Handle the news that a node's process has definitely exited.
+
+        If that node was the leader, its lease is gone and leader stickiness ends.
+        """
         if node_id == self._leader and self._link.role != LEADER:
             self._leader_seen_s = float("-inf")
             self._schedule_fast_election(self._link.now_s())

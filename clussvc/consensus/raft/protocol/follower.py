@@ -176,8 +176,8 @@ class Follower:
         if self._votes.reverted:
             success, reset, echo = False, reset or self._link.installing, NO_LEASE_ECHO
             if not reset:
-                # The leader advances past the entries it has sent without a reply. A reply would keep it in office even
-                # if no other node follows it.
+                # Send no reply. The leader continues after the entries it has sent even without one, and a reply would
+                # keep it from stepping down even if no other node follows it.
                 return
         self._link.queue_message(peer, wire.AppendReply(self._link.term, next_index, reset, success, echo))
 

@@ -274,7 +274,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
         self._link.settings = settings
 
     def forget_leader(self, node_id: int) -> None:
-        """Handle the certain exit of a node's process; see :meth:`Elections.forget_leader`."""
+        """Handle the news that a node's process has definitely exited; see :meth:`Elections.forget_leader`."""
         self._elections.forget_leader(node_id)
 
     def log_replaced(self, members: frozenset[int]) -> None:

@@ -1,11 +1,11 @@
 """Raft leader: follower progress, the leader lease and virtual voters.
 
-A member of the log may be a *virtual voter*, which has no machine (:mod:`clussvc.quorum.virtual_voter`). The guard of a
-leader or candidate answers for it, to its own library only. The virtual voter votes once a majority of an electorate
-has voted. It acknowledges the entries that a majority of an electorate has, counting this node only as far as its
-journal is synced.
-
 Progress is the match index of each follower, which log replication (AppendEntries) advances.
+
+A member of the log may be a *virtual voter*, which has no machine (:mod:`clussvc.quorum.virtual_voter`). The guard of a
+leader or candidate answers for it, to its own library only. An *electorate* is one of the voter sets defined in that
+module. The virtual voter votes once a majority of an electorate has voted. It acknowledges the entries that a majority
+of an electorate has, counting this node only as far as its journal is synced.
 """
 
 from __future__ import annotations

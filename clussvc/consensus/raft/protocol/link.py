@@ -82,8 +82,9 @@ class LibraryLink:
 
     @property
     def settled(self) -> int:
-        """The last entry known to be committed in this or an earlier run. Only a reverted node can differ up
-        to here.
+        """The last entry known to be committed in this or an earlier run of this node.
+
+        Another node's log can differ up to this entry only if a node was reverted to an earlier state.
         """
         return max(self.committed, self._seen)
 

@@ -97,7 +97,8 @@ class SnapshotSender:
         all_sent = transfer.next_new == len(transfer.chunks)
         if all_sent and not transfer.in_flight and now - transfer.progress_s > timeout_s:
             # All chunks were acknowledged but the installation was not: the reply was lost or the peer restarted. The
-            # library requests another transfer, whose first chunk shows which.
+            # library requests another transfer, and the reply to its first chunk shows whether the peer has the
+            # snapshot.
             del self._transfers[peer]
             return
         late = [number for number, sent in transfer.in_flight.items() if now - sent > timeout_s]

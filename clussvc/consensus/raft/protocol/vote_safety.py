@@ -1,7 +1,8 @@
 """Voting rules for a node that was reverted to an earlier state, such as a backup or VM snapshot.
 
-Its votes, its acknowledgements and the leases based on them are void (docs/decisions/nodes-put-back.md). It signals
-this in a way that every leader understands: its replies only give the index to continue from.
+Such a node's votes and acknowledgements, and the leases based on them, are void (docs/decisions/nodes-put-back.md). So
+that leaders of every release respect this, the node never acknowledges entries: its replies only give the index to
+continue from.
 """
 
 from __future__ import annotations

@@ -123,8 +123,9 @@ def _check_single_node(config: Config, wanted: QuorumKind) -> Report | None:
 
 
 def _refuse_with_witness(before: Quorum, wanted: QuorumKind) -> Report:
-    """Refuse the change because there is a witness. Its decisions are valid only for a majority node set and its own
-    log.
+    """Refuse the change because there is a witness.
+
+    A witness's decisions are valid only for a majority node set, and only for the current Raft log.
     """
     reason = "it has a witness; remove that first (cluster /quorum /witness:none)"
     return quorum_cannot_become(before.kind.value, wanted.value, reason)

@@ -1,7 +1,8 @@
-"""``/forceleader`` for a Leadership of OCF agents, from functional level 2 on.
+"""Forced promotion (``/forceleader``) of replicas that are OCF agents, from functional level 2 on.
 
-Such a Leadership keeps no set of in-sync nodes, so ``in_step`` is free to name the forced node. That confines the group
-to the node, and tells the Leadership there to ignore the promotion score. It clears the set before it promotes.
+Their primary resource, of type Leadership, keeps no synchronous set, so its ``in_step`` field is free to name the
+forced node. That confines the group to the node, and tells the Leadership resource there to ignore the promotion score.
+The resource clears the field before it promotes the replica.
 """
 
 from __future__ import annotations
@@ -37,7 +38,8 @@ def force_promotion(config: Config, primary: Resource, node: Node) -> Result:
     forced = with_resources(config, [replace(primary, in_step=(node.id,), term=primary.term + 1)])
     if (bad := check_can_own(forced, group, node.id)) is not None:
         return bad
-    # The move is needed on the same node as well: it interrupts a Leadership that is waiting for a score.
+    # A move is needed even if the group stays on its node: it interrupts a Leadership resource that is waiting for a
+    # promotion score.
     moving = with_pending_move(
         group, node.id, MoveCause.OWNERS_CHANGED, f"an administrator forced {node.name} to become the primary"
     )

@@ -22,7 +22,7 @@ TIMELINE_LEAP: Final = 16
 
 
 def await_positions(config: Config) -> Config:
-    """Mark the record of every replicated database as possibly outdated. Below level 2 there is no such record."""
+    """Mark the WAL history of every replicated database as possibly outdated. It exists from functional level 2 on."""
     marked = []
     for primary in config.resources.values():
         if config.level < 2 or primary.history is None or uses_scores(config, primary):
@@ -34,7 +34,10 @@ def await_positions(config: Config) -> Config:
 
 
 def prefer_missing_nodes(config: Config, listed: frozenset[NodeId]) -> Config:
-    """Below level 2: if the primary was not on a listed node, keep only the unlisted nodes in the synchronous set."""
+    """Keep only the unlisted nodes in the synchronous set, if the primary was not on a listed node.
+
+    ``listed`` are the nodes named when quorum was forced. This is used below functional level 2.
+    """
     marked = []
     for primary in config.resources.values():
         missing = tuple(node for node in primary.in_step if node not in listed)
