@@ -47,7 +47,9 @@ def migrations(
 
 
 def _is_incoming(config: Config, node: NodeId, resource_id: ResourceId, migration: LiveMigration) -> bool:
-    """Return whether this node owns the resource, or is still due to own it, in the migration's epoch."""
+    """Return whether this node owns the resource, or is still due to own it, in the ownership epoch of the
+    migration.
+    """
     resource = config.resources.get(resource_id)
     if resource is None or not resource.persistent_state:
         return False

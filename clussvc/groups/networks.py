@@ -68,8 +68,9 @@ def properties_on_node(config: Config, resource: Resource, node: NodeId) -> dict
 
 
 def peer_addresses(config: Config, resource: Resource, node: NodeId) -> tuple[tuple[str, str], ...]:
-    """Return the other nodes' names and addresses if the resource is an IP address, which must not make them
-    unreachable.
+    """Return the other nodes' names and addresses if the resource is an IP address, and otherwise nothing.
+
+    Bringing the address online must not make those nodes unreachable.
     """
     if resource.type.casefold() not in _ADDRESS_TYPES:
         return ()

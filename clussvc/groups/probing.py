@@ -32,7 +32,7 @@ class Conflict:
     blocks: bool
     """Whether starting the resource would run the service twice."""
     group: GroupId | None = None
-    """Set if the service is certainly active."""
+    """The resource's group, set only if the service is certainly active."""
     replaceable: bool = False
     """Whether the group could still be started on the node where the service is active."""
 
@@ -106,11 +106,13 @@ def conflicts(config: Config, resources: Iterable[Resource], answers: ProbeResul
                 doubtful.append((config.node_name(node), activity))
             else:
                 yield _conflict(config, resource, node, activity)
-        # If the service is known to run somewhere, a check over the network is expected to succeed from every node.
+        # If the service is known to run somewhere, a check over the network is expected to succeed from every node, so
+        # such results are not reported.
         located = managed or any(each is not None and each.evidence is Evidence.CERTAIN for each in found.values())
         if doubtful and not located:
             names = ", ".join(name for name, _ in doubtful)
-            # If the device is busy on every node, no node could mount it, whoever its user is.
+            # A device that is busy on every node blocks the start, because no node could mount it, whatever is using
+            # it.
             blocks = all(each is not None and each.evidence is Evidence.CLAIMED for each in found.values())
             verb = "is already" if blocks else "may already be"
             yield Conflict(
@@ -123,7 +125,9 @@ def conflicts(config: Config, resources: Iterable[Resource], answers: ProbeResul
 
 
 def with_alternatives(config: Config, found: Sequence[Conflict]) -> Iterator[Conflict]:
-    """Also advise a start on the node where a service is active, unless that start would be refused as well."""
+    """Yield the conflicts, adding the advice to start the group on the node where the service is active, unless that
+    start would be refused as well.
+    """
     for conflict in found:
         if conflict.blocks and conflict.group is not None:
             active = (each for each in found if each.group == conflict.group)

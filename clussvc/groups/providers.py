@@ -15,7 +15,7 @@ from clussvc.resources.dependency import is_optional
 from clussvc.resources.known_types import find_type
 
 PROVIDERS_MAX: Final = 64
-"""Only the nearest providers are passed on. Real dependency trees are much smaller."""
+"""Maximum number of providers that are passed on, nearest first. Real dependency trees are much smaller."""
 BYTES_MAX: Final = 131_072
 """Size limit for the properties of all providers together. Properties that do not fit are left out."""
 

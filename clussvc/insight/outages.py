@@ -14,7 +14,9 @@ from typing import Final
 from clussvc.model.records import HistoryEntry, Record
 
 LOSSES: Final = ("node.down", "node.stopped", "node.up")
-"""After each of these events the node owns nothing: a node stops its groups before it is readmitted."""
+"""The events after which a node owns no groups. ``node.up`` is one of them, because a node stops its groups before it
+is readmitted.
+"""
 _PLANNED_EVENTS: Final = ("group.moving", "node.stopping")
 
 

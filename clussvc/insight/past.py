@@ -1,6 +1,7 @@
 """Explanations of past events: outages, node losses and configuration changes.
 
-The event history records what the cluster decided. A node's service log, if available, shows what really happened.
+The event history records what the cluster decided. A node's service log, if available, shows what happened on that
+node.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from clussvc.model.records import HistoryEntry, ValueChange
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time
 
 LOOKBACK_MS: Final = 30_000
-"""A node's own problem may have begun this long before it was declared down."""
+"""How long before a node was declared down its own problem may have begun."""
 CHANGES_LOOKBACK_MS: Final = 86_400_000
 STEPS_MAX: Final = 40
 

@@ -12,7 +12,10 @@ from clussvc.model.levels import LEVEL_MAX
 
 
 def next_steps(config: Config, answers: Answers, now_ms: int) -> list[str]:
-    """Return instructions and commands; none if the upgrade is complete. A node that does not answer counts as old."""
+    """Return the instructions and commands for the next step; none if the upgrade is complete.
+
+    ``answers`` are the nodes' replies to the query ``release``. A node that does not answer counts as not upgraded.
+    """
     nodes = [each for each in config.nodes.values() if each.name in answers]
     if down := [each.name for each in nodes if not each.up]:
         return [f"First bring {', '.join(down)} up: only one node should be down at a time."]

@@ -15,7 +15,7 @@ from clussvc.ports import ClusterAccess
 
 ENTRIES_AT_ONCE = 1_000
 ROUNDS_MAX = 100
-"""Enough rounds for a full event history."""
+"""Maximum number of reads per scrape, which is enough for a full event history."""
 
 FAILURES: Final = (MoveCause.RESOURCE_FAILURE, MoveCause.NODE_DOWN, MoveCause.NETWORK_FAILURE)
 """The causes that make a move a failover."""

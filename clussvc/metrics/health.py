@@ -1,6 +1,6 @@
 """Health checks for load balancers: whether this node can act, and whether a group is online on it.
 
-Only a member with quorum answers yes. Any other node has stopped everything, whatever its configuration shows.
+Only a member with quorum passes them. Any other node has stopped all its resources, whatever its configuration shows.
 """
 
 from __future__ import annotations

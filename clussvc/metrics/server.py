@@ -35,7 +35,7 @@ log = logging.getLogger(__name__)
 LIMITS = Limits(connections=64, head_bytes=8_192, receive_s=5.0)
 BACKLOG: Final = 256
 METHODS: Final = ("GET", "HEAD", "OPTIONS")
-"""Some load balancers use OPTIONS by default."""
+"""The accepted HTTP methods. Some load balancers use OPTIONS by default."""
 HEADERS: Final = {"Cache-Control": "no-store", "X-Content-Type-Options": "nosniff"}
 METRICS: Final = "text/plain; version=0.0.4; charset=utf-8"
 INDEX: Final = (

@@ -39,9 +39,9 @@ NOBODY = 0
 """Marks a bucket without an owner, which occurs when no live host has a weight."""
 
 BUCKETS_COMPATIBLE = 60
-"""The default. Every bucket map fits into the words of the published heartbeat format."""
+"""The default bucket count. With it, every bucket map fits into the words of the published heartbeat format."""
 BUCKETS_LARGE = 960
-"""Spreads clients more evenly; see the module docstring."""
+"""The larger bucket count, which spreads clients more evenly; see the module docstring."""
 BUCKET_COUNTS = (BUCKETS_COMPATIBLE, BUCKETS_LARGE)
 
 WEIGHT_MAX = 100

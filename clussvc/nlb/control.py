@@ -95,7 +95,9 @@ class AdminState:
 
 
 HOST_STATES_LINES_MAX = 32 * 34
-"""Room for one line for each host and each of its rules, and for lines about names that no longer exist."""
+"""Maximum number of ``HostStates`` lines: one for each host and each of its rules, with spare room for names that no
+longer exist.
+"""
 
 
 def parse_admin_states(texts: Iterable[str]) -> tuple[dict[str, AdminState], tuple[str, ...]]:

@@ -120,7 +120,9 @@ from clussvc.setup.rollback_detection import RollbackDetector
 
 MONITOR_STOP_MS = 5_000
 REVERT_DETECTION_LEASES = 6
-"""A later incarnation of this node must have been over for this many leases before the node counts as reverted."""
+"""Number of leases for which a peer must have received nothing from a later incarnation of this node, before this node
+concludes that it was reverted to a snapshot or backup.
+"""
 
 log = structlog.get_logger()
 
@@ -152,7 +154,8 @@ class ClusterService(Runtime):
         self._data_dir_watch = DataDirWatch(file.data / "lock", self._data_dir_gone)
         boot = self._boot = self._boot_of(stored, handover)
         if stored is None or stored[1].quorum.generation != bootstrap.quorum.generation:
-            # The database is only a copy, and belongs to the previous log or to one that this node has not joined.
+            # The database is only a copy of the log's state. It is empty or belongs to another log generation, so do
+            # not use it.
             stored = read_initial_snapshot(file, bootstrap.quorum)
         config = stored[1] if stored else None
         quorum = config.quorum if config else bootstrap.quorum
@@ -195,7 +198,9 @@ class ClusterService(Runtime):
         self.config_path: Path | None = None
         """Path of the node configuration file, for detecting changes since the start; None disables that."""
         self.evicted_because = ""
-        """Set, with its source, once this node learns that it was evicted. Its node state is useless from then on."""
+        """A description of the eviction and of who reported it, set once this node learns of it. The node's stored
+        state is useless from then on.
+        """
         self._peer_addresses: dict[NodeId, tuple[tuple[str, int], ...]] = {}
 
     def _boot_of(self, stored: tuple[int, Config] | None, handover: Handover | None) -> int:
@@ -491,7 +496,8 @@ class ClusterService(Runtime):
         """Run until the service stops, and return the reason. Raises ClusterError if it cannot start."""
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, lambda *_: self.stop_service())
-        # Start-up is CPU-heavy and has no lease to lose, so real-time priority is taken with the first lease.
+        # Start-up is CPU-heavy and has no lease to lose, so real-time priority is postponed until the node needs a
+        # lease.
         self._shortcomings = raise_priority(max(self._timing.lease_ms, REALTIME_BELOW_MS))
         if self._flags.observer_flag:
             # Stay off the network: the other nodes would admit a reachable node and give it groups.
@@ -617,8 +623,8 @@ class ClusterService(Runtime):
 
     def _renew_heartbeat(self, action: SendHeartbeats) -> None:
         if self._lost_log:
-            # Send no heartbeats: the node would be admitted and given groups without being able to read that in the
-            # log.
+            # Send no heartbeats. The node would be admitted and given groups, but without a log it could not learn of
+            # that.
             return
         self._fencing.feed_watchdog(action.until_ms)
         if not self._has_lease_to_lose and action.phase is not NodePhase.STARTING:
@@ -694,7 +700,7 @@ class ClusterService(Runtime):
             self._inbox.put(FromLog(generation=generation, event=event))
 
         def done(outcome: Outcome) -> None:
-            # A committed proposal arrives through the log itself.
+            # Report only failures here. The core learns of a committed proposal when the log applies it.
             if outcome.kind is not OutcomeKind.COMMITTED:
                 fate = ProposalFailure.NOT_APPLIED if outcome.kind is OutcomeKind.REFUSED else ProposalFailure.UNKNOWN
                 failed(fate, outcome.detail)
@@ -753,8 +759,8 @@ class ClusterService(Runtime):
     # --- Eviction -----------------------------------------------------------------------------------------------------
 
     def _has_evicted(self, node: int) -> bool:
-        """Return whether a node was evicted. Node ids are never reused, so this stays true, but only a node with quorum
-        may assert it.
+        """Return whether a node was evicted. An eviction is final, because node ids are never reused, but only a node
+        with quorum may report it.
         """
         config = self._core.config
         return config is not None and NodeId(node) in config.evicted and self._view.holds_quorum
@@ -775,9 +781,10 @@ class ClusterService(Runtime):
             self._handle_eviction("the log")
 
     def _handle_unknown_caller(self, node: int) -> None:
-        """Stop if this node was reverted to a time when it was alone, since it must not act alone now.
+        """Handle a connection from an unknown node: stop if this node was reverted to a time when it was the only node.
 
-        A node that knows other nodes is safe: it cannot act without one that has the newer state.
+        Such a node would have quorum by itself and must not use it. A reverted node that knows other nodes is safe,
+        because it cannot act without one that has the newer state.
         """
         config = self._core.config
         if config is None or self._flags.observer_flag or self._logs.may_know(node):
@@ -793,7 +800,7 @@ class ClusterService(Runtime):
     def _handle_eviction(self, source: str) -> None:
         """Stop the service because this node was evicted. May be called from any thread."""
         if self._view.phase is NodePhase.MEMBER or self._flags.observer_flag or self.evicted_because:
-            # A member is never evicted, so such a claim comes from a different history of the cluster.
+            # A current member is never evicted, so such a report comes from a diverged history of the cluster.
             return
         self.evicted_because = (
             f"this node was evicted from the cluster {self._node_config.cluster} (according to {source})"

@@ -19,7 +19,7 @@ NEVER: Final = 2**31 - 1
 
 IDLE_INTERVAL_MS: Final = 60_000
 BUSY_INTERVAL_MS: Final = 600_000
-"""A core that is never idle is interrupted after this time."""
+"""Interval between full collections if the core is never idle."""
 
 
 class GcScheduler:

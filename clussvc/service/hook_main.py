@@ -110,6 +110,6 @@ if __name__ == "__main__":
     os.nice(5)
     try:
         deliver(**json.load(sys.stdin))
-    except Exception as error:  # noqa: BLE001 -- it is the answer
+    except Exception as error:  # noqa: BLE001 -- reported to the service
         print(str(error)[:500] or type(error).__name__, file=sys.stderr)
         sys.exit(PARTLY_DELIVERED if isinstance(error, PartlyDelivered) else 1)

@@ -31,7 +31,7 @@ from clussvc.setup.survey import installed_prefix, releases
 VARIABLE: Final = "CLUSSVC_HANDOVER"
 BYTES_MAX: Final = 1 << 30
 REQUEST_EXPIRY_MS: Final = 3_000
-"""A restart request expires after this time unless the client repeats it, so that no restart comes by surprise."""
+"""Lifetime of a restart request. The client must keep repeating it, so that no restart happens unexpectedly later."""
 PROBE_TIMEOUT_S: Final = 20
 PROBE_VALID_MS: Final = 30_000
 WATCHDOG_S_MIN: Final = 15
@@ -87,8 +87,10 @@ class HotRestart:
         return self._clock.now_ms() < self._wanted_until_ms
 
     def answer(self, question: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Request a restart if ``process`` names this process. If it is empty, only report (as ``never``) why a restart
-        is impossible.
+        """Answer the node query ``restart``.
+
+        If ``process`` is the id of this process, request a restart. If it is empty, only check whether one is possible.
+        The reply's field ``never`` holds the reason why it is not.
         """
         never = self._obstacle() if question["process"] in ("", self._process) else ""
         if question["process"] == self._process and not never:
@@ -132,7 +134,9 @@ def _program() -> list[str]:
 
 
 def hand_over(handover: Handover) -> NoReturn:
-    """Execute the installed program. To the replicated log this looks like a crash. Raises OSError or ClusterError."""
+    """Replace this process with the installed program. For the replicated log this is the same as a crash. Raises
+    OSError or ClusterError.
+    """
     memory = os.memfd_create("clussvc-handover", 0)
     with open(memory, "wb", closefd=False) as stream:
         stream.write(codec.encode_value(handover, max_bytes=BYTES_MAX))
@@ -142,8 +146,9 @@ def hand_over(handover: Handover) -> NoReturn:
 
 
 def take_over() -> Handover | None:
-    """Return the state handed over by the previous process, if any. Raises ClusterError; the monitors then terminate
-    everything.
+    """Return the state handed over by the previous process, if any.
+
+    Raises ClusterError if the state cannot be used. The monitors then terminate all resources.
     """
     memory, _, version = os.environ.pop(VARIABLE, "").partition(" ")
     if not memory:

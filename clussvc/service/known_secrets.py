@@ -19,7 +19,9 @@ from clussvc.model.records import HistoryEntry, Record, Selection
 from clussvc.model.security.redaction import Redactor
 
 FORMER_MAX: Final = 2_000
-"""Maximum number of former secrets. A program keeps its old password until it is restarted, and may print it."""
+"""Maximum number of former secrets that are still redacted. A program keeps its old password until it is restarted, and
+may print it.
+"""
 PAGE: Final = 1_000
 _PROSE: Final = ("detail", "why", "text", "trouble", "problem", "because")
 """The fields of monitor reports that may quote the output of a program."""
@@ -83,8 +85,8 @@ class KnownSecrets:
             del self._former[next(iter(self._former))]
 
     def learn_from_history(self) -> None:
-        """Find former secrets in the stored events, once and after each newly marked property. Not for the
-        core thread.
+        """Find former secrets in the stored events. The scan runs once, and again after a property is marked secret. Do
+        not call this from the core thread.
         """
         with self._scanning:
             with self._lock:
@@ -168,7 +170,9 @@ def _inputs(holder: Holder | None) -> object:
 
 
 def _declared_names(config: Config | None) -> set[str]:
-    """Return the properties that any type declares as secret. A refusal may concern a resource that does not exist."""
+    """Return the properties that any type declares as secret. All types count, because a refusal may quote a resource
+    that does not exist.
+    """
     types = config.types.values() if config is not None else ()
     return {each.name for known in types for each in known.declaration.private if each.secret}
 

@@ -96,7 +96,9 @@ class LogStorage:
     # --- Opening, creating and discarding logs ------------------------------------------------------------------------
 
     def open_first(self, stored: IndexedConfig | None, quorum: Quorum, lost: str) -> LogEngine:
-        """Open the log that this node used when it last ran. ``lost`` is the reason why it is unusable, if it is."""
+        """Open the log that this node used when it last ran. ``lost`` is the reason why that log is unusable, or an
+        empty string.
+        """
         bootstrap = self._bootstrap
         if self._flags.observer_flag:
             return self._no_engine(quorum, stored)
@@ -120,8 +122,8 @@ class LogStorage:
     def begin(self, action: SwitchLog) -> LogEngine:
         """Create and open the log of a new generation. Runs in its own thread.
 
-        The initial snapshot is made durable first, and then the fact that this node takes part in the new log. After a
-        crash before that, the node finds the change again in the previous log.
+        The initial snapshot is made durable first. Only then does ``birth.json`` record that this node takes part in
+        the new log. If the node crashes before that, it reads the quorum change from the previous log again.
         """
         file, quorum = self._node_config, action.quorum
         directory = file.log_directory(quorum.generation)
@@ -152,7 +154,7 @@ class LogStorage:
         shutil.rmtree(self._node_config.log_directory(generation), ignore_errors=True)
 
     def snapshot(self, generation: int) -> bytes | None:
-        """Return a snapshot from which a node without any of that log can start."""
+        """Return a snapshot of that log generation, from which a node that has none of its entries can start."""
         return DiskStorage().read(self._node_config.log_directory(generation) / SNAPSHOT_NAME)
 
     # --- Engines ------------------------------------------------------------------------------------------------------

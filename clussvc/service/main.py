@@ -42,7 +42,9 @@ LEVELS = {"0": "critical", "1": "error", "2": "warning", "3": "debug"}
 """The log levels of MSCS: nothing, errors, also warnings, everything."""
 TRANSIENT_ERRNOS = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EADDRNOTAVAIL})
 TRANSIENT_PAUSE_S = 3.0
-"""Delay before exiting after such an error. By default systemd gives up after five starts within ten seconds."""
+"""Delay before exiting after one of TRANSIENT_ERRNOS. By default systemd gives up after five starts within
+ten seconds.
+"""
 STARTUP_GC_THRESHOLD = 50_000
 """GC threshold until the main loop starts. Imports create no garbage, and frequent collections take a tenth of the
 start-up time.
@@ -305,8 +307,9 @@ def _run(options: argparse.Namespace) -> int:
 
 
 def _prepare_start(file: NodeConfig, bootstrap: Bootstrap, flags: StartFlags) -> tuple[Bootstrap, str]:
-    """Apply the start flags before the service starts. Also returns why the log is unusable, if it must start without
-    one.
+    """Apply the start flags before the service starts.
+
+    Return the bootstrap record and, if the node must start without a log, the reason why its log is unusable.
     """
     from clussvc.setup.forced_start import discard_overruled_log, force_quorum, reset_log
     from clussvc.setup.rollback_detection import refuse_outdated
@@ -325,8 +328,8 @@ def _prepare_start(file: NodeConfig, bootstrap: Bootstrap, flags: StartFlags) ->
 def _die_with_thread(ended: threading.ExceptHookArgs) -> None:
     """Exit the process when one of its threads dies of an exception.
 
-    A partial service (without heartbeats or streams) would consider itself alive. The other nodes take over from a dead
-    one.
+    A service that has lost a thread, such as that of the heartbeats or streams, would still consider itself alive. Once
+    it has exited, the other nodes take over.
     """
     import structlog
 
@@ -414,7 +417,7 @@ def _recover(options: argparse.Namespace) -> int:
 
 
 def _handover(options: argparse.Namespace) -> int:
-    import clussvc.service.daemon  # noqa: F401 -- what cannot be loaded fails now, and the rest is in the cache then
+    import clussvc.service.daemon  # noqa: F401 -- find import errors before the restart, and warm the cache
     from clussvc.service.hot_restart import PROTOCOL_VERSION
 
     print(PROTOCOL_VERSION)

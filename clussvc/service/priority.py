@@ -35,10 +35,13 @@ SESSION_NICE = -6
 """Nice value of the session (autogroup).
 
 Where the kernel divides CPU time among sessions first, a thread's nice value counts only within its session, and every
-monitor and program has its own. This value gives nearly four shares; more would leave the monitors too little.
+monitor and program has its own session. This value gives the service nearly four times the CPU share of a normal
+session. More would leave the monitors too little.
 """
 REALTIME_BELOW_MS = 200
-"""With a shorter lease than this, normal scheduling delays on a busy machine would let it expire."""
+"""Lease length below which the service uses real-time priority. Normal scheduling delays on a busy machine would let a
+shorter lease expire.
+"""
 
 
 def raise_priority(lease_ms: int) -> tuple[str, ...]:
@@ -99,5 +102,5 @@ def reset_priority() -> None:
     try:
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
         os.setpriority(os.PRIO_PROCESS, 0, 0)
-    except OSError:  # pragma: no cover -- nobody forbids a process to have less
+    except OSError:  # pragma: no cover -- lowering the priority is always permitted
         return

@@ -47,7 +47,7 @@ from clussvc.resources.types.quorum import OwnedElsewhere, QuorumType, Storage
 from clussvc.service.priority import reset_priority
 
 IDLE_S: Final = 30.0
-"""A process that does not own the quorum exits after this idle time. The next request starts a new one."""
+"""Idle time after which a process that does not own the quorum exits. The next request starts a new one."""
 FINAL_RELEASE_TIMEOUT_S: Final = 2.0
 """Timeout of ``release`` after the service is gone."""
 BROKEN: Final = 3
@@ -125,7 +125,9 @@ class QuorumTypeServer:
         return 0
 
     def _listen(self) -> None:
-        """Read requests. Once the service is gone, a hung call of the type cannot keep the process alive."""
+        """Read requests from the service. When the connection closes, start a timer that exits the process even if a
+        call of the type hangs.
+        """
         try:
             while True:
                 self._requests.put(REQUEST_DECODER.decode(read_frame(self._received, FRAME_BYTES_MAX)))

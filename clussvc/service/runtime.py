@@ -73,20 +73,22 @@ and the lease cannot wait for them.
 """
 
 CATCH_UP_MS = 2_000
-"""If the disk takes longer than this, the history is shown without its newest events."""
+"""How long a reader waits for new events to be saved. After that, the history is shown without its newest events."""
 
 GATHER_S = 0.3
-"""Delay before a save that no reader waits for. An entry often starts a server that clients are waiting for, and the
-save would compete with it for the CPU at the service's priority.
+"""Delay before a save that no reader waits for. A log entry often starts a server that clients are waiting for, and the
+save, which runs at the service's high priority, would compete with that server for the CPU.
 """
 
 SAVE_GAP_S = 0.2
-"""Minimum gap between two saves. That suffices for a copy of the log; saving every entry would rewrite the same
-resource rows for each state report.
+"""Minimum gap between two saves. The database is only a copy of the log's state, and saving every entry would rewrite
+the same resource rows for each state report.
 """
 
 SAVE_GAP_S_MAX = 1.0
-"""The gap grows up to this after a long save, to leave most of the interpreter time to the log and the core."""
+"""Maximum gap between two saves. The gap grows after a long save, to leave most of the interpreter time to the log and
+the core.
+"""
 
 SLOW_TURN_MS = 25
 YIELD_S = 0.5
@@ -95,8 +97,8 @@ YIELD_S_MAX = 5.0
 
 SAVE_ATTEMPTS_MAX = 60
 SAVE_PAUSE_S = 1.0
-"""A database that cannot be written for a minute stops the service, since its directory also holds the
-replicated log.
+"""Pause between save attempts. A database that cannot be written for a minute stops the service, since its directory
+also holds the replicated log.
 """
 
 ENTRIES_WAITING_MAX = 100_000
@@ -231,7 +233,7 @@ class HistoryWriter:
             started_s = time.thread_time()
             try:
                 self._save(index, config, [*map(self._redact, entries)])
-            except Exception as error:  # noqa: BLE001 -- whatever it is, the node must not go on without its store
+            except Exception as error:  # noqa: BLE001 -- the node must not continue without its database
                 self._fail(f"the configuration database cannot be written: {error}")
                 return
             with self._changed:
@@ -435,7 +437,8 @@ class Runtime:
         """Propose an update and wait for the outcome; see ``ClusterAccess.execute``."""
         request = request or RequestId(os.urandom(12).hex())
         try:
-            # Otherwise the core would keep retrying a proposal that the log can never accept.
+            # Refuse an update that cannot be encoded. Otherwise the core would keep retrying a proposal that the log
+            # can never accept.
             proposal = Proposal(request=request, proposer=self._view.node, at_ms=0, update=update, author=author)
             codec.encode_proposal(proposal)
         except ClusterError as error:

@@ -28,7 +28,9 @@ from clussvc.resources.types.config_check import ConfigCheck, has_checker, run_c
 from clussvc.service.priority import reset_priority
 
 BACKGROUND_NICE: Final = 5
-"""A third of a normal CPU share. With less, a busy machine replies too late, and a late reply means "not ready"."""
+"""Nice value of a background inspector, which gives it a third of a normal CPU share. With less, a busy machine replies
+too late, and a late reply means "not ready".
+"""
 
 
 def answer(question: dict[str, Any]) -> dict[str, Any]:
@@ -76,7 +78,7 @@ def _ready(catalogue: TypeCatalogue, name: str, values: Mapping[str, PropertyVal
     except ClusterError as error:
         return (error.message,)
     if missing_values(of_type.info, values):
-        return ()  # It cannot come online on any node, so this is not a readiness problem.
+        return ()  # Required values are missing on every node, so this is not a readiness problem.
     return call_ready(of_type, complete_private(of_type.info, values), round(limit_s * 1000)).problems
 
 

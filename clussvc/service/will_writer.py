@@ -1,4 +1,8 @@
-"""Last will of the running service: composed on admission, and stored where its last monitor will find it."""
+"""Last will: a signed message that the last resource monitor sends to the other nodes if the service dies.
+
+It saves them from waiting for the heartbeat timeout. It is composed when the node is admitted, and stored where the
+monitor will find it.
+"""
 
 from __future__ import annotations
 

@@ -1,3 +1,3 @@
-"""Node setup: creating, joining, recovering and leaving a cluster; the configuration file, quorum choice, forced
-starts.
+"""Node setup: creating, joining, recovering and leaving a cluster; the configuration file, quorum choice and force
+quorum.
 """

@@ -63,8 +63,9 @@ INITIAL_SNAPSHOT_NAME = "beginning"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bootstrap:
-    """The bootstrap record (``birth.json``): how this node came to be. It is first written before the configuration
-    file.
+    """The bootstrap record (``birth.json``): whether this node created or joined the cluster, and its known members.
+
+    It is written before the node configuration file.
     """
 
     profile: str
@@ -72,7 +73,7 @@ class Bootstrap:
     """Name, addresses and port of every known member, including this node."""
     joining: bool
     found: CreateCluster | None
-    """On the founder, the first update of the log."""
+    """The first update of the log, on the node that created the cluster; otherwise None."""
     quorum: Quorum = field(default_factory=Quorum)
     """The quorum whose log this node takes part in."""
     log_made: bool = False
@@ -327,19 +328,23 @@ def read_initial_snapshot(file: NodeConfig, quorum: Quorum) -> tuple[int, Config
 
 
 BOOT_S_MAX: Final = 2**32 - 2**20
-"""Heartbeats have 32 bits for a peer's boot number, so a clock beyond this is ignored."""
+"""Largest clock value that is used as a boot number. Heartbeats have 32 bits for a peer's boot number, so a clock
+beyond this is ignored.
+"""
 
 
 BOOTS_SKIPPED_AFTER_ROLLBACK: Final = 1_000_000
-"""A reverted node skips this many boot numbers if its clock cannot tell how many it has lost."""
+"""Number of boot numbers that a reverted node skips if it cannot use its clock to get past those that it has already
+used.
+"""
 
 
 def next_boot(file: NodeConfig, at_least: int, *, has_forgotten: bool = False) -> int:
-    """Increment and sync the boot counter. The result exceeds ``at_least``, which comes from the configuration.
+    """Advance and sync the boot counter. The result exceeds ``at_least``, which comes from the configuration.
 
     Heartbeats with an earlier boot number are rejected as replays, so the counter must never go back, even if the data
-    directory is reverted to a backup or snapshot. It is therefore the time in seconds. If the clock is behind the
-    counter, it is incremented by one, and only the other nodes can then detect that it has gone back.
+    directory is reverted to a backup or snapshot. The counter is therefore the time in seconds. If the clock is behind
+    it, the counter is incremented instead, and only the other nodes can then detect that it has gone back.
     """
     path = file.data / "boot"
     try:
@@ -384,7 +389,8 @@ def service_lock(data: Path) -> Iterator[None]:
 
 
 def kill_orphaned_monitors(run: Path) -> int:
-    """Kill the monitors left by an earlier service, and return their number. The service lock proves that it is gone.
+    """Kill the monitors left by an earlier service, and return their number. Holding the service lock proves that the
+    earlier service is gone.
 
     Monitors terminate their resources by themselves when the service exits. One that is still doing so, or hangs, would
     share its directory with the new monitor, which cleans up whatever is left.

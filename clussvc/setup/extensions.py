@@ -35,8 +35,8 @@ def call_extensions(config_path: Path, moment: str, cluster: str, node: str) -> 
 
 
 def _permission_problem(program: Path) -> str:
-    """Check the ownership and mode of a program. The configuration file may be in a directory where anyone can create
-    ``extensions``.
+    """Check the ownership and mode of a program, because the configuration file may be in a directory where anyone can
+    create ``extensions``.
     """
     facts = (program.stat(), program.parent.stat(), program.parent.lstat())
     foreign = any(each.st_uid not in (0, os.geteuid()) for each in facts) or any(

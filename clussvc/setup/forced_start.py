@@ -74,7 +74,7 @@ class StoredState:
 @tagged("Word")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ForceQuorumMessage:
-    """The message that nodes exchange before a forced start."""
+    """The message that the listed nodes exchange before they force quorum."""
 
     offer: Offer
     begun: int
@@ -257,7 +257,7 @@ def begin_alone(file: NodeConfig, bootstrap: Bootstrap, stored: StoredState) -> 
 
 
 def _begin(file: NodeConfig, bootstrap: Bootstrap, snapshot: Snapshot) -> Bootstrap:
-    """Make the new log durable, and then the fact that this node takes part in it."""
+    """Make the new log durable, and then record in ``birth.json`` that this node takes part in it."""
     quorum = codec.decode_config(snapshot.image).quorum
     initialize_offline(file.log_directory(quorum.generation), snapshot, node_id=file.node_id)
     fresh = replace(bootstrap, quorum=quorum, log_made=True)
@@ -294,7 +294,7 @@ class ForceQuorumNegotiation:
         self._snapshot: Snapshot | None = None
         """The initial snapshot with which this node starts or has started the new log."""
         self._later = False
-        """A node that already takes part in a later log has been seen."""
+        """Whether another node has reported that it already takes part in a later log generation."""
         config = stored.config
         self._others = [config.nodes[node] for node in own.listed if node != own.node]
 

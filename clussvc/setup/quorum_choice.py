@@ -43,7 +43,9 @@ PREPARATION_TIMEOUT_MS = 15_000
 large writes may need more than a second.
 """
 NEW_FILE_BYTES = 4 * DISK_BYTES_MIN
-"""Room for a log three times as long as the default, so that /maxlogsize can be raised."""
+"""Size of a new quorum file. It has room for a log three times as long as the default, so that /maxlogsize can be
+raised.
+"""
 KEYWORDS = {
     "majority": QuorumKind.MAJORITY,
     "mns": QuorumKind.MAJORITY,
@@ -61,7 +63,7 @@ class QuorumRequest:
     place: str = AUTOMATIC
     """``auto``, ``majority``, ``local``, or the path or URL of the quorum disk."""
     max_log_kb: int = 0
-    """0 means the MaxLogSize default of MSCS, or as much as fits on the disk."""
+    """The maximum log size. 0 means the MaxLogSize default of MSCS, or as much as fits on the disk."""
     hold_ms: int = 0
     force: bool = False
     """Overwrite existing data and clear foreign reservations, unless the disk is visibly in use."""
@@ -104,8 +106,8 @@ def opener(file: NodeConfig, quorum: Quorum) -> Callable[[], QuorumDevice]:
 
 
 def standbys_can_read(quorum: Quorum) -> bool:
-    """Return whether a node can open the quorum disk while another owns it. Opening a third-party quorum would
-    arbitrate.
+    """Return whether a node can open the quorum disk while another owns it. A third-party quorum type does not allow
+    that, because opening it starts an arbitration.
     """
     return quorum.on_disk and (quorum.device.startswith("iscsi:") or not names_quorum_type(quorum.device))
 
@@ -189,7 +191,7 @@ def prepare(
     Raises ClusterError like :func:`choose`.
     """
     if present is not None and present.on_disk and location == present.device:
-        # Its owner has it open, and examining it would only interfere.
+        # This is the current quorum disk. Its owner has it open, and examining it would only interfere.
         return present
     created = _is_new_file(location)
     if created:

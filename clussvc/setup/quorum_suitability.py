@@ -28,7 +28,9 @@ from clussvc.quorum.disk.layout import (
 )
 
 INSPECTED_SECTORS = 32
-"""This many sectors at the start of the disk must be empty. Systems keep their signatures there."""
+"""Number of sectors at the start of the disk that must be empty. File systems and partition tables keep their
+signatures there.
+"""
 WATCHED_SECTORS = FIRST_AREA_SECTOR
 """The sectors that are compared to detect a writer. They cover a cluster's slots and the start of anything else."""
 WATCH_MS = 2_000

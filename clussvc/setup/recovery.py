@@ -59,7 +59,8 @@ def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence:
         request, node_id=node.id, node_name=node.name
     )
     write_keys(file, authority, KeyPair(certificate=signed, key=key), backup.keys["heartbeat.key"], backup.keys)
-    # The boot number comes from the wall clock, and the log admits only one that is greater than the backup's.
+    # The boot number comes from the wall clock, which may be behind. The node is admitted only with a number greater
+    # than that in the backup.
     raise_boot(file, node.boot)
     members = {int(each.id): (each.name, each.addresses, each.port) for each in config.nodes.values()}
     initial_bootstrap = Bootstrap(profile=config.timing.profile, members=members, joining=False, found=None)

@@ -122,7 +122,7 @@ class RollbackDetector:
         )
 
     def clear_reverted(self) -> None:
-        """Record that the node again has everything that it can have acknowledged."""
+        """Record that the node has caught up, so that it again has every entry that it may have acknowledged."""
         if self.reverted_reason:
             (self._directory / REVERTED_NAME).unlink(missing_ok=True)
             self.reverted_reason = ""
@@ -139,7 +139,7 @@ class RollbackDetector:
     def record_position(self, reached: LogPosition) -> None:
         """Record the node's log position. The write is not synced, and nothing depends on its success."""
         if self._recorded is not None and (reached == self._recorded or reached[0] < self._recorded[0]):
-            # The previous generation's log keeps running for a moment.
+            # The position is unchanged, or comes from the previous generation's log, which keeps running for a moment.
             return
         self._recorded = reached
         content = json.dumps({"node": self._owner, "reached": reached}).encode()

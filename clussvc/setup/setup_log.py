@@ -1,5 +1,6 @@
-"""Setup log: records when this machine was made a node or cleaned up. It is outside the data directory, which may never
-be created.
+"""Setup log: records when this machine was made a node or cleaned up.
+
+The file is outside the data directory, because a failed setup may never create that directory.
 """
 
 from __future__ import annotations

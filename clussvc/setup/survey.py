@@ -65,8 +65,8 @@ def releases() -> dict[str, str]:
 
 
 def survey() -> None:
-    """Answer each JSON line on standard input. The topics are ``facts``, ``clock``, ``listen`` and ``ways`` (path
-    tests).
+    """Run ``clussvc survey``: answer each JSON request on standard input. The topics are ``facts``, ``clock``,
+    ``listen`` and ``ways`` (network path tests).
     """
     with contextlib.ExitStack() as listeners:
         for request in map(json.loads, sys.stdin):

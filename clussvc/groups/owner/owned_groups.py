@@ -47,8 +47,8 @@ longest details the entry stays below its size limit.
 """
 
 RESOURCES_PER_STEP_MAX = 500
-"""A step examines groups until they total this many resources. The other groups follow in the next step, which is due
-immediately. With thousands of resources, one step would otherwise outlast the lease.
+"""Limit on the resources that one step examines, counted by whole groups. The other groups follow in the next step,
+which is due immediately. With thousands of resources, one step would otherwise outlast the lease.
 """
 
 MonitorReady = Callable[[ResourceId], bool]
@@ -67,11 +67,15 @@ class StepResult:
     Their monitors must receive the new specification before any command.
     """
     migrating: list[ResourceId] = field(default_factory=list)
-    """Like ``respecified``, for resources whose live migration has started, changed or ended."""
+    """Resources whose live migration has started, changed or ended. Their monitors must receive the new specification
+    too.
+    """
 
 
 class OwnedGroups:
-    """All groups that one member owns. Each incarnation has a new instance; ``failures`` outlives it."""
+    """All groups that one member owns. Each incarnation of the node creates a new table, but reuses the queue
+    ``failures``.
+    """
 
     def __init__(self, node: NodeId, failures: FailureQueue, isolated: Container[ResourceId] = frozenset()) -> None:
         """Create the table. Resources in ``isolated``, a set that may change, always get a separate monitor."""
@@ -93,7 +97,7 @@ class OwnedGroups:
         self._orphan_monitors: dict[ResourceId, str] = {}
         self._respecified: list[ResourceId] = []
         self._ever_failed: dict[ResourceId, LocalResource] = {}
-        """Resources that have failed at some time. An entry may belong to an earlier epoch."""
+        """The local state of resources that have failed at some time. An entry may belong to an earlier epoch."""
         self._streaks: dict[ResourceId, RestartBackoff] = {}
         """The consecutive failures of each resource on this node, across epochs."""
         self._eligible_nodes: frozenset[NodeId] = frozenset()
@@ -157,7 +161,7 @@ class OwnedGroups:
         return {group: sequencer.locals for group, sequencer in self._sequencers.items()}
 
     def import_state(self, saved: Mapping[GroupId, Mapping[ResourceId, LocalResource]]) -> None:
-        """Restore the result of :meth:`export_state`. Call it after loading the configuration of that moment."""
+        """Restore the result of :meth:`export_state`. First load the configuration that was current at the export."""
         for group, resources in saved.items():
             self._sequencers[group].locals.update(resources)
             self._ever_failed |= {name: local for name, local in resources.items() if local.last_failure}
@@ -226,7 +230,7 @@ class OwnedGroups:
         before, self._replica_contexts = self._replica_contexts, {}
         instances = {group.id for group in owned if group.instance_of is not None}
         for leader in config.resources.values() if instances and config.types else ():
-            # Skip Leadership resources that have never promoted a replica.
+            # Skip resources that have never promoted a replica.
             for replica in replicas_of(config, leader) if leader.term else ():
                 if replica.group in instances:
                     told = self._replica_contexts[replica.id] = replica_context(config, replica)
@@ -235,9 +239,10 @@ class OwnedGroups:
                         self._dirty.add(replica.group)
 
     def _note_migrations(self, config: Config) -> None:
-        """Notify both ends when a live migration starts or ends.
+        """Notify the local resource when its live migration starts or ends, whether this node sends or receives it.
 
-        The sender is notified of every change, because the receiver communicates with it through properties.
+        A sending resource is also notified of every configuration change, because the receiver communicates with it
+        through properties.
         """
         before, self._migrations = self._migrations, migrations(config, self._node, self._by_group, self._migrations)
         self._migrating |= {resource for resource, _ in before.items() ^ self._migrations.items()}
@@ -245,7 +250,8 @@ class OwnedGroups:
 
     def _note_checkpoints(self, before: Config, now: Config) -> None:
         """Notify the monitors of running resources immediately when their checkpoints or size limits change."""
-        # A path that was removed and added again in one step differs only in having lost its content.
+        # A checkpoint that was removed and added again in one change differs only in having no content, so compare that
+        # too.
         old, new = (
             {
                 (each.resource, each.id, each.secret, not each.content, room[each.id])
@@ -315,7 +321,9 @@ class OwnedGroups:
             self._note_failures(sequencer, sequencer.locals)
 
     def monitor_cleaned(self, monitor: str, undoing: Collection[ResourceId], now_ms: int) -> None:
-        """Record that a dead monitor's successor has terminated all its resources except those in ``undoing``."""
+        """Record that the monitor that replaced a dead one has terminated all its resources, except those in
+        ``undoing``, whose cleanup is still in progress.
+        """
         for resource, last_monitor in list(self._orphan_monitors.items()):
             if last_monitor == monitor and resource not in undoing:
                 del self._orphan_monitors[resource]
@@ -392,7 +400,8 @@ class OwnedGroups:
                     for request in step.failover_requests
                 ]
             else:
-                # The coordinator already knows. Its answer, a move or a denial, ends the request.
+                # The coordinator already has a failover request or a move for this group. Its decision ends this
+                # request too.
                 for request in step.failover_requests:
                     sequencer.locals[request.resource].wants_failover = ""
             if step.released:

@@ -31,7 +31,9 @@ from clussvc.resources.restart_policy import RestartBackoff
 from clussvc.resources.state_machine import LocalResource
 
 COMMANDS_PER_STEP_MAX = 250
-"""The remaining commands follow in the next step, which is due immediately. The node checks its lease in between."""
+"""Maximum number of monitor commands in one step. The rest follow in the next step, which is due immediately. The node
+checks its lease in between.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,7 +64,7 @@ class Step:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _ProviderStatus:
-    """Whether the providers of a resource are online as far as is known, and whether that knowledge is current."""
+    """Whether the providers of a resource were last reported online, and whether the resource may start now."""
 
     online: bool
     is_certain: bool
@@ -129,7 +131,7 @@ class Sequencer:
         stopping = offline | {resource.id for resource in resources if resource.id not in wanted}
         unsupported = blocked_by(stopping, resources)
         # A resource whose monitor died may no longer be running, but its failure is reported only after the next
-        # monitor has cleaned up. Start no dependents on it. Dependents that already run wait for that report.
+        # monitor has cleaned up. Do not start its dependents. Dependents that are already running wait for that report.
         uncertain = blocked_by(stopping | unready, resources) if unready else unsupported
         starting, dependents = wanted & offline, _dependents(resources, wanted - unsupported)
         stop_order = self._stop_order(resources, wanted, dependents)
@@ -155,7 +157,9 @@ class Sequencer:
     # --- parts of a step --------------------------------------------------------------------------------------------
 
     def _sync_resources(self, group: Group, resources: Sequence[Resource], now_ms: int, step: Step) -> None:
-        """Register new resources, and process new online and fail tickets and expired delays."""
+        """Register new resources, and process expired delays and new administrator requests to start or fail a
+        resource. A changed ticket number signals such a request.
+        """
         changed = self._changed(resources)
         arrives, self._arrived = not self._arrived, True
         for resource in resources:
@@ -188,9 +192,12 @@ class Sequencer:
                 step.failover_requests.append(FailoverTrigger(resource=resource.id, because=local.wants_failover))
 
     def _track_unproven(self, group: Group, resources: Sequence[Resource], now_ms: int, step: Step) -> None:
-        """Track the resources that have not run with their current properties, and report those that now have."""
+        """Track the resources that have not yet run with their current properties (see :mod:`.unproven`), and report
+        those that now have.
+        """
         runs = any(local.state is ResourceState.ONLINE for local in self.locals.values())
-        # A failover that interrupts the first start of a group does not prove the resource.
+        # A resource that started successfully and is now stopped deliberately has proven its values. That does not
+        # apply to a failover after a resource failure, which may interrupt the group's first start.
         planned = group.move is not None and group.move.cause is not MoveCause.RESOURCE_FAILURE
         for resource in resources:
             local = self.locals[resource.id]
@@ -223,7 +230,9 @@ class Sequencer:
             step.wake_at(local.retry_at_ms)
 
     def _wanted(self, group: Group, resources: Sequence[Resource]) -> set[ResourceId]:
-        """Return the resources that should be online here: those that are wanted, and whose providers are too."""
+        """Return the resources that should be online here: those that are set to be online and whose restart policy has
+        not given up, and whose providers meet the same conditions.
+        """
         if group.move is not None or group.halted:
             return set()
         wanted = {
@@ -255,9 +264,11 @@ class Sequencer:
         }
 
     def _awaits_alternatives(self, resource: Resource, starting: set[ResourceId]) -> bool:
-        """Return whether an alternative provider is still on its first start attempt.
+        """Return whether one of the resource's alternative providers (an OR dependency) is still on its first start
+        attempt.
 
-        The resource waits for it, because it may read its providers only once, when it starts.
+        The resource waits for that provider, because a resource may read its providers' properties only once, when it
+        starts.
         """
         return any(
             one in starting and not self.locals[one].last_failure for each in resource.alternatives for one in each
@@ -275,7 +286,7 @@ class Sequencer:
         if local.state is ResourceState.OFFLINE and local.start_at_ms is not None and now_ms < local.start_at_ms:
             step.wake_at(local.start_at_ms)
         elif local.state is ResourceState.OFFLINE:
-            # Dependents that were running when it failed must stop before it restarts.
+            # Before a failed resource restarts, the dependents that were running at the failure must have stopped.
             if support.is_certain and self._dependents_stopped(resource, dependents):
                 local.begin_online(self.epoch)
                 step.commands.append(BringOnline(resource=resource.id, epoch=self.epoch, reason=local.start_reason))
@@ -364,7 +375,8 @@ def _start_settings(resource: Resource) -> tuple[object, ...]:
 def _dependents(resources: Sequence[Resource], supported: set[ResourceId]) -> dict[ResourceId, list[ResourceId]]:
     """Return, for each resource, the dependents that must stop before it.
 
-    ``supported`` are the wanted resources that keep enough running providers.
+    ``supported`` are the resources that should be online and still have enough running providers. Those with
+    alternative providers need not stop.
     """
     found: dict[ResourceId, list[ResourceId]] = {}
     for resource in resources:

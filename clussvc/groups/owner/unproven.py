@@ -1,8 +1,12 @@
-"""Unproven resources: keeps a new or reconfigured resource that cannot start from failing over its running group.
+"""Unproven resources: prevents a failover of a running group when a new or reconfigured resource fails to start.
 
-A typing error fails on every node, and each failover interrupts the rest of the group. A resource is therefore
-*unproven* from its creation, and from each change of its private properties, until it has run with those values. If an
-unproven resource cannot start while its group serves clients, it fails alone (docs/decisions/checking-changes.md).
+A mistyped property value fails on every node, and each failover interrupts the rest of the group. A resource is
+therefore *unproven* from its creation, and from each change of its private properties, until it has run with those
+values. If an unproven resource cannot start while its group serves clients, its failure does not move the group
+(docs/decisions/checking-changes.md).
+
+``Resource.unproven`` in the configuration is the number of the change that has yet to be proven, or 0.
+``LocalResource.unproven`` is the owner's flag for the same condition.
 """
 
 from __future__ import annotations
@@ -17,7 +21,7 @@ from clussvc.resources.dependency import blocked_by
 from clussvc.resources.state_machine import STABLE_AFTER_MS, LocalResource
 
 CHANGED_ONLINE_MS: Final = 900_000
-"""A resource that was changed while running counts as proven, without a restart, after running for this long."""
+"""How long a resource that was changed while running must keep running to count as proven without a restart."""
 
 _INFRASTRUCTURE: Final = frozenset({"ip address", "ipv6 address", "network name", "physical disk"})
 """Types that serve no client by themselves."""

@@ -28,10 +28,14 @@ from clussvc.quorum import tie_breaker
 from clussvc.quorum.virtual_voter import WitnessDecision
 
 GROUPS_PER_PLAN_MAX = 100
-"""Planning a thousand groups, or applying that many decisions, would take longer than a lease."""
+"""Maximum number of decisions in one plan. Planning a thousand groups, or applying that many decisions, would take
+longer than a lease.
+"""
 
 UPDATES_PER_BATCH_MAX = 500
-"""Keeps a log entry well below its size limit. The remaining updates follow in the next batch."""
+"""Maximum number of updates in one log entry, which keeps the entry well below its size limit. The remaining updates
+follow in the next batch.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -92,7 +96,8 @@ def coordinate(
     ]
     votes = tie_breaker.next_step(config, table, node=node, log_members=log_members, decision=decision, now_ms=now_ms)
     if votes.update is not None and (not members or isinstance(votes.update, DropVote)):
-        # This update must come last: the failures above were judged by the voters version that it replaces.
+        # The change of voters must come last, because the node failures above were decided under the voters version
+        # that it replaces.
         members.append(votes.update)
     planned = None
     if members or plan_due:

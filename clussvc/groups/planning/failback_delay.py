@@ -21,7 +21,7 @@ from clussvc.model.view import NodeUptime
 WAIT_MS_MAX = 3_600_000
 """Upper bound of the backoff. A longer FailbackDelay still applies."""
 STABLE_MS = 3_600_000
-"""After this much uptime a node counts as stable, and its next failure counts as the first again."""
+"""Uptime after which a node counts as stable, so that its next failure counts as the first again."""
 
 
 def failback_wait_ms(uptime: NodeUptime, delay_s: int) -> int:

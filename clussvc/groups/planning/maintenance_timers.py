@@ -16,8 +16,8 @@ from clussvc.model.config import Config
 
 REFRESH_MS: Final = 60_000
 SHOWN_ERROR_MS_MAX: Final = 5_000
-"""The displayed end time is corrected when it differs by more than this from the real one on the
-coordinator's clock.
+"""Largest tolerated error in the displayed end time of a maintenance period, by the coordinator's clock. A larger error
+is corrected.
 """
 
 

@@ -62,8 +62,8 @@ class Hosting:
     classes: dict[NodeId, dict[str, set[GroupId]]] = field(default_factory=dict)
     locations: dict[GroupId, NodeId] = field(default_factory=dict)
     instances: dict[GroupId, dict[GroupId, frozenset[NodeId]]] = field(default_factory=dict)
-    """For each parallel group and instance, its owner and its move target. Targets of unowned instances are left out,
-    because two such instances could block each other from the same node forever.
+    """For each parallel group and instance, the instance's owner and move target. Targets of unowned instances are left
+    out, because two such instances could keep each other off the same node forever.
     """
     unhealthy: Mapping[NodeId, str] = field(default_factory=dict)
     """Nodes that the configuration shows as up but that are unhealthy, each with the reason. They get no groups."""
@@ -250,7 +250,7 @@ def choose_target(
     if node in not_ready:
         what += f"; but {not_ready[node]}"
     earlier = ranked[: ranked.index(node)] if len(eligible) > 1 or node in group.preferred_owners else list(reasons)
-    # The caller explains why the group leaves its owner or misses its requested target.
+    # Leave out the last owner and the requested target. The caller explains why the group does not go to those nodes.
     known = (group.owner, group.move.to if group.move is not None else None)
     skipped = [reasons[other] for other in earlier if other in reasons and other not in known]
     return Choice(node=node, because="; ".join((what, *skipped)), rejected=tuple(reasons.items()))

@@ -9,7 +9,7 @@ The scenarios in tests/scenarios/planner are its specification. It examines ever
 | client network failed | MoveGroup, if the network works on another node and the threshold allows it |
 | cannot promote on its owner | MoveGroup, if the replica on another node can be promoted |
 | preferred owner is back | MoveGroup, now or when the failback window opens |
-| in maintenance mode | moves only by command or back to its owner; SetHold when the period expires |
+| in maintenance mode | moves only by command or back to its owner; SetMaintenanceMode when the period expires |
 | halted | OnlineResource after a delay (earlier releases halted a group that failed too often) |
 
 Every decision carries its reason as text, which goes through the replicated log into the event history. Once the
@@ -134,7 +134,9 @@ def plan(
 
 
 def _planned(config: Config, group: Group) -> bool:
-    """Return whether a group needs an owner. Parallel groups do not, nor do former ones that still have instances."""
+    """Return whether a group needs an owner. A parallel group needs none, and neither does a formerly parallel group
+    that still has instances.
+    """
     return not group.parallel and not (group.released and config.instances_of(group.id))
 
 
@@ -156,7 +158,8 @@ def _assign(draft: _Draft, group: Group) -> None:
             to=choice.node,
             because=choice.because,
             at_ms=draft.now_ms,
-            # The group is not at fault. A failover that it caused was counted when the move was decided.
+            # An assignment never counts as a failover. If the group's own failure caused the move, that was counted
+            # when the move was decided.
             counts_as_failover=False,
         )
     )
@@ -182,7 +185,7 @@ def _requested_target(draft: _Draft, group: Group) -> Choice | None:
 
 
 def _previous_owner(draft: _Draft, group: Group) -> Choice | None:
-    """Return the last owner if the group was released only because that node was away. This minimizes moves."""
+    """Return the last owner if the group was released only because that node was unavailable. This minimizes moves."""
     sent_away = group.move is not None and group.move.cause not in (MoveCause.NODE_STOPPING, MoveCause.FAILBACK)
     if sent_away or not _may_return(draft, group):
         return None
@@ -198,7 +201,9 @@ def _previous_owner(draft: _Draft, group: Group) -> Choice | None:
 
 
 def _blocked_by_maintenance(draft: _Draft, group: Group) -> Choice | None:
-    """Block a group in maintenance mode until its owner is back, unless it was moved or its node was stopped."""
+    """Keep a group in maintenance mode unassigned until its last owner is back, unless the group was moved or that node
+    was stopped.
+    """
     sent = group.move is not None or group.released_cause is MoveCause.NODE_STOPPING
     reason = "" if sent or group.owner not in draft.config.nodes else maintenance_reason(draft.config, group)
     return Choice(node=None, because=f"the {reason}") if reason else None
@@ -320,7 +325,8 @@ def _retry_halted(draft: _Draft, group: Group) -> None:
     if due_ms > draft.now_ms:
         draft.wake_at(due_ms)
         return
-    # One update resumes the whole group. Prefer the failed resource: an earlier release would not retry it otherwise.
+    # One update resumes the whole group. Name the failed resource if there is one, because an owner that runs an
+    # earlier release would not retry it otherwise.
     for resource in sorted(wanted, key=lambda each: each.state is not ResourceState.FAILED)[:1]:
         update = OnlineResource(resource=resource.id)
         if isinstance(online_resource(draft.config, update), Accepted):
@@ -352,8 +358,8 @@ def _moves_for_promotion(draft: _Draft, group: Group) -> bool:
 def _moves_for_network(draft: _Draft, group: Group) -> bool:
     """Move a group if a client network that it needs has failed on its owner. Return whether it moves, now or later.
 
-    Only resources that are wanted online need their network. The group stays if the network is doubtful on all other
-    candidates too, because a move might gain nothing.
+    Only resources that are wanted online need their network. The group stays if that network has failed, or does not
+    reach all nodes, on every other candidate too, because a move might gain nothing.
     """
     if group.move is not None:
         return False

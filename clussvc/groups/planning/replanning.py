@@ -8,7 +8,9 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 
 REPLAN_MS_MAX = 60_000
-"""Longest wait for a group's wall-clock deadline before planning again, because the clock may be set meanwhile."""
+"""Longest wait before planning again while a group has a wall-clock deadline. The wait is limited because the clock may
+be changed meanwhile.
+"""
 
 
 class ReplanTrigger:
@@ -26,7 +28,9 @@ class ReplanTrigger:
         return config is not self._planned or (self._again_ms is not None and now_ms >= self._again_ms)
 
     def planned(self, config: Config, *, wait_ms: int | None, now_ms: int) -> None:
-        """Record a completed plan. Its next deadline is in ``wait_ms``."""
+        """Record a completed plan. ``wait_ms`` is the time until the planner must run again, or None if it has no
+        deadline.
+        """
         self._planned = config
         self._again_ms = now_ms + min(wait_ms, REPLAN_MS_MAX) if wait_ms is not None else None
 

@@ -22,7 +22,9 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.states import MoveCause, ResourceState
 
 START_TIMEOUT_MS = 30_000
-"""A dead monitor restarts within a second or two, or within ten on a busy machine."""
+"""How long an owner may take to begin starting a group. A dead monitor restarts within a second or two, or within ten
+on a busy machine.
+"""
 POLL_MS = 2_000
 
 

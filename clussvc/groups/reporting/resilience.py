@@ -17,12 +17,16 @@ from clussvc.model.states import InterfaceState
 
 NO_SITES = "No node has a site. Set one with: cluster node NAME /priv Site=NAME"
 VALID_S = 60.0
-"""Lifetime of a cached result. Failover periods and failback windows can change it without a configuration change."""
+"""Lifetime of a cached result. Failover periods and failback windows can change the result without a configuration
+change.
+"""
 QUICK_S = 0.1
 SHARE = 0.05
-"""Maximum share of time spent on the analysis in a large cluster, where one run takes longer than ``QUICK_S``."""
+"""Maximum fraction of the time that is spent on the analysis in a large cluster, where one run takes longer than
+``QUICK_S``.
+"""
 SHARE_IDLE = 0.01
-"""Maximum share of time while the configuration is unchanged."""
+"""Maximum fraction of the time that is spent on the analysis while the configuration is unchanged."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -103,9 +107,11 @@ def sites(config: Config) -> dict[str, NodesDie]:
 
 
 def loss_of_network(config: Config, lost: Network) -> NodesDie:
-    """Return the loss of a network.
+    """Return the failure of a network, expressed as the nodes that it cuts off and the groups that clients cannot
+    reach.
 
-    The nodes that the best other network connects survive. Without such a network, one node represents the survivor.
+    If the network is internal, the nodes that survive are those of the other internal network that connects the most
+    nodes. Without such a network, a single node survives.
     """
     up = sorted(node.id for node in config.nodes.values() if node.up)
     others = (interface_states(config, each) for each in config.all_networks if each.internal and each.id != lost.id)

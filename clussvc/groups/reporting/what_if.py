@@ -60,7 +60,7 @@ class NodesDie:
     nodes: tuple[NodeId, ...]
     what: str
     unreached: tuple[str, ...] = ()
-    """Groups whose clients become unreachable, whichever node runs them."""
+    """Groups that clients can no longer reach, whichever node runs them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

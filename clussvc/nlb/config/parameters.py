@@ -43,9 +43,11 @@ from clussvc.nlb.mac import Address, OperationMode, cluster_mac, mac_text, parse
 _Value = TypeVar("_Value")
 
 VIPS_MAX = 63
-"""Virtual addresses in addition to the primary one. Together with it they fill the packet filter's table."""
+"""Maximum number of virtual addresses in addition to the primary one. Together with it they fill the packet filter's
+table.
+"""
 DIPS_MAX = 16
-"""Dedicated addresses of one host."""
+"""Maximum number of dedicated addresses of one host."""
 LOADS_MAX = 64
 """Maximum number of weight and handling priority overrides of one host."""
 NODE_NAME_LENGTH_MAX = 255
@@ -99,14 +101,16 @@ class ClusterParameters:
     mac: bytes | None = None
     """The cluster's MAC address, or None to derive it from the primary address."""
     mask_source_mac: bool = True
-    """In unicast mode, send frames from the host's own or a masked MAC address, so that no switch learns the
-    cluster's.
+    """Whether, in unicast mode, frames are sent from the host's own or a masked MAC address, so that no switch learns
+    the cluster's MAC address.
     """
     igmp_version: int = 2
-    """1..3. The default is 2, because a version 2 querier that sees version 1 must ignore leaves (RFC 2236)."""
+    """The IGMP version, 1..3. The default is 2, because a version 2 querier that sees version 1 must ignore leave
+    messages (RFC 2236).
+    """
     bucket_count: int = BUCKETS_COMPATIBLE
     rules: tuple[PortRule, ...] = DEFAULT_RULES
-    """In canonical order."""
+    """The port rules, in canonical order."""
     period_ms: int = PERIOD_MS_DEFAULT
     """The heartbeat period, 10..10000. Microsoft's default of 1000 would make outages ten times as long."""
     tolerance: int = TOLERANCE_DEFAULT

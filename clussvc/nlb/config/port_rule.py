@@ -96,14 +96,14 @@ class PortRule:
     """One port rule. The defaults give a new cluster's rule, which shares all traffic equally."""
 
     vip: Address | None = None
-    """None matches all virtual addresses for which no other rule covers the packet."""
+    """The virtual address. None matches all virtual addresses for which no other rule covers the packet."""
     start_port: int = 0
     end_port: int = PORT_MAX
-    """Inclusive."""
+    """The last port of the range, inclusive."""
     protocol: Protocol = Protocol.BOTH
     mode: FilteringMode = FilteringMode.MULTIPLE
     affinity: Affinity = Affinity.SINGLE
-    """Applies only to Multiple, and is Single otherwise."""
+    """The client affinity. It applies only to the mode Multiple, and is Single otherwise."""
     load: int | None = None
     """The weight of hosts that do not override it: 0..100, or None for equal. Applies only to Multiple."""
     timeout_min: int = 0
@@ -280,7 +280,7 @@ class RuleScope:
     for_all_vips: bool = False
     """Match only rules for all addresses. If neither this nor ``vip`` is set, the address does not matter."""
     port: int | None = None
-    """None matches every port."""
+    """The port that a rule must contain, or None for any port."""
 
     def matches(self, rule: PortRule) -> bool:
         """Return whether the rule is in the scope."""

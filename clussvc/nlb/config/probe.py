@@ -25,16 +25,20 @@ from enum import Enum, unique
 from typing import Final
 
 INTERVAL_MS_MIN, INTERVAL_MS_MAX = 100, 60_000
-"""At the lower bound, 32 rules make 320 probes a second. The closed connections, which stay in ``TIME-WAIT`` for a
-minute, then still do not exhaust the ephemeral ports.
+"""Range of the probe interval. At the lower bound, 32 rules make 320 probes a second. Even then the closed connections,
+which stay in ``TIME-WAIT`` for a minute, do not exhaust the ephemeral ports.
 """
 INTERVAL_MS_DEFAULT = 1_000
-"""With three failures, a dead server is detected within three seconds. One probe a second is a negligible load."""
+"""Default probe interval. With three failures, a dead server is detected within three seconds. One probe a second is a
+negligible load.
+"""
 LIMIT_MS_MIN = 10
 FALL_DEFAULT = 3
-"""One late answer from a busy server must not move its clients to others that are equally busy."""
+"""Default number of failures before a server counts as down. One late answer from a busy server must not move its
+clients to other servers that are equally busy.
+"""
 RISE_DEFAULT = 2
-"""A server that is starting may answer once and then fail."""
+"""Default number of successes before a server counts as up. A server that is starting may answer once and then fail."""
 COUNT_MAX = 10
 PATH_LENGTH_MAX = 255
 

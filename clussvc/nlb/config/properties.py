@@ -42,10 +42,10 @@ class FilterMode(Enum):
     automatically, because a driver may accept the filter and then mishandle the frames.
     """
     GENERIC = "generic"
-    """In the kernel's network stack. Every interface supports it."""
+    """The filter runs in the kernel's network stack. Every interface supports this mode."""
     NATIVE = "native"
-    """In the interface's driver, which is cheaper. If the driver does not support it, the resource does not come
-    online.
+    """The filter runs in the interface's driver, which is faster. If the driver does not support that, the resource
+    does not come online.
     """
 
 
@@ -55,7 +55,7 @@ class NlbProperties:
 
     cluster: ClusterParameters
     hosts: tuple[HostParameters, ...]
-    """Sorted by host id."""
+    """The hosts, sorted by host id."""
     interface: str = ""
     interfaces: Mapping[str, str] = field(default_factory=dict)
     """Interface names by case-folded node name."""

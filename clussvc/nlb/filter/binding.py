@@ -57,12 +57,14 @@ FLOWS_DEFAULT: Final = 65_536
 (``MaxConnectionDescriptors``), can be requested.
 """
 FLOWS_MAX: Final = 1_048_576
-"""The limit of Microsoft NLB."""
+"""Maximum number of tracked connections, which is the limit of Microsoft NLB."""
 
 _WAYS: Final = 16
 """Entries per set of the C core's set-associative flow table. A full set evicts its oldest entry."""
 _SLOTS_PER_FLOW: Final = 2
-"""With this headroom, only about one set in 120 is full when the filter tracks its nominal number of connections."""
+"""Table entries per tracked connection. With this headroom, only about one set in 120 is full when the filter tracks
+its nominal number of connections.
+"""
 
 _VERDICTS: Final = (FrameVerdict.PASS, FrameVerdict.ACCEPT, FrameVerdict.DROP)
 _REASONS: Final = tuple(Reason(word) for word in NLB_REASONS)
@@ -179,7 +181,9 @@ def _decision(values: tuple[int, int, int, int, int, int, int, int]) -> FrameDec
 
 
 class NativeFilter:
-    """The filter running in this process, with the kernel's decisions. Time is an argument, and nothing is attached."""
+    """The packet filter in user space, which makes the same decisions as the kernel filter. The caller supplies the
+    frames and the time.
+    """
 
     def __init__(self, table: FilterTable, *, flows_max: int = 4096) -> None:
         """Create the filter. ``flows_max`` is a power of two in 16..4194304, or 0 to track no flows."""
@@ -283,11 +287,12 @@ class XdpFilter:
             self._program = NlbProgram(self._open_sets, shared)
 
     def load(self, table: FilterTable) -> None:
-        """Replace the table atomically. Each frame sees either the old or the new table, and after this returns the
-        new.
+        """Replace the table atomically. Each frame sees either the old or the new table, and only the new one once this
+        returns.
 
-        Tracked flows are kept, unless the table is not running: a host that restarts has no connections. Where ``kept``
-        is None, it is derived from the buckets that this filter owned before and the flows that it tracks.
+        Tracked flows are kept, unless ``table.running`` is False: a host that restarts has no connections. Where
+        ``RuleBuckets.kept`` is None, it is derived from the buckets that this host owned before and the flows that the
+        filter tracks.
         """
         self._require_open()
         _require_valid(table)

@@ -21,7 +21,7 @@ _MODES: Final = {5: "native", 6: "generic", 7: "offloaded"}
 _SOCK_DIAG_BY_FAMILY: Final = 20
 _TCP_LISTEN: Final = 10
 _TCP_STATES: Final = (1 << 12) - 2 - (1 << 6) - (1 << 7)
-"""All but TIME_WAIT and CLOSE."""
+"""Bit mask of all TCP states except TIME_WAIT and CLOSE."""
 _REQUEST_BODY: Final = struct.Struct("=BBBxI48x")
 _SOCKET: Final = struct.Struct(">HH16s16s")
 _MAPPED: Final = bytes(10) + b"\xff\xff"

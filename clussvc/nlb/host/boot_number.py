@@ -13,7 +13,9 @@ from typing import Final
 from clussvc.linux.files import write_atomically
 
 BOOT_GAP: Final = 1_000_000
-"""A running host increments its boot number whenever it drops its map, but never this often in one process."""
+"""Minimum distance between the boot numbers of two successive processes. A running host increments its boot number
+whenever it drops its map, but never this many times in one process.
+"""
 
 
 def next_boot_number(directory: Path, resource: str) -> int:

@@ -30,7 +30,9 @@ RECONNECT_S: Final = 0.2
 POLL_S: Final = 0.02
 """How often the target node's reachability is checked while its answer is awaited."""
 LATE_MS_MAX: Final = 250
-"""A node counts as unreachable when its cluster heartbeat is late by two intervals, or by this much at most."""
+"""A node counts as unreachable when its cluster heartbeat is late by two intervals or by this time, whichever is
+shorter.
+"""
 
 log = structlog.get_logger()
 
@@ -41,7 +43,8 @@ def verdict_of_local_host(directory: Path, resource: ResourceId, request: Mappin
         with contextlib.closing(HostConnection(directory, resource, limit_s=request["limit_ms"] / 1000)) as connection:
             answer = connection.request(request)
     except ClusterError as error:
-        # Without a process there is no filter. The filter of a stalled process has stopped by now.
+        # If there is no host process, there is no filter, so the claim is granted. If the process is stalled, the
+        # deadman timer has stopped its filter by now.
         gone = isinstance(error.__cause__, FileNotFoundError | ConnectionRefusedError)
         return ClaimVerdict.GRANTED if gone else ClaimVerdict.UNREACHABLE
     return _verdict_in(answer)
@@ -92,7 +95,9 @@ class ClaimRelay:
             self._start("report", self._report, outbox["isolation"])
 
     def _start(self, name: str, job: Callable[..., None], *arguments: object) -> None:
-        """Start a job unless its predecessor still runs. The host repeats whatever is dropped here."""
+        """Start a job, unless the previous job of that name is still running. The host process resends anything that is
+        dropped here.
+        """
         if name not in self._jobs or not self._jobs[name].is_alive():
             self._jobs[name] = threading.Thread(target=job, args=arguments, name="nlb-claims", daemon=True)
             self._jobs[name].start()
@@ -126,7 +131,7 @@ class ClaimRelay:
             connection.request({"ask": "verdict", "verdict": verdict.value, **sent["receipt"]})
 
     def _report(self, text: str) -> None:
-        """Raise or clear the resource's warning. Below functional level 2 it is only an event of the node."""
+        """Raise or clear the resource's warning. Below functional level 2, record a node event instead."""
         config, node = self._access.config(), self._access.node_id()
         resource = config.resources.get(self._resource)
         if resource is None:

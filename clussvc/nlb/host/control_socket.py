@@ -19,7 +19,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 
 LINE_BYTES_MAX: Final = 1 << 20
-"""The longest message holds the properties of a resource, whose size limit is far lower."""
+"""Maximum length of a line. The longest message holds the properties of a resource, whose size limit is far lower."""
 REPLY_TIMEOUT_S: Final = 2.0
 _PREFIX: Final = "nlb-"
 

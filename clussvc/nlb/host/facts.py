@@ -1,4 +1,7 @@
-"""Parsing of the facts that the service pushes to an NLB host process (see :mod:`clussvc.nlb.host.manager`)."""
+"""Parsing of the *facts*: the configuration and cluster state that the service pushes to an NLB host process.
+
+See :mod:`clussvc.nlb.host.manager`.
+"""
 
 from __future__ import annotations
 

@@ -40,7 +40,9 @@ class HeartbeatChannel:
         self._boot = boot
         self._key = self._other_key = b""
         self._last_received: tuple[int, int, int] | None = None
-        """Host code, boot and sequence number of the last heartbeat, which may arrive again in the other format."""
+        """Host code, boot number and sequence number of the last heartbeat. Each heartbeat is sent in two formats, and
+        the second copy is ignored.
+        """
         self._name_seq = 0
         self.name_due_ms = 0
         self.socket = HeartbeatSocket(link.name)
@@ -56,7 +58,7 @@ class HeartbeatChannel:
         return any(sent)
 
     def send_maps(self, part: MapPart) -> None:
-        """Send the bitmaps behind the map words."""
+        """Send the full bucket bitmaps, of which the heartbeat carries only digests."""
         for payload in encode_maps(part, self._key):
             self._send(payload)
 
@@ -93,5 +95,6 @@ class HeartbeatChannel:
                 yield MapsReceived(part=message)
 
     def _send(self, payload: bytes) -> bool:
-        # A failure needs no handling here: the kernel reports a link that is down, and the deadman covers the rest.
+        # A failed send needs no handling here: the kernel reports a link that is down, and in other cases the deadman
+        # timer stops the filter.
         return self.socket.send(frame(self._destination, self._source, payload))

@@ -144,7 +144,7 @@ class NlbHost:
         previous, self._config = self._config, config
         served = self._probes.answering
         self._probes.watch(config.cluster.rules, config.properties.address, boottime_ms())
-        # While the machine switches rules, it must see both the old and the new rules as served.
+        # While the convergence machine switches rules, it must see both the old and the new rules as served.
         self._handle(ProbesAnswered(titles=served | self._probes.answering))
         online_before, self._online = self._online, frozenset(map(str, facts["online"]))
         # Likewise, a renamed resource must count as online under both names.
@@ -189,7 +189,8 @@ class NlbHost:
             self._control(Control.RESUME)
         match desired.host:
             case HostAdminState.STARTED:
-                # In an incomplete team, the replies to what this member accepts would be dropped on the other side.
+                # Take no traffic while the team is incomplete, because the replies would be dropped on the team's other
+                # interface.
                 self._control(Control.START if self._team_complete else Control.STOP)
             case HostAdminState.STOPPED:
                 self._control(Control.STOP)
@@ -207,7 +208,9 @@ class NlbHost:
     # --- requests from other hosts ------------------------------------------------------------------------------------
 
     def judge(self, request: Mapping[str, Any]) -> str:
-        """Return the verdict on another host's claim. The filter already obeys it. Raises ClusterError."""
+        """Return the verdict on another host's arbitration claim, after applying it to the filter. Raises
+        ClusterError.
+        """
         claim = read_claim(request)
         self._receive()
         self._filter.poll_ms = 0
@@ -231,11 +234,13 @@ class NlbHost:
         }
 
     def step_aside(self, below: int) -> bool:
-        """Detach the filter if the interface is stacked on the one with this index. Return whether it is."""
+        """Detach the filter if this host's interface is stacked on the interface with index ``below``. Return whether
+        it is.
+        """
         return self._filter.step_aside(below)
 
     def step_back(self) -> None:
-        """Reattach the filter if the host has stepped aside."""
+        """Reattach the filter if :meth:`step_aside` has detached it."""
         self._failure = self._filter.reattach() or self._failure
 
     # --- events -------------------------------------------------------------------------------------------------------
@@ -333,7 +338,8 @@ class NlbHost:
         for action in actions:
             match action:
                 case SendHeartbeat(heartbeat=heartbeat, valid_until_ms=valid_until_ms):
-                    # Hosts that receive it wait at least this long before they take over this host's share.
+                    # Hosts that receive this heartbeat wait at least until ``valid_until_ms`` before they take over
+                    # this host's buckets.
                     if self._channel.send_heartbeat(heartbeat):
                         self._filter.xdp.keep_until(valid_until_ms)
                 case SendClaim(to=to):

@@ -45,7 +45,9 @@ class HostFilter:
         self._directory = directory
         self._resource = resource
         self.reattach_ms = NEVER_MS
-        """When the filter is reattached at the latest, if it has stepped aside for another host on this node."""
+        """The latest time at which the filter is reattached, if it was detached so that another host on this node could
+        attach.
+        """
         self.poll_ms = NEVER_MS
         """When to check for client traffic next."""
         self._client_frames: int | None = None
@@ -57,7 +59,9 @@ class HostFilter:
         attach(self.xdp, self._link, native=self._native, directory=self._directory, resource=self._resource)
 
     def step_aside(self, below: int) -> bool:
-        """Detach if the interface is stacked on the one with this index (see :mod:`.attach`). Return whether it is."""
+        """Detach the filter if its interface is stacked on the interface with index ``below`` (see :mod:`.attach`).
+        Return whether it is.
+        """
         if all(each.index != self._link.index for each in programs_above(below)):
             return False
         self.xdp.detach()
@@ -65,7 +69,7 @@ class HostFilter:
         return True
 
     def reattach(self) -> str:
-        """Attach again after stepping aside. Return the error, or an empty string."""
+        """Attach the filter again after :meth:`step_aside`. Return the error, or an empty string."""
         if self.reattach_ms == NEVER_MS:
             return ""
         self.reattach_ms = NEVER_MS
@@ -144,7 +148,8 @@ def _rule_buckets(slot: SlotTable) -> RuleBuckets:
     return RuleBuckets(
         owners=slot.owners,
         dirty=frozenset(bucket for bucket in range(len(slot.owners)) if slot.dirty >> bucket & 1),
-        # The machine knows the open connections only as of the last report, so let the filter derive them.
+        # The convergence machine knows the open connections only as of the last report, so let the filter derive these
+        # buckets.
         kept=None,
         cut=slot.passing is RuleState.DISABLED,
     )

@@ -133,7 +133,9 @@ class NlbHostManager:
     """Manages the connections to this node's host processes. ``ask`` may be called from any thread."""
 
     def __init__(self, access: ClusterAccess, directory: Path, secret: bytes) -> None:
-        """Create the manager. ``directory`` holds the hosts' sockets, and ``secret`` is the cluster's first secret."""
+        """Create the manager. ``directory`` holds the hosts' sockets, and ``secret`` is the cluster's secret from
+        before any key rotation.
+        """
         self._access = access
         self._directory = directory
         self._first_secret, self._secrets = secret, (secret, b"")
@@ -159,7 +161,7 @@ class NlbHostManager:
             relay.stop()
 
     def use_secrets(self, secret: bytes, other: bytes) -> None:
-        """Make the hosts sign with ``secret`` and also accept ``other``, if given. Raises ClusterError if one is not
+        """Make the hosts sign with ``secret`` and also accept ``other``, if given. Raises ClusterError if a host is not
         ready.
         """
         with self._lock:
@@ -263,7 +265,7 @@ class NlbHostManager:
             self._hosts.pop(resource.id, None)
             if connection is not None:
                 connection.close()
-            # There need not be a process unless the resource is online or starting. In that case keep retrying.
+            # Retry only if the resource is online or starting. In other states no host process is expected.
             return resource.state not in (ResourceState.ONLINE_PENDING, ResourceState.ONLINE)
         refused = str(answer.get("refused", ""))
         if refused and (known is None or known.refused != refused):
@@ -271,8 +273,8 @@ class NlbHostManager:
         self._hosts[resource.id] = _HostConnection(
             connection, facts, known.last_event if known is not None else 0, refused
         )
-        # A host may refuse to start for a temporary reason, such as a link that is down. An online host keeps its
-        # settings.
+        # Retry after a refusal, whose cause may be temporary, such as a link that is down. A host that is already
+        # online keeps its previous settings instead.
         return not refused or resource.state is ResourceState.ONLINE
 
 

@@ -1,5 +1,6 @@
-"""Queue of a host process's arbitration claims for the service, and their JSON format on the socket and
-between nodes.
+"""Outbox of an NLB host process: the arbitration claims that the service is to relay to other nodes.
+
+The module also defines their JSON format, which is used on the control socket and between nodes.
 """
 
 from __future__ import annotations

@@ -79,7 +79,7 @@ class TeamMember:
         return now + POLL_INTERVAL_MS
 
     def is_ready(self, now: int) -> bool:
-        """Return whether the member would take part if all others did."""
+        """Return whether the member has recently replied that it can take traffic once the rest of the team can."""
         return now - self._replied_ms < SILENCE_MS and bool(self._last_reply.get("able"))
 
     def table(self, now: int) -> OwnershipTable | None:
@@ -192,7 +192,7 @@ class AffinityTeam:
             return own
         master = next((member for member in self._members.values() if member.master), None)
         table = master.table(now) if master is not None else None
-        # This side does not know the connections that the master's side tracks, so it marks no bucket as dirty.
+        # This member does not know the connections that the master tracks, so it marks no bucket as dirty.
         return replace(table, slots=tuple(replace(slot, dirty=0) for slot in table.slots)) if table else None
 
     def close(self) -> None:

@@ -20,7 +20,7 @@ from clussvc.nlb.packets.neighbour import announcement, build_reply
 _ETH_P_ALL: Final = 3
 _SO_ATTACH_FILTER: Final = 26
 _FRAME_BYTES_MAX: Final = 256
-"""Longer frames are truncated. Every request is shorter than this."""
+"""Number of bytes read from a frame. Longer frames are truncated, but every request is shorter than this."""
 _FRAMES_AT_ONCE: Final = 64
 
 _FILTER: Final = (

@@ -21,7 +21,9 @@ from clussvc.nlb.protocol.heartbeat import COMPACT, ETHERTYPE, EXTENDED, MEMBERS
 HEADER_BYTES: Final = 14
 FRAME_BYTES_MAX: Final = HEADER_BYTES + PAYLOAD_BYTES_MAX
 RECEIVE_BUFFER_BYTES: Final = 1 << 20
-"""The kernel buffers about 500 frames for a late reader, which is more than a second's worth from 32 hosts."""
+"""Size of the socket's receive buffer. It holds about 500 frames for a late reader, which is more than a second's worth
+from 32 hosts.
+"""
 FRAMES_AT_ONCE_MAX: Final = 64
 """Frames read per call, so that a flood does not keep the thread from sending."""
 

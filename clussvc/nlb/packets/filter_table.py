@@ -69,7 +69,7 @@ class FlowState(Enum):
 
     UNKNOWN = "unknown"
     OPENING = "opening"
-    """Its first packet was accepted."""
+    """The flow's first packet was accepted."""
     OPEN = "open"
     CLOSING = "closing"
     """A FIN was seen, and the remaining packets are still expected."""
@@ -82,17 +82,17 @@ class FlowTimes:
     """Flow timeouts after the last packet, in milliseconds (1..2**31). The filter uses kernel ticks of 1 to 10 ms."""
 
     opening_ms: int = 60_000
-    """For a connection whose second packet has not arrived. Clients give up after about a minute."""
+    """Timeout of a connection whose second packet has not arrived. Clients give up after about a minute."""
     idle_ms: int = 86_400_000
-    """For an idle open TCP connection. It is a day, because nothing shows when an idle connection has ended."""
+    """Timeout of an idle open TCP connection. It is a day, because nothing shows when an idle connection has ended."""
     closing_ms: int = 60_000
-    """After a FIN. This is ``TCPConnectionTimeout`` of Microsoft NLB."""
+    """Timeout after a FIN. This is ``TCPConnectionTimeout`` of Microsoft NLB."""
     gre_ms: int = 3_600_000
-    """For an idle PPTP tunnel. Microsoft's value is not reliably documented, and tunnels are often idle."""
+    """Timeout of an idle PPTP tunnel. Microsoft's value is not reliably documented, and tunnels are often idle."""
     ipsec_ms: int = 86_400_000
-    """For an IPsec session. This is ``IPSecConnectionTimeout`` of Microsoft NLB."""
+    """Timeout of an IPsec session. This is ``IPSecConnectionTimeout`` of Microsoft NLB."""
     fragment_ms: int = 30_000
-    """For the fragments of a datagram. It equals the IP stack's reassembly timeout."""
+    """Timeout of the fragments of a datagram. It equals the IP stack's reassembly timeout."""
     touch_ms: int = 1_000
     """Minimum interval between timestamp updates of an active flow."""
 
@@ -120,12 +120,12 @@ class RuleBuckets:
     flows that it tracks, and leaves all other TCP, GRE and IPsec packets to the other host.
     """
     kept: frozenset[int] | None = None
-    """Other hosts' buckets in which this host may still have connections, or None for all. Flows of other hosts'
-    buckets are looked up only in these.
+    """Other hosts' buckets in which this host may still have connections, or None for all. A packet in another host's
+    bucket is looked up in the flow table only if the bucket is one of these.
     """
     cut: bool = False
-    """Whether this host drops all traffic of the rule, even tracked flows (the command ``disable``). To *drain* a rule,
-    only its buckets are given away.
+    """Whether this host drops all traffic of the rule, even tracked flows (the command ``disable``). A rule that is
+    only *drained* gives its buckets away and keeps its flows.
     """
 
     def validate(self, buckets: int, title: str) -> tuple[str, ...]:
@@ -160,18 +160,18 @@ class FilterTable:
     vips: tuple[Address, ...]
     dedicated: tuple[Address, ...] = ()
     rules: tuple[PortRule, ...] = ()
-    """In canonical order."""
+    """The port rules, in canonical order."""
     rule_buckets: tuple[RuleBuckets, ...] = ()
-    """One for each rule."""
+    """The buckets of each rule, in the same order."""
     default: RuleBuckets
     """The buckets for traffic that no rule covers, which the default host owns."""
     cluster_mac: bytes
     """The cluster's MAC address."""
     own_mac: bytes | None = None
-    """Replaces the cluster's MAC address in accepted frames, for hosts that keep their own. None disables rewriting."""
+    """The host's own MAC address, which replaces the cluster's in accepted frames. None disables this rewriting."""
     filter_icmp: bool = False
-    """Whether ICMP, such as echo requests, is load-balanced. Otherwise all hosts answer. An ICMP error is assigned by
-    the packet that it quotes.
+    """Whether ICMP, such as echo requests, is load-balanced. Otherwise all hosts answer. An ICMP error goes to the host
+    that handles the packet quoted in it.
     """
     reverse: bool = False
     """Whether source and destination are swapped before any lookup, as on the inner side of a bi-directional affinity
@@ -219,11 +219,11 @@ class Flow:
 
     client: Address
     client_port: int
-    """0 for sessions (GRE, IPsec), which are identified by the client's address."""
+    """The client's port, or 0 for sessions (GRE, IPsec), which are identified by the client's address."""
     server: Address
     server_port: int
     protocol: int
-    """6 TCP, 47 GRE, 50 IPsec."""
+    """The IP protocol number: 6 for TCP, 47 for GRE, 50 for IPsec."""
     state: FlowState
     idle_ms: int
     """Time since the flow's timestamp was updated. The timestamp lags by at most ``FlowTimes.touch_ms``."""

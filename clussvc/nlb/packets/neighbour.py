@@ -30,7 +30,9 @@ _TARGET_LINK_ADDRESS = 2
 _ALL_NODES = IPv6Address("ff02::1")
 _SOLICITED_NODES = IPv6Address("ff02::1:ff00:0").packed[:13]
 _HOPS = 255
-"""RFC 4861: a packet with a lower hop limit has been routed and must be ignored."""
+"""The hop limit of neighbour discovery packets. A packet with a lower one has been routed and must be ignored (RFC
+4861).
+"""
 
 
 def build_reply(frame: bytes, vips: Collection[Address], cluster_mac: bytes, own_mac: bytes) -> bytes | None:
@@ -72,7 +74,7 @@ def _answer_arp(
     if (kind, protocol, hardware_size, size, operation) != (1, 0x0800, 6, 4, 1):
         return None
     if asker == target or source == own_mac or IPv4Address(target) not in vips:
-        # A gratuitous ARP from another host of the cluster requests its own address.
+        # A request for the sender's own address is a gratuitous ARP, such as from another host of the cluster.
         return None
     reply = _ARP.pack(1, 0x0800, 6, 4, 2, cluster_mac, target, asker_mac, asker)
     return _ETHERNET.pack(source, own_mac, ETHERTYPE_ARP) + reply

@@ -15,7 +15,8 @@ A frame is checked in this order:
 5. A rule that is disabled on this host accepts nothing.
 6. A later packet of a connection or session that this host tracks is accepted.
 7. A rule with the mode Disabled accepts nothing.
-8. The owner of the client's bucket accepts the packet. In a dirty bucket it accepts only opening packets.
+8. The owner of the client's bucket accepts the packet. In a *dirty* bucket, in which another host still has
+   connections, it accepts only opening packets.
 
 The flow hash, which selects a client's bucket, is also defined here in readable form.
 """
@@ -101,7 +102,7 @@ def bucket_of(seed: bytes, buckets: int, affinity: Affinity, client: Address, po
 FlowKey = tuple[Address, int, Address, int, int]
 """Client address and port, server address and port, IP protocol. Sessions have no ports, and all IPsec is ESP."""
 FragmentKey = tuple[Address, Address, int, int]
-"""Client, server, protocol, identification."""
+"""Client address, server address, IP protocol, and the datagram's identification field."""
 
 
 @dataclass(slots=True)
@@ -184,8 +185,8 @@ def _read(table: FilterTable, frame: bytes) -> FrameDecision | _Packet:
 
 
 def _check_destination(table: FilterTable, target: Address, group: bool, to_cluster: bool) -> FrameDecision | bool:
-    """Return whether the packet is in transit rather than for a virtual address, or the decision if it is not
-    balanced.
+    """Return the decision if the packet needs no balancing. Otherwise return True for a packet that is routed through
+    this host, and False for one to a virtual address.
     """
     if target in table.dedicated:
         return _final(FrameVerdict.PASS, Reason.DEDICATED)
@@ -492,7 +493,9 @@ def _note_continued(table: FilterTable, flows: Flows, packet: _Packet, known: Fl
 
 
 def _note_accepted(flows: Flows, packet: _Packet, known: FlowState, now_ms: int) -> None:
-    """Track a packet accepted by bucket: it opens a flow, or belongs to a connection that predates the filter."""
+    """Track a packet that was accepted because this host owns its bucket. It either opens a flow, or belongs to a
+    connection that is older than the filter.
+    """
     if packet.opens:
         if known is FlowState.CLOSING:
             flows.states[packet.key] = (FlowState.OPEN, now_ms)

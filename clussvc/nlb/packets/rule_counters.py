@@ -58,7 +58,7 @@ class RuleCounters:
             number for number in range(COUNTERS) if number not in {assignment.counter for assignment in lanes.values()}
         ]
         kept = {title: lanes.pop(title) for title in titles if title in lanes}
-        # Rules of the loaded table may keep counting until the next table is loaded.
+        # Do not reuse the counters of the loaded table, because its rules keep counting until the next table is loaded.
         unloaded = [title for title in lanes if title not in self.loaded]
         for title in titles:
             if title not in kept:

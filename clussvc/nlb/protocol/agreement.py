@@ -6,6 +6,8 @@ statements and rules are. To agree, hosts therefore compare these values and nee
 
 Claims can conflict: after a partition, both sides have assigned all buckets. The claim of the higher generation wins,
 then that of the lower host id. The next maps start from these *base* owners and move no bucket unnecessarily.
+
+These claims to buckets are not the claims of :mod:`.arbitration`.
 """
 
 from __future__ import annotations
@@ -30,9 +32,11 @@ class HostStatement:
     generation: int
     """Generation of the host's adopted map. 0 means that it has none and claims nothing."""
     table_code: int
-    """Code of the rules that the host currently filters by."""
+    """Digest of the rules that the host currently filters by."""
     map_words: tuple[int, ...]
-    """The host's claims, encoded as map words."""
+    """The buckets that the host owns, as one 64-bit *map word* per slot: a bitmap or its digest (see
+    :mod:`.heartbeat`).
+    """
     weights: tuple[int, ...]
 
     @property
@@ -46,7 +50,7 @@ class Agreement:
     """The next maps, computed from the statements of all members."""
 
     value: int
-    """64 bits, never 0."""
+    """The 64-bit digest that the hosts compare. It is never 0."""
     generation: int
     """The generation under which the maps will be adopted. It is higher than that of any member."""
     statements: Mapping[HostId, HostStatement]
@@ -89,7 +93,9 @@ def agree(
     codes: Sequence[int],
     buckets: int,
 ) -> Agreement:
-    """Compute the agreement. ``claims`` holds the bitmaps behind the map words, and ``codes`` one code per slot."""
+    """Compute the agreement. ``claims`` holds each host's current buckets as full bitmaps, and ``codes`` the digest of
+    each slot's rule.
+    """
     ranked = sorted(statements, key=lambda each: each.rank)
     maps = []
     for slot in range(len(rules) + 1):

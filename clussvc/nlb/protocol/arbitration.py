@@ -66,7 +66,7 @@ class Arbiter:
         self._presumed_dead: set[HostId] = set()
         self._ticket = 0
         self._first_ticket: dict[HostId, int] = {}
-        """For each host, the oldest claim whose verdict still counts."""
+        """For each host, the ticket (sequence number) of the oldest claim whose verdict still counts."""
         self._due_ms: dict[HostId, int] = {}
 
     def reset(self) -> None:
@@ -77,7 +77,7 @@ class Arbiter:
         self._due_ms.clear()
 
     def record_heartbeat(self, host: HostId) -> None:
-        """Record a heartbeat: that host may get a map again, so its earlier verdicts are void."""
+        """Record a heartbeat from a host. The host may get a map again, so its earlier verdicts are void."""
         self._granted.discard(host)
         self._presumed_dead.discard(host)
         self._first_ticket.pop(host, None)

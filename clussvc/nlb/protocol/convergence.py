@@ -2,7 +2,8 @@
 
 Every host announces in its heartbeats the buckets that it owns and its weights. From the heartbeats that it has
 received, each host computes the next maps (:mod:`.agreement`) and announces the *agreement*, a number that is equal on
-two hosts exactly if they would adopt the same maps.
+two hosts exactly if they would adopt the same maps. The *detection time* is the heartbeat period times the tolerance:
+a host from which no heartbeat arrives for that long counts as dead.
 
 | state | meaning |
 |---|---|
@@ -12,7 +13,7 @@ two hosts exactly if they would adopt the same maps.
 
 The lowest member, which becomes the default host, adopts as soon as all are stable. The others adopt when they learn
 of that. No step waits for a fixed number of periods: every change is sent immediately, so a convergence takes a few
-messages in each direction. Only detecting a silent death takes time, unless the cluster declares the node down.
+messages in each direction. Only detecting a crashed host takes time, unless the cluster declares the node down.
 
 **One owner.** Outside partitions, no two hosts accept new connections in the same bucket, even during convergence:
 
@@ -22,7 +23,7 @@ messages in each direction. Only detecting a silent death takes time, unless the
    serves a bucket gained from a dead host immediately.
 3. A host that has sent no heartbeat for the detection time minus two periods drops its map and rejoins, because the
    others may have missed its last two heartbeats and be reassigning its buckets. The filter has the same deadman timer
-   (see :class:`~clussvc.nlb.protocol.messages.SendHeartbeat`), in case this machine is no longer being run.
+   (see :class:`~clussvc.nlb.protocol.messages.SendHeartbeat`), in case the host process stalls.
 4. A host without a map listens for the detection time before it forms a cluster of its own.
 5. A map that leaves out a host whose node is up is adopted only after that host has confirmed over the cluster network
    that it takes no traffic (:mod:`.arbitration`). When heartbeats are lost, one side therefore serves all clients and
@@ -215,7 +216,8 @@ class Convergence:
         else:
             isolation.left.discard(heartbeat.host)
         if not self._running:
-            # This host can receive after all. The peer will repeat its heartbeat once this one has rejoined.
+            # A heartbeat has arrived, so this host is not isolated after all. The peer will repeat its heartbeat once
+            # this host has rejoined.
             isolation.isolated = False
             return True
         self._peers.record_sequence(heartbeat)
@@ -274,7 +276,8 @@ class Convergence:
         """Return the verdict on a claim, after giving up this host's map if it is a grant."""
         verdict = self._standby.judge(claim, now_ms)
         if verdict is ClaimVerdict.GRANTED and self._local.adopted is None:
-            # This host may only be starting, or have stalled. If heartbeats are lost, its own claim will be refused.
+            # Do not go on standby: this host may only be starting, or have stalled. If heartbeats really are lost, its
+            # own claim will be refused.
             self._drop_map()
         elif verdict is ClaimVerdict.GRANTED:
             self._standby.begin(claim.host)
@@ -328,7 +331,8 @@ class Convergence:
         """Stop a draining host that has no connections left. Return whether it stopped."""
         if not self._local.rule_states.draining:
             return False
-        # Update the table first. Buckets given up in this step need a new report, since the last may miss a connection.
+        # Update the table first. Buckets given up in this step need a new connection report, since the last report may
+        # miss a connection.
         self._update_table()
         if not self._is_drained():
             return False
@@ -387,7 +391,8 @@ class Convergence:
         self._sender.rate.start(now_ms)
         self._negotiation.listen_until_ms = now_ms + self._local.detection_ms
         if self._isolation.last_client_ms != now_ms:
-            # If client traffic has caused this start, it must keep counting as evidence against isolation.
+            # Skip this if client traffic has caused the start, because that traffic would no longer count as evidence
+            # against isolation.
             self._isolation.last_heartbeat_ms = now_ms
         self._negotiation.convergences = 0
         self._recorder.log_event(5, "nlb.started", f"Cluster mode started with host id {self._local.id}.")
@@ -412,7 +417,9 @@ class Convergence:
         self._negotiation.withdraw()
 
     def _check_deadman(self, now_ms: int) -> bool:
-        """Rejoin if this host has not sent for so long that others may have its buckets. Return whether it did."""
+        """Drop the map and rejoin if this host has sent no heartbeat for so long that others may have taken over its
+        buckets. Return whether it did.
+        """
         local, rate = self._local, self._sender.rate
         if not self._running or rate.sent_ms is None or now_ms < rate.sent_ms + local.deadman_ms:
             return False
@@ -457,7 +464,7 @@ class Convergence:
         overdue_ms = self._now_ms - LOST_MAX * self._local.cluster.period_ms
         late = self._arbiter.hosts and any(peer.received_ms <= overdue_ms for peer in self._peers.all)
         if self._running and (late or self._standby.missing_hosts()):
-            # Client traffic ranks the claims that may follow.
+            # Arbitration may follow, and the side that receives client traffic wins it.
             return True
         alone = self._negotiation.converged and not self._peers.live
         silent = self._isolation.last_heartbeat_ms <= overdue_ms

@@ -119,7 +119,9 @@ class BucketHandover:
         self._held: list[int] = []
         self._gained: list[int] = []
         self._contested: list[int] = []
-        """Own buckets that another host also serves with a weaker claim. It yields them on receiving a heartbeat."""
+        """Own buckets that another host also serves with a weaker claim. That host yields them when it receives this
+        host's heartbeat.
+        """
         self._taken: Claims | None = None
         """The buckets in which the filter's last table accepts new connections, under the adopted rules."""
         self._reports_from = 0
@@ -151,7 +153,9 @@ class BucketHandover:
         return self.adopted is not None and host not in self.adopted.agreement.members
 
     def may_take(self, peer: PeerHost) -> bool:
-        """Return whether a peer takes traffic, or may do so unnoticed because it was due to adopt this host's map."""
+        """Return whether a peer takes traffic, or may already do so unannounced because it was due to adopt the same
+        map as this host.
+        """
         if peer.heartbeat.generation or self.adopted is None:
             return peer.heartbeat.generation > 0
         basis = self.adopted.agreement.statements.get(peer.heartbeat.host)
@@ -275,8 +279,8 @@ class BucketHandover:
         return tuple(bits & ~mine for bits, mine in zip(self._held, self.taking(), strict=True)) if self.adopted else ()
 
     def report(self, number: int, buckets: Sequence[int]) -> bool:
-        """Record the buckets in which the filter had connections under table ``number``. Return whether that
-        is news.
+        """Record the buckets in which the filter had connections under table ``number``. Return whether the held
+        buckets have changed.
         """
         if self.adopted is None or len(buckets) != len(self._held) or number < self._reports_from:
             return False
@@ -289,9 +293,10 @@ class BucketHandover:
         return number >= self._reports_from
 
     def dirty(self, peers: Collection[PeerHost], *, unheard: bool) -> Claims:
-        """Return the own buckets in which other hosts still have connections. A bucket that is clean stays clean.
+        """Return the own buckets in which other hosts still have connections. A bucket that is no longer dirty does not
+        become dirty again here.
 
-        ``unheard`` means that a host that is not among the peers may still have connections.
+        ``unheard`` means that a host whose heartbeats are missing may still have connections.
         """
         adopted = self.adopted
         assert adopted is not None

@@ -122,7 +122,7 @@ class TeamWord:
     master: bool = False
     reverse: bool = False
     participants: int = 0
-    """0..31."""
+    """The number of team members, 0..31."""
     xor_of_addresses: int = 0
     """The XOR of the low 16 bits of every participant's cluster address."""
 
@@ -173,7 +173,7 @@ class MembershipHeartbeat:
     new: tuple[int, ...] = _ZEROS
     """Map words of the buckets that it will own when this convergence ends."""
     idle: tuple[int, ...] = _ZEROS
-    """Bucket groups in which the sender has no connection in a bucket that it does not own."""
+    """Bitmaps of the bucket groups in which the sender has no connections left in buckets that it does not own."""
     ready: tuple[int, ...] = _ZEROS
     """Bucket groups in which the sender serves no bucket that it has lost. The generation carries the same information,
     because a host gives up all lost buckets when it adopts a map.
@@ -185,15 +185,19 @@ class MembershipHeartbeat:
     generation: int = 0
     """The generation of the adopted map, which increases with each map. 0 means that the sender has none."""
     boot: int = 0
-    """Increases with each start of the sender."""
+    """The boot number, which increases with each start of the sender."""
     seq: int = 0
-    """Increases with each heartbeat within a boot."""
+    """The sequence number, which increases with each heartbeat within a boot."""
     draining: bool = False
     """Whether the sender will stop once its connections have closed."""
     agreement: int = 0
-    """64 bits that are equal if hosts would adopt the same next map. After convergence, those of the adopted map."""
+    """A 64-bit digest that is equal on hosts that would adopt the same next map. After convergence it is the digest of
+    the adopted map.
+    """
     table_code: int = 0
-    """32 bits that are equal if hosts currently filter by the same rules. 0 means that the sender has no map."""
+    """A 32-bit digest that is equal on hosts that currently filter by the same rules. 0 means that the sender has no
+    map.
+    """
     buckets: int = 60
 
 
@@ -379,7 +383,7 @@ class HostName:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MapPart:
-    """An extended heartbeat with the bitmaps behind the map words of some slots."""
+    """An extended heartbeat with the full bucket bitmaps of some slots, whose map words are only digests."""
 
     host: HostId
     cluster: bytes

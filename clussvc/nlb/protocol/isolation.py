@@ -50,9 +50,9 @@ class IsolationDetector:
         return doubted
 
     def suspects_isolation(self, me: HostId, cluster: ClusterParameters, now_ms: int, *, hears_hosts: bool) -> bool:
-        """Return whether this host may be isolated, so that it must not act as the only host.
+        """Return whether this host may be isolated, in which case it must not act as the only host.
 
-        Client traffic is evidence only if it arrived after the other hosts' heartbeats were overdue.
+        Client traffic disproves isolation only if it arrived after the other hosts' heartbeats were overdue.
         """
         missed_ms = self.last_heartbeat_ms + LOST_MAX * cluster.period_ms
         hears = self.last_client_ms is not None and self.last_client_ms > missed_ms

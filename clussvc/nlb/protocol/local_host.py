@@ -17,7 +17,9 @@ from clussvc.nlb.protocol.isolation import LOST_MAX
 from clussvc.nlb.protocol.rule_states import RuleStates
 
 DRIFT_PPM = 1_000
-"""Largest difference in rate between the clocks of two hosts, as everywhere in the cluster."""
+"""Largest assumed difference in rate between the clocks of two hosts, in parts per million. The rest of the cluster
+assumes the same.
+"""
 
 
 class LocalHost:

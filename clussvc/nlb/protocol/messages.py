@@ -55,7 +55,7 @@ class NlbTick:
 class NodesUp:
     """The hosts whose nodes are up in the configuration, or None if unknown, in which case only heartbeats count.
 
-    A host that is missing is dead: it has released all buckets, and the others take over its share immediately.
+    A host that is not in the set is dead: it has released all buckets, and the others take over its share immediately.
     """
 
     hosts: frozenset[HostId] | None
@@ -103,7 +103,7 @@ class ClaimVerdict(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClaimAnswered:
-    """The verdict of ``host`` on the claim with that ticket."""
+    """The verdict of ``host`` on an arbitration claim. ``ticket`` is the number under which the claim was sent."""
 
     host: HostId
     ticket: int
@@ -237,7 +237,7 @@ class SendHeartbeat:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SendMaps:
-    """Send the bitmaps behind the heartbeat's map words, after the heartbeat."""
+    """Send the full bucket bitmaps, after the heartbeat that carries their digests."""
 
     part: MapPart
 
@@ -324,7 +324,7 @@ class HistoryLine:
 
     at_ms: int
     state: str
-    """converging, stable, converged, or left."""
+    """The state that was entered: converging, stable, converged or left."""
     generation: int
     hosts: tuple[HostId, ...]
     because: str
@@ -352,7 +352,9 @@ class HostView:
     host: HostId
     status: HostStatus
     state: str
-    """stopped, suspended, converging, draining, converged, converged as DEFAULT, media disconnected."""
+    """The state as text: stopped, suspended, converging, draining, converged, converged as DEFAULT, or media
+    disconnected.
+    """
     because: str
     """The cause of the state, or what the host is waiting for. May be empty."""
     members: tuple[HostId, ...]

@@ -46,7 +46,7 @@ class Negotiation:
         """The cause of the state, or what the host is waiting for."""
         self.convergences = 0
         self.listen_until_ms = 0
-        """Until then, a host without a map must not form a cluster of its own."""
+        """The time before which a host without a map must not form a cluster of its own."""
         self._promises: OrderedDict[int, Agreement] = OrderedDict()
         self._converging_since_ms = 0
 
@@ -57,7 +57,9 @@ class Negotiation:
 
     @property
     def is_leader(self) -> bool:
-        """Whether this host is past converging and is the lowest member, which arbitrates for its side."""
+        """Whether this host is stable or converged and has the lowest id of the members. That host sends the
+        arbitration claims for its side.
+        """
         adopted = self._local.adopted
         agreement = adopted.agreement if adopted and self.converged else self.proposal
         if self.state is ConvergenceState.CONVERGING or agreement is None:

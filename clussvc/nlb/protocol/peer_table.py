@@ -12,7 +12,7 @@ from clussvc.nlb.protocol.messages import PeerHostView
 from clussvc.nlb.protocol.peers import MachineId, PeerHost
 
 PEERS_MAX = 64
-"""Capacity of the table. It is twice the number of hosts in a cluster, to allow for duplicate host ids."""
+"""Capacity of the table. It is twice the maximum number of hosts in a cluster, to allow for duplicate host ids."""
 
 
 class PeerTable:

@@ -5,8 +5,8 @@ from __future__ import annotations
 LEAVE_REPEATS = 3
 """Number of heartbeats in which a host announces that it is leaving. Two of them may be lost."""
 SEND_GAP_PARTS = 20
-"""Heartbeats are at least a twentieth of a period apart, which bounds the rate during a burst of changes to twenty
-times the normal rate.
+"""Divisor of the period that gives the minimum gap between heartbeats. It limits the rate during a burst of changes to
+twenty times the normal rate.
 """
 
 

@@ -62,7 +62,7 @@ class NlbHeartbeatSender:
         claims = local.handover.claims(local.rule_set)
         coming = proposal.shares[local.id] if proposal is not None else claims
         lost = [was & ~will for was, will in zip(claims, coming, strict=True)]
-        # Peers ignore the held buckets while this host still filters by other rules than it announces.
+        # Announce no held buckets while this host still filters by its previous rules. Peers would ignore them.
         current_rules = adopted is not None and not local.handover.has_other_rules(local.rule_set)
         held = local.handover.held() if current_rules else (0,) * len(claims)
         full = all_groups(buckets)

@@ -16,8 +16,9 @@ from clussvc.nlb.protocol.participation import Participation
 from clussvc.nlb.protocol.peer_table import PeerTable
 
 CLIENT_MEMORY_DETECTIONS = 4
-"""A host that answers a claim counts client traffic for this many detection times longer than the claimant. The margin
-keeps a single frame that both received from deciding the ranking."""
+"""Number of detection times by which a host that judges a claim remembers client traffic longer than the claimant does.
+The margin keeps a single frame that both received from deciding the ranking.
+"""
 
 
 class Standby:
@@ -75,7 +76,9 @@ class Standby:
         self._report_loss()
 
     def send_claims(self, now_ms: int, *, is_leader: bool) -> None:
-        """Send the due claims: on standby to the host that serves, and when leading to all missing hosts."""
+        """Send the claims that are due. A host on standby sends them to the host that serves instead, and the leader of
+        a side to all missing hosts.
+        """
         targets: set[HostId] = set()
         if self.active and self.arbiter.standby_for is not None:
             targets = {self.arbiter.standby_for}

@@ -30,12 +30,14 @@ from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 
 RENEW_BELOW: Final = datetime.timedelta(days=VALID_DAYS // 3)
-"""More than three years before expiry, which leaves time to find whatever prevents a renewal."""
+"""Remaining validity below which a certificate is renewed. It is more than three years, which leaves time to find
+whatever prevents a renewal.
+"""
 
 WARN_BELOW: Final = datetime.timedelta(days=365)
 CHECK_INTERVAL_S: Final = 6 * 3600.0
 SECOND_CHECK_S: Final = 60.0
-"""The first check runs at start-up. The second runs after this time, when the node has found its peers."""
+"""Delay of the second check. The first runs at start-up, before the node has found its peers."""
 
 log = structlog.get_logger()
 

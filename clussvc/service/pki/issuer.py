@@ -25,7 +25,7 @@ class Issuer:
     def __init__(self, access: ClusterAccess, authority: Authority, clock: Clock) -> None:
         self._access = access
         self.authority = authority
-        """Replaced when the CA is renewed."""
+        """The certificate authority, which is replaced when its certificate is renewed."""
         self._clock = clock
 
     def join_token(self, *, node_name: str, valid_s: int) -> str | Report:
@@ -57,7 +57,9 @@ class Issuer:
         )
 
     def _now(self) -> datetime:
-        """Return the time according to all nodes, so that a slow local clock does not issue an expired certificate."""
+        """Return the time according to the clocks of all nodes, so that a node whose clock is behind does not issue an
+        expired certificate.
+        """
         return datetime.fromtimestamp(issue_time_ms(self._access.clocks_ms(CLOCKS_AGE_MS)) / 1000, UTC)
 
     def administrator(self, *, name: str, role: str) -> Mapping[str, str]:

@@ -45,8 +45,9 @@ class KeyManager:
             yield ring
 
     def answer(self, question: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Perform ``step`` if it is the next one. The first of the three steps uses the ``next`` keys or generates new
-        ones.
+        """Answer the node query ``keys``: perform the rotation step ``step`` if it is the next one.
+
+        The first of the three steps uses the keys given as ``next``, or generates new ones.
         """
         with self.lock:
             finish_change(self._node_config.keys)
@@ -56,7 +57,8 @@ class KeyManager:
                 ring.write(self._node_config.keys, before)
                 log.info("keys.step", step=ring.steps)
             self.problem = UNFINISHED if ring.steps % STEPS else ""
-            self._use(ring)  # Even without a step, since the previous one may only have reached the disk.
+            # Apply the keys even without a new step, since the previous step may only have reached the disk.
+            self._use(ring)
             return {"steps": ring.steps, "next": ring.files["next.json"].decode()}
 
     def _next_step(self, ring: KeyRing, next_keys: str) -> KeyRing:

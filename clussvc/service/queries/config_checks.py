@@ -19,7 +19,7 @@ from clussvc.service.resource_types.inspector import TypeInspector
 
 TOPIC: Final = "check config"
 VALIDATE_TIMEOUT_S: Final = 6.0
-"""During validation no further checker is started after this time, so that the node's reply is not late."""
+"""Time after which a validation starts no further checker, so that the node's reply is not late."""
 
 
 def check_on_node(access: ClusterAccess, inspector: TypeInspector, check: ConfigCheck, node: str) -> Sequence[str]:

@@ -64,7 +64,7 @@ from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.survey import inventory, releases
 
 CONCURRENT_MAX: Final = 4
-"""Maximum number of queries answered at once. Four times as many nodes are queried at once."""
+"""Maximum number of queries that a node answers at once. It sends queries to four times as many nodes at once."""
 LOG_CHARS_MAX: Final = 300_000
 DEVICE_TIMEOUT_MS: Final = 8_000
 _QUOTING: Final = frozenset({"problems", "unchecked", "mute_devices", "shortcomings", "silent"})
@@ -158,7 +158,7 @@ class NodeQueries:
             try:
                 question = json.loads(asked)
                 reply = dict(topics[question["topic"]]({**question, "ahead_ms": received_ms - question["sent_ms"]}))
-            except Exception as error:  # noqa: BLE001 -- a question must not end the service
+            except Exception as error:  # noqa: BLE001 -- a query must not crash the service
                 reply = {"silent": f"it cannot answer ({type(error).__name__}: {error})"}
             finally:
                 self._slots.release()
@@ -198,7 +198,12 @@ class NodeQueries:
         return {"ways": probe_paths(question["word"], paths_from(me, networks, question["listening"]))}
 
     def _unresponsive_devices(self) -> dict[str, str]:
-        """Check the fence devices of the previous node. Devices allow few sessions, and no node uses its own device."""
+        """Test the fence devices of the node that precedes this one among the nodes that are up, and return the errors
+        by device.
+
+        Only one node tests each device, because devices allow few sessions. It is another node, because no node fences
+        itself with a device.
+        """
         config, mute = self._access.config(), {}
         up = sorted({self._access.node_id(), *(each.id for each in config.nodes.values() if each.up)})
         for device in config.fence_devices.values():

@@ -60,8 +60,8 @@ def _may_have_probe(inspector: TypeInspector, type_name: str) -> bool:
 
 
 def _managed(access: ClusterAccess, run: Path) -> set[ResourceId]:
-    """Return the resources that the cluster runs here. The monitors' undo records cover the delay until a state is
-    reported.
+    """Return the resources that the cluster runs here. The monitors' cleanup records add those whose start is not in
+    the configuration yet.
     """
     config, me = access.config(), access.node_id()
     recorded = {ResourceId(unquote(path.stem).partition(INSTANCE_SIGN)[0]) for path in run.glob("*/state/*.json")}

@@ -29,7 +29,7 @@ from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_choice import opener, standbys_can_read
 
 STORAGE_TIMEOUT_S: Final = 3.0
-"""Storage that takes longer counts as unreachable."""
+"""Timeout of a storage check. Storage that takes longer counts as unreachable."""
 WAITING_MAX: Final = 4
 """Maximum number of threads that may hang on unresponsive storage."""
 

@@ -135,10 +135,10 @@ class TypeInspector:
     def validate(
         self, questions: Sequence[tuple[str, Mapping[str, PropertyValue], bool]]
     ) -> list[tuple[list[str], str]]:
-        """Return the problems and the fingerprint of each resource on this node, for a caller that is waiting.
+        """Return the problems and the fingerprint of each resource on this node, for ``cluster validate``.
 
-        The third element of a query means that the resource runs here. It then has no problems, although its port is in
-        use.
+        Each question holds the type, the private properties, and whether the resource runs on this node. A running
+        resource is reported without problems, although its port is in use.
         """
         found: list[tuple[list[str], str]] = []
         for at in range(0, len(questions), BATCH_SIZE):

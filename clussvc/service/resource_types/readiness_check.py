@@ -24,9 +24,9 @@ from clussvc.model.reports import Report
 ROUND_S: Final = 300.0
 """Interval between full checks. Programs and disks appear and disappear without the cluster being notified."""
 PAUSE_S: Final = 5.0
-"""Configuration changes come in bursts, so they are checked together this long after the first one."""
+"""Delay between a configuration change and its check. Changes come in bursts, which are then checked together."""
 REPORTED_MAX: Final = 200
-"""Report at most this many unready resources; more will share one cause."""
+"""Maximum number of unready resources in a report. A larger number is likely to have a single cause."""
 REASON_LENGTH_MAX: Final = 300
 
 ReadinessQuery = tuple[str, Mapping[str, PropertyValue]]
@@ -113,7 +113,8 @@ class ReadinessChecker:
         being set up.
         """
         found = []
-        # A node with one instance of a parallel group gets no second one, whose port it would find in use.
+        # Skip parallel groups of which this node already has an instance. It gets no second one, and the check would
+        # find the port in use.
         has = {group.instance_of for group in config.groups_owned_by(self._node)} - {None}
         for resource in config.resources.values():
             group = config.groups[resource.group]

@@ -59,7 +59,7 @@ SLOW_S: Final = 5.0
 PROBLEM_CHARS_MAX: Final = 500
 NAME: Final = TRIAL_ID
 _SCRIPT_ERROR: Final = re.compile(rf"\w+ of the script (failed:|returned) .*|{ALIVE_WHILE_STOPPED}.*", re.DOTALL)
-"""Matches script mistakes that a cluster would only log."""
+"""Pattern of the script errors that fail the test, although a cluster would only log them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,8 +1,9 @@
-"""Address announcements: tells peers this node's addresses when the configuration has others, and handles theirs.
+"""Address announcements: sends this node's addresses to its peers if they differ from the cluster configuration, and
+handles the peers' announcements.
 
-That happens after the addresses in the node configuration file have changed (see
+The addresses differ after they were changed in the node configuration file (see
 :mod:`clussvc.membership.peer_addresses`). A node that is still not a member after a while announces its addresses in
-any case, since it cannot know what its peers have read about it.
+any case, since it cannot know which ones its peers have for it.
 """
 
 from __future__ import annotations
@@ -27,9 +28,9 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 
 FIRST_DELAY_S: Final = 1.5
-"""A healthy node is a member within this time after its start."""
+"""Delay before the first announcement. A healthy node is a member within this time after its start."""
 REPEAT_INTERVAL_S: Final = 3.0
-"""Announcements are repeated, because a restarted peer has forgotten them."""
+"""Interval between announcements. They are repeated because a peer loses them when it restarts."""
 
 log = structlog.get_logger()
 

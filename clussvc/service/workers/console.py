@@ -1,6 +1,7 @@
-"""Web console process: runs it while the cluster has a ConsolePort, or after a link was requested.
+"""Manager of the web console process, which runs while the cluster has a ConsolePort, or after a sign-in link was
+requested.
 
-The process receives its settings and the tickets of links through a pipe, and exits when the pipe closes.
+The process receives its settings and the tickets of sign-in links through a pipe, and exits when the pipe closes.
 """
 
 from __future__ import annotations

@@ -39,7 +39,7 @@ class DataDirWatch:
             try:
                 present = _identity(self._file)
             except OSError:
-                # A failing disk is not a missing directory; the replicated log detects that.
+                # An I/O error does not mean that the directory is gone. The replicated log detects a failing disk.
                 continue
             if present != self._known:
                 self._gone()

@@ -23,7 +23,7 @@ from clussvc.model.states import ResourceState
 
 POLL_INTERVAL_S = 0.05
 SELF_FENCE_RETRY_S = 5.0
-"""A node that is still alive this long after self-fencing may try again."""
+"""Minimum interval between self-fencing attempts, in case the machine survives the first one."""
 
 log = structlog.get_logger()
 
@@ -111,7 +111,7 @@ class FencingManager:
             self._feeder.feed_until(until_ms)
 
     def stop(self, *, disarm: bool) -> None:
-        """Stop feeding the watchdog. Pass ``disarm`` if nothing can be running any more."""
+        """Stop feeding the watchdog. Pass ``disarm`` only if no resource can be running any more."""
         if self._feeder is None:
             return
         left_s = self._feeder.stop(disarm=disarm)

@@ -23,12 +23,12 @@ WRITE_INTERVAL_S: Final = 5.0
 WRITE_RETRY_S: Final = 1.0
 """Delay after a failed write, and while the node is not a member."""
 STUCK_S: Final = 5.0
-"""A write that takes longer than this counts as hung. Busy disks occasionally take seconds."""
+"""Time after which a write counts as hung. Busy disks occasionally take seconds."""
 
 MEMBER_BYTES: Final = 4_096
 JOINING_BYTES: Final = 1_048_576
-"""A joining node must show room for more than the next few log entries. Otherwise it would be given groups and fail at
-once.
+"""Size of the test write while the node is not a member. It must have room for more than the next few log entries, or
+it would be given groups and fail at once.
 """
 
 FILE_NAME: Final = "probe"

@@ -58,7 +58,7 @@ class Notifier:
         self._config: Config | None = None
 
     def submit(self, config: Config, entry: HistoryEntry, *, is_sender: bool) -> None:
-        """Write an event to this machine's system log, and queue it for the hooks if this node ``is_sender`` of it."""
+        """Write an event to this machine's system log. If ``is_sender`` is true, also queue it for the hooks."""
         self._config, record = config, entry.record
         logs = config.setting("EventLog").casefold() or ("journald" if "JOURNAL_STREAM" in os.environ else "")
         for kind in (each for each in SOCKETS if each in logs):
