@@ -4,7 +4,7 @@ import gc
 import sys
 
 LOADING_OBJECTS = 50_000
-"""Garbage collection threshold: above the number of objects that the imports create, none of which is garbage."""
+"""Garbage collection threshold. It exceeds the number of objects that the imports create, none of which is garbage."""
 
 
 def start() -> None:

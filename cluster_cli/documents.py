@@ -19,9 +19,9 @@ from clussvc.model.user_input.text import read_text
 from cluster_cli.session import CommandFailed
 
 BYTES_MAX: Final = 512 * 1024 * 1024
-"""Twice the largest configuration that a cluster can hold."""
+"""Size limit of a file: twice the largest configuration that a cluster can hold."""
 VALUES_MAX: Final = 500_000
-"""Limit on the expansion of YAML aliases. A longer file may have one value per character."""
+"""Limit on the values after YAML aliases are expanded. For a longer file, the limit is its number of characters."""
 _FENCED: Final = re.compile(r"\s*```[^\n]*\n(?P<yaml>.*\n)```\s*", re.DOTALL)
 _ODD_SPACE: Final = re.compile(r"^[ -]*[\u00a0\u2007\u202f]|^[^:#'\"]*:[\u00a0\u2007\u202f]")
 _NO_BREAK: Final = "it has a no-break space, as text copied from a web page does; type an ordinary space"
@@ -81,7 +81,8 @@ def write(name: str, text: str) -> None:
 
 def parse_yaml(text: str) -> dict[str, Any]:
     """Parse a YAML document to a mapping. Raises ValueError."""
-    if fenced := _FENCED.fullmatch(text):  # Pasted from Markdown. Keep the line numbers.
+    # The text is a Markdown code block. Blank out its fence to keep the line numbers.
+    if fenced := _FENCED.fullmatch(text):
         text = "\n" * text.count("\n", 0, fenced.start("yaml")) + fenced["yaml"]
     try:
         node = yaml.compose(text, Loader=_LOADER)
@@ -155,7 +156,8 @@ class _Reader:
             raise ValueError(f"its values are larger than {BYTES_MAX // 1024 // 1024} MiB")
         if node.style in _QUOTED:
             return text
-        # Such a value is really a key and its value. The export quotes values that look like this.
+        # A no-break space after the colon makes YAML read a key and its value as one value. The export quotes real
+        # values that look like this.
         if odd := _odd_space([text], line - 1):
             raise ValueError(odd)
         return None if text in _NULL_TEXTS else int(text) if _NUMBER.fullmatch(text) else text

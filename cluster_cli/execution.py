@@ -61,7 +61,7 @@ _WITHOUT_WHAT_IF: Final = {
     ("node", "forcecleanup"),
     ("resourcetype", "check"),
 }
-"""Actions that act on this machine or issue credentials instead of changing the cluster, so cannot be previewed."""
+"""Actions that /whatif cannot preview, because they act on this machine or issue credentials."""
 
 _SINGLE_CLUSTER_OPTIONS: Final = (
     "ipaddress",
@@ -75,7 +75,7 @@ _SINGLE_CLUSTER_OPTIONS: Final = (
     "folder",
     "follow",
 )
-"""Options with which a second cluster would overwrite the first one's output, or would never be reached."""
+"""Options that need a single cluster: a second would overwrite the first one's output, or never get its turn."""
 
 
 class _Commands(Protocol):
@@ -126,7 +126,11 @@ def execute(args: tuple[str, ...], *, json: bool, socket_path: str | None = None
 
 
 def _clusters(invocation: Invocation) -> Sequence[str | None]:
-    """Return the target clusters. A name with commas is a list if a part of it is known here and the whole is not."""
+    """Return the target clusters.
+
+    A name with commas is a list of clusters if one of its parts has a certificate directory and the whole name has
+    none.
+    """
     whole = invocation.cluster or ""
     parts = list(dict.fromkeys(filter(None, split_list(whole))))
     if (

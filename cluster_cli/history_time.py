@@ -1,7 +1,7 @@
 """Finds the event that was current at a given time, even if some events have timestamps from a wrong clock.
 
-The order of events is certain, but each time comes from the clock of the node that proposed the event. A time is
-trusted if it belongs to every longest run of events whose times do not go backwards.
+The order of events is certain, but each timestamp comes from the clock of the node that proposed the event. A timestamp
+is trusted if it belongs to every longest non-decreasing subsequence of the timestamps.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 SKEW_MS: Final = 5_000
-"""A step back of less than this is ordinary clock skew."""
+"""A timestamp that is earlier than the previous one by less than this counts as ordinary clock skew."""
 
 Event = Mapping[str, Any]
 
@@ -23,7 +23,7 @@ class HistoryPosition(NamedTuple):
     event: Event | None
     """The last event that certainly happened by then."""
     doubtful: list[Event]
-    """The events directly after it whose real time is unknown; they may have happened before or after that time."""
+    """The events with untrusted timestamps that directly follow ``event``. They may be before or after that time."""
 
 
 def locate(events: Sequence[Event], at_ms: int) -> HistoryPosition:

@@ -177,7 +177,7 @@ def as_json(data: object) -> str:
     text = json.dumps(data, ensure_ascii=False, indent=2)
     if text.isascii() and text.replace("\n", "").isprintable():
         return text
-    # Programs parse the same data, and text in a description cannot control the terminal.
+    # Escape control characters: programs still parse the same data, and a description cannot control the terminal.
     return "".join(f"\\u{ord(char):04x}" if char != "\n" and is_control(char) else char for char in text)
 
 

@@ -1,4 +1,4 @@
-"""The options ``/secretfile``, which reads values from files or standard input, and ``/secret``, which marks them."""
+"""The options ``/secretfile`` (read values from files or standard input) and ``/secret`` (mark values as secret)."""
 
 from __future__ import annotations
 
@@ -77,8 +77,9 @@ def secret_names(invocation: Invocation) -> list[str]:
 
 
 def with_marks(invocation: Invocation, session: Session) -> Invocation:
-    """Return the command with ``/secret`` turned into an action and the properties that it has to set. Raises
-    CommandFailed.
+    """Return the command with ``/secret`` rewritten as the property changes that it stands for.
+
+    Raises CommandFailed.
     """
     names = secret_names(invocation)
     if not names or invocation.has("template"):
@@ -113,7 +114,11 @@ def _require_properties(invocation: Invocation, session: Session, names: Sequenc
 
 
 def _require_recognised(invocation: Invocation, session: Session, names: Sequence[str], private: Option) -> None:
-    """Refuse what would stay visible in a cluster that cannot store marks."""
+    """Below functional level 2, refuse a property that would stay visible.
+
+    Such a cluster cannot store marks. It hides only properties that their type declares as secret or that look like
+    secrets.
+    """
     declared = set()
     if invocation.object == "resource":
         type_ = invocation.argument("type") or session.call("Resource", "status", invocation.name)[0]["type"]

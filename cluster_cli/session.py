@@ -22,7 +22,7 @@ STATUS_RESOURCE_FAILED = 5038
 CHANGES_AT_ONCE = 500
 """The service's limit for one request."""
 BATCH_SIZE = 100
-"""Batch size when several requests are needed anyway. It is smaller, because each batch blocks the Raft log."""
+"""Batch size when the changes need several requests anyway. Batches are small, because each blocks the Raft log."""
 
 POLL_INTERVAL_S = 0.1
 FAILURE_CONFIRMED_S = 1.5

@@ -33,7 +33,10 @@ def run(host: str, *args: str, stdin_text: str = "") -> str:
 
 @contextlib.contextmanager
 def open_survey(host: str) -> Iterator[SurveyQuery]:
-    """Start ``clussvc survey`` and yield a query function. ``ahead_ms`` in each reply is the minimum clock offset."""
+    """Start ``clussvc survey`` on a host, and yield a function that sends it a request and returns the reply.
+
+    Each reply gets ``ahead_ms``: the smallest offset of the host's clock that is consistent with the round trip.
+    """
     with _started(host, ("clussvc", "survey")) as process:
 
         def query(request: Mapping[str, Any]) -> dict[str, Any]:

@@ -19,9 +19,9 @@ from clussvc.admin.wire import MESSAGE_BYTES_MAX
 from clussvc.model.errors import ClusterError
 
 CHUNK_BYTES: Final = 2 * 1024 * 1024
-"""Base64 adds a third, which still fits into a message."""
+"""The size of one chunk. Base64 encoding adds a third, and the result still fits into a message."""
 TRANSFER_BYTES_MAX: Final = 512 * 1024 * 1024
-"""Twice the largest configuration, because JSON is longer than the stored format."""
+"""Limit for one transfer: twice the largest configuration, because JSON is longer than the stored format."""
 TOO_LARGE: Final = "answer-too-large"
 _ENVELOPE_BYTES: Final = 4096
 
@@ -40,7 +40,7 @@ class Transfers:
         """Return the answer, or a refusal that offers it in chunks if it is too large."""
         import msgspec
 
-        # The fast encoder writes no spaces, so its output is at least half as long as what is sent.
+        # A quick size check: msgspec writes no spaces, but its output is at least half as long as the JSON sent.
         if len(msgspec.json.encode(answer)) * 2 < MESSAGE_BYTES_MAX - _ENVELOPE_BYTES:
             return answer
         text = _as_json(answer)

@@ -36,7 +36,7 @@ from clussvc.model.user_input.text import read_text
 
 CONNECT_TIMEOUT_S = 5.0
 CALL_TIMEOUT_S = 60.0
-"""Longer than the service's longest wait (30 s)."""
+"""Timeout of one call. It exceeds the service's longest wait (30 s)."""
 ATTEMPTS_MAX = 3
 """How many times a change with an unknown outcome is sent, always with the same request id."""
 
@@ -52,7 +52,7 @@ WAIT_PAUSE_S = 0.05
 UNREACHABLE = ("service-not-running", "cannot-connect")
 """Error codes which guarantee that the request was not sent."""
 UNDECIDED = ("no-quorum",)
-"""Refusals that apply to this attempt only: the node cannot know the outcome of an earlier attempt."""
+"""Refusal codes that say nothing about an earlier attempt of the same change, which may have taken effect."""
 
 CERTIFICATE_FILES = {"certificate": "certificate.pem", "key": "key.pem", "ca": "ca.pem", "addresses": "addresses"}
 """File names in a certificate directory, by the keys of ``Cluster.make_admin_certificate``."""

@@ -38,11 +38,11 @@ class ConsoleSession:
     id: str
     caller: Caller
     method: str
-    """``link``, ``password``, ``certificate``, or LINK."""
+    """How the user signed in: ``link``, ``password`` or ``certificate``. LINK marks a link that is still unused."""
     began_ms: int
-    """Wall-clock time, for listings."""
+    """When it began, by the wall clock. Used only in listings."""
     expires_s: float
-    """Time since boot."""
+    """When it expires, in seconds since boot."""
     account: object
     """The state of the local account at sign-in; see :func:`account_state`."""
 
@@ -126,7 +126,8 @@ class ConsoleSessions:
         before, self._config = self._config or config, config
         if config.key_exchanges != before.key_exchanges:
             self.end_all()
-        # Check both: a second revocation of a name leaves the configuration unchanged, and a snapshot has no updates.
+        # Check both the update and the configuration: revoking a name a second time leaves the configuration unchanged,
+        # and a configuration that arrives as a snapshot comes without updates.
         names = {update.name} if isinstance(update, RevokeCertificate) and not update.key else set()
         if config.certificates is not before.certificates:
             names |= {each.name for each in {*config.certificates} - {*before.certificates} if not each.key}

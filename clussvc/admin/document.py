@@ -59,14 +59,14 @@ SECTIONS: Final[Mapping[str, str]] = {
 PARAMETERS: Final = PRIVATE.removesuffix("/")
 RESOURCES: Final = "Resources"
 LEFT_OUT: Final = "SecretsLeftOut"
-"""Lists the secret private properties that were omitted. Applying the document leaves them unchanged."""
+"""The key that lists the secret private properties omitted from an export. Applying leaves those unchanged."""
 EVERY_NODE: Final = "*"
 TYPE: Final = "Type"
 AGENT: Final = "Agent"
 SEPARATE: Final = "SeparateMonitor"
 WISH: Final = "PersistentState"
 _NOT_LINES: Final = "has a single value where 'NAME: VALUE' lines are expected, each with a space after the colon"
-"""The value is not quoted, because it may be a password."""
+"""Error text for a misplaced single value. It does not quote the value, which may be a password."""
 _KEYWORDS: Final = (
     *(PARAMETERS, RESOURCES, LEFT_OUT, TYPE, AGENT, SEPARATE, WISH, NODE),
     *(DEPENDENCIES, ALTERNATIVES, POSSIBLE_OWNERS, PREFERRED_OWNERS, FILES, KEYS),
@@ -125,7 +125,8 @@ def _object(config: Config, item: ConfigObject, *, reveal: bool = False) -> Plai
         if known is None or name in (TYPE, AGENT) or (name == SEPARATE and value):
             found[name] = to_plain(value)
         elif isinstance(item, RegisteredType) and getattr(item, known.attribute, None) is None:
-            continue  # Not overridden: it keeps following the type's declaration, even in a later release.
+            # The property is not overridden. Omit it, so that it follows the type's declaration in later releases too.
+            continue
         elif not known.read_only and known.level <= config.level:
             found[name] = -1 if value == DWORD_MAX else to_plain(value)
     if isinstance(item, Resource):
@@ -271,7 +272,10 @@ class _Planner:
     def _removed_groups(
         self, groups: Mapping[str, Plain], members: Sequence[tuple[str, str, Plain]]
     ) -> tuple[list[Change], list[Change], list[Change]]:
-        """Return the group deletions in three lists: immediate, after resources move out, and after instances stop."""
+        """Return the group deletions in three lists, by when they can be made.
+
+        These are: at once, after the group's resources have moved out, and after its instances have stopped.
+        """
         named = {name.casefold() for name in groups}
         kept = {found.group for _, name, _ in members if (found := self._config.resource_named(name)) is not None}
         with_instances = {each.instance_of for each in self._config.groups.values()}
@@ -448,7 +452,8 @@ class _Planner:
         named = {name.casefold() for name in entry} | hidden
         secret = {name.removeprefix(PRIVATE).casefold() for name in secrets_of(self._config, item)}
         if isinstance(item, Resource) and item.type == OCF_TYPE:
-            named.add(INSTANCE.casefold())  # It was set at creation; removing it would change the agent's identity.
+            # The identity was set at creation. Pruning it would change the agent's identity.
+            named.add(INSTANCE.casefold())
         if self._prune and whole:
             yield from ((name, None) for name in item.private if name.casefold() not in named | secret)
 
@@ -462,7 +467,7 @@ def _property_batches(item: ConfigObject, wanted: Mapping[str, Assigned | None])
 
 
 def _file_decides(item: ConfigObject, name: str, *, removing: bool) -> bool:
-    """Return whether a document may change this private property, which the resource may maintain itself."""
+    """Return whether a document may change this private property. Some are maintained by the resource itself."""
     if not isinstance(item, Resource):
         return True
     if removing:
@@ -484,7 +489,7 @@ def _differs(item: Any, name: str, one: Assigned | None) -> bool:
 
 
 def _expected(object_: str, method: str, item: ConfigObject, wanted: Iterable[str]) -> Plain:
-    """Return the compared values as preconditions, for the methods that accept preconditions."""
+    """Return the current values of ``wanted`` as preconditions (compare-and-swap), if the method accepts any."""
     if object_ not in ("Group", "Resource") or (object_, method) == ("Resource", "set_properties"):
         return {}
     if method == "set_properties":
@@ -534,7 +539,11 @@ def _wire_assignment(one: Assigned | None) -> Plain:
 
 
 def _checkpoint_changes(name: str, entry: Plain, former: Mapping[str, Any]) -> Iterator[Change]:
-    """Yield checkpoint changes. A path that moves between the two lists is only added, which keeps its saved data."""
+    """Yield the changes to checkpoints.
+
+    A path that moves between the plain and the encrypted list is added without being removed, which keeps its saved
+    data.
+    """
     present = {key: _texts(former.get(key, ())) for key in (FILES, KEYS) if key in entry}
     wanted = {key: [*map(normalize_path, _listed(entry[key], paths.__contains__))] for key, paths in present.items()}
     kept = {path for paths in wanted.values() for path in paths}

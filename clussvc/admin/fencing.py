@@ -54,7 +54,7 @@ def canonical_parameters(
         if name not in known.parameters and name not in RESERVED:
             return bad_property(owner, typed[:255], _unknown_reason(known, agent, node, typed, value))
         if isinstance(value, tuple) or any(mark in str(value) for mark in "\n\r\0"):
-            # The agent would read a second parameter.
+            # The agent would read the text after a line break as a second parameter.
             return bad_property(owner, typed[:255], "an agent parameter must be a single line")
         same = {known.former.get(other, other): other for other in spelled}
         if value is not None and (twice := same.get(known.former.get(name, name))) and spelled[twice] is not None:
@@ -136,7 +136,10 @@ def check_verification(known: AgentParameters, device: FenceDevice, verify: bool
 
 
 def level_notes(config: Config, device: FenceDevice) -> list[str]:
-    """Return a note if the device shares its Order with others, which the default Order makes easy to overlook."""
+    """Return a note if the device has the same Order as others, so that all of them must succeed.
+
+    This is easy to overlook, because all devices have the same default Order.
+    """
     others = [each for each in config.fence_devices_of(device.node) if each.order == device.order]
     if not (names := [each.name for each in others if each.name != device.name]):
         return []
@@ -156,7 +159,10 @@ class Fenced:
     update: Update
 
     def unconfirmed(self, code: str) -> Report:
-        """Return the report for a failed update. It must not claim that nothing was changed, nor invite a retry."""
+        """Return the report for a node that was powered off, but whose update failed.
+
+        The report must not claim that nothing was changed, nor invite a retry.
+        """
         return Report(
             code="fenced-unconfirmed",
             status=5050 if code == "no-quorum" else 1460,
@@ -200,7 +206,7 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
 
 
 def _not_started(node: Node, refusal: Report) -> Report:
-    """Return the refusal for a failed quorum check. Whatever became of that log entry, no device was used."""
+    """Return the refusal for a failed quorum check. No device was used, even if the check's log entry commits later."""
     if refusal.code != "outcome-unknown":
         return refusal
     message = f"Node {node.name} was not fenced, because this node could not confirm its quorum."

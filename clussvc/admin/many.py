@@ -48,10 +48,10 @@ class DryRun:
 
     def __init__(self, access: ClusterAccess, *, restoring: bool = False) -> None:
         self._access = access
-        # These updates are never really proposed; their ids would only push real ones out of ``recent``.
+        # Leave out the recent requests: these updates are never proposed, and their ids would only displace real ones.
         self._config = replace(access.config(), recent={})
         self.restoring = restoring
-        """The changes restore an earlier configuration, so objections to their values become notes."""
+        """True if the changes restore an earlier configuration. Validation errors in their values then become notes."""
         self.updates: list[Update] = []
         self.notes: list[str] = []
         """Notes for the administrator about these changes."""
@@ -83,7 +83,7 @@ class DryRun:
 
 
 class WhatIfRun(DryRun):
-    """A dry run for ``/whatif``. It also refuses every call that has a side effect before the proposal."""
+    """A dry run for ``/whatif``. It also refuses calls that would have a side effect, such as preparing a disk."""
 
     def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
         """Allow only parameter validation, which contacts no device."""
@@ -138,4 +138,4 @@ def _batch_refusal(report: Plain, position: int, what: str, args: list[Any]) -> 
 
 
 Ahead, Supposed = DryRun, WhatIfRun
-"""The names of these classes in release 0.2.0, which stay importable."""
+"""The names that these classes had in release 0.2.0. They stay importable."""

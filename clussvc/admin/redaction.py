@@ -18,14 +18,17 @@ from clussvc.model.settings import PROPERTY_BYTES_MAX
 from clussvc.ports import AgentParameters, ClusterAccess
 
 MESSAGE_LENGTH_MAX: Final = 16_000
-"""A refusal may quote megabytes of arguments; searching all of it would hold the GIL and delay the core."""
+"""Limit on the length of a message, which is cut before it is redacted.
+
+A refusal may quote megabytes of arguments, and searching all of it would hold the GIL and delay the core.
+"""
 
 
 def redact_answer(answer: Plain, known: Redactor, arguments: object, *, by_value: bool) -> Plain:
     """Return the answer with secrets removed from its refusal and notes.
 
-    With ``by_value``, the text is also compared with the secrets in the cluster and in the call's ``arguments``. That
-    is only safe for an administrator.
+    With ``by_value``, the text is also searched for the values of the secrets in the cluster and in the call's
+    ``arguments``. That is safe only for an administrator, because a masked text would confirm a guessed secret.
     """
     own = redactor_of_call(known, arguments if by_value else ())
 
@@ -83,10 +86,10 @@ _ALLOWED_METHODS: Final = ("view", "node_id", "installed_types", "certificate_en
 
 
 class UnprivilegedAccess:
-    """Restricted access through which a lower role compares files and previews changes.
+    """Restricted cluster access, through which operators and read-only users compare files and preview changes.
 
-    Every secret is replaced by a random value, so a secret in a file always differs, whether or not it is correct. No
-    checker, script or fence agent is run with the caller's values, because they run as root.
+    Every stored secret is replaced by a random value. A secret in a file therefore always differs, and a comparison
+    cannot confirm a guess. No checker, script or fence agent is run with the caller's values, because they run as root.
     """
 
     def __init__(self, access: ClusterAccess) -> None:

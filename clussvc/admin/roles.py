@@ -19,7 +19,7 @@ from urllib.parse import unquote
 
 OPERATORS_GROUP = "clussvc"
 LINK_S = 300
-"""How long a console link is valid."""
+"""How long a sign-in link for the web console is valid."""
 SESSION_S = 8 * 3_600
 """The maximum duration of a console session."""
 
@@ -78,9 +78,10 @@ def caller_by_uid(uid: int, gid: int) -> Caller:
 
 
 def on_behalf(caller: Caller, behalf: object, of_session: Callable[[str], Caller | None]) -> Caller:
-    """Return the caller on whose behalf a local administrator makes a call.
+    """Return the user on whose behalf a local administrator, such as the web console, makes a call.
 
-    ``behalf`` is either a name, role, address and key, or a console session and an address.
+    ``behalf`` is either ``[name, role, address, key]`` or ``[console session, address]``. Any other value, or any other
+    caller, gets no role.
     """
     match behalf:
         case [str(who), str(role), str(address), str(key)] if caller.local and caller.role is Role.ADMINISTRATOR:

@@ -55,8 +55,9 @@ from clussvc.tls import load_keys, server_context
 log = logging.getLogger(__name__)
 
 CONNECTIONS_MAX = 64
-"""Per listener, once for authenticated and once for unauthenticated connections. A further connection evicts an idle
-one; see :mod:`clussvc.linux.connection_table`.
+"""Connection limit of each listener, counted separately for authenticated and unauthenticated connections.
+
+A further connection evicts an idle one; see :mod:`clussvc.linux.connection_table`.
 """
 HANDSHAKE_S = 5.0
 """Timeout for the TLS handshake, and again for the first message."""
@@ -220,7 +221,11 @@ class AdminServer:
 
 
 class _ConnectionSlot:
-    """A connection's slot: first in the unauthenticated table by address, then in the authenticated one by user."""
+    """A connection's place in the tables that limit connections.
+
+    It starts in the table of unauthenticated connections, counted by address, and then moves to that of authenticated
+    ones, counted by user.
+    """
 
     def __init__(
         self,
@@ -297,7 +302,8 @@ class _Listener:
             self._thread.join(timeout=5)
         for slot, _ in connections:
             slot.disconnect()
-        # A thread inside a call (a poll, a change) exits after it. It is a daemon thread and holds nothing.
+        # A thread that is busy with a call exits when the call ends. Do not wait long: it is a daemon thread and holds
+        # nothing.
         until = time.monotonic() + STOP_S
         for _, thread in connections:
             thread.join(timeout=max(0.0, until - time.monotonic()))
@@ -368,7 +374,7 @@ class _Connection(Pyro5.socketutil.SocketConnection):  # type: ignore[misc]
         return int(header.type)
 
     def _name_serializer(self, greeting: Any) -> None:
-        """Tell a proxy that uses another serializer what to set. Its handshake is discarded without being decoded."""
+        """Refuse a proxy that does not use JSON, and name the setting to change. Its handshake is never decoded."""
         super().recv(greeting.data_size + greeting.annotations_size)
         text = json.dumps(f'only JSON is accepted; set Pyro5.config.SERIALIZER = "{SERIALIZER}"').encode()
         self.send(

@@ -28,8 +28,9 @@ _KINDS = {
     "binary": "S",
     "security": "M",
 }
-"""The type letter for each cluster.exe format. Binary values are stored as text, in the form that cluster.exe
-listed.
+"""The type letter (D number, S string, M list) for each cluster.exe format.
+
+Binary values are stored as text, in the form in which cluster.exe lists them.
 """
 
 
@@ -73,9 +74,10 @@ def private_changes(
     reset: list[str],
     marked: Collection[str] = (),
 ) -> dict[str, PropertyValue | None] | Report:
-    """Convert values of private properties, under their declared or stored spelling, or return a refusal.
+    """Convert values of private properties, or return a refusal. Names get their declared or stored spelling.
 
-    A mask that was copied from a listing keeps the stored secret. ``marked`` has the secret names, case-folded.
+    A masked value that was copied from a listing leaves the stored secret unchanged. ``marked`` has the case-folded
+    names of the properties that are marked as secret.
     """
     changes: dict[str, PropertyValue | None] = {_canonical_name(name, present, info): None for name in reset}
     # Objects without a type may have any private property, so a missing one counts as already reset.

@@ -170,7 +170,8 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
         session.change("Cluster", "set_quorum", kind or "", int(size), hold_ms, location, force)
     data = session.call("Cluster", "quorum")
     if (witness or wanted or path) and "seen_by" in data:
-        # The other nodes have not reported on the new storage yet; the change has already warned of any that lack it.
+        # Show only this node's access: the other nodes have not reported on the new storage yet. The change itself has
+        # already warned about nodes that cannot use it.
         data["seen_by"] = {node: each for node, each in data["seen_by"].items() if node == data["asked_node"]}
     lines: list[tuple[str, object]] = [("Quorum Resource", data["type"])]
     if data["device"]:
@@ -249,7 +250,7 @@ def _node_arguments(invocation: Invocation) -> list[str]:
     address = invocation.argument("ipaddress")
     if address:
         first, *more = split_list(address) or ("",)
-        # cluster.exe also takes a mask and a connection name. Here both follow from the address.
+        # In cluster.exe, /ipaddress also takes a mask and a connection name. Skip those: both follow from the address.
         for one in (first, *filter(_is_address, more)):
             args += ["--address", one]
     for option in ("node", "port", "profile"):

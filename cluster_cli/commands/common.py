@@ -94,7 +94,7 @@ def change(option: Option, session: Session, served: str, name: tuple[str | None
 def _change_secrets(
     option: Option, session: Session, served: str, name: tuple[str | None, ...], marks: list[str]
 ) -> Screen:
-    """Mark private properties and set them in one step, so that no event shows a value before its mark."""
+    """Mark private properties as secret and set them in one step, so that no event shows a value unmasked."""
     present = next(
         line["value"] for line in session.call(served, "properties", *name) if line["name"] == SECRET_PROPERTIES
     )

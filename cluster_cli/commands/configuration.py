@@ -22,7 +22,7 @@ NOTHING_CHANGED: Final = 259
 """ERROR_NO_MORE_ITEMS; the exit code is 3."""
 CANCELLED: Final = 1223
 STEPS_MAX: Final = 5_000
-"""More than the largest configuration needs."""
+"""Limit on the steps (log entries) of one apply. It is more than the largest configuration needs."""
 INSTANCES_STOP_S: Final = 300.0
 """How long the deletion of a parallel group waits for its instances to stop."""
 PLACEMENT_S: Final = 5.0
@@ -64,7 +64,7 @@ def restore(invocation: Invocation, session: Session) -> Screen:
 
 
 def _cursor_at(session: Session, at_ms: int, text: str) -> int:
-    """Return the last event up to that time. Refuses if a wrong clock makes the time of a change ambiguous."""
+    """Return the cursor of the last event up to ``at_ms``. Refuses if a wrong clock makes a change's time ambiguous."""
     early = session.call("EventStream", "newest", CONTEXT_EVENTS, only={"until_ms": at_ms})["events"]
     events = early[:1]
     while events and (len(events) <= CONTEXT_EVENTS or events[-CONTEXT_EVENTS]["cursor"] <= early[-1]["cursor"]):
@@ -102,7 +102,7 @@ def _backup_document(path: Path, session: Session) -> Any:
         raise CommandFailed(
             13, f"{path} is a backup of another cluster ({config.name}); nothing was changed. {remedy}.", "bad-backup"
         )
-    # Nodes before 0.3.0 refuse the section that marks the document of a backup.
+    # Nodes before 0.3.0 refuse the section "identifiers", which marks a document as a backup.
     recent = session.call("Cluster", "version").get("level_max", 0) >= 2
     return document_of_backup(config) if recent else with_secrets(config)
 

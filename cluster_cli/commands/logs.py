@@ -116,10 +116,10 @@ def _archive(session: Session, path: Path, files: dict[str, str]) -> Screen:
 
 
 def _redaction(session: Session) -> Callable[[str], str]:
-    """Return a function for a second redaction of what the service has already redacted.
+    """Return a function that redacts text for the support bundle a second time, after the service's own redaction.
 
-    Only an administrator may have texts compared with the secrets, because the result would confirm a guess. The output
-    of earlier releases relies on this pass.
+    Only an administrator may have the service search a text for the stored secrets, because the result would confirm a
+    guess. Other roles get redaction by pattern. The output of earlier releases depends on this second pass.
     """
     try:
         session.call("Insight", "without_secrets", "")

@@ -29,7 +29,8 @@ def hold(invocation: Invocation, session: Session) -> Screen:
     session.change("Upkeep", "hold", invocation.object, invocation.name or "", seconds)
     not_held = [note for note in session.client.notes if note.endswith(NOT_IN_MAINTENANCE.rpartition("}")[2])]
     session.client.notes.clear()
-    session.call("Cluster", "version")  # Every answer has notes on what is in maintenance mode.
+    # Run any query, because its answer carries the notes on what is in maintenance mode.
+    session.call("Cluster", "version")
     if not_held:
         return common.done(not_held[0])
     return common.done(

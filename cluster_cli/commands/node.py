@@ -103,7 +103,10 @@ def _drain(invocation: Invocation, session: Session) -> Screen:
 
 
 def _wait_for_drain(invocation: Invocation, session: Session) -> None:
-    """Wait for a drain to finish. A move cannot be cancelled, so a group that is still leaving would not return."""
+    """Wait for a drain to finish before a resume.
+
+    A move cannot be cancelled, so a group that is still leaving the node would not come back.
+    """
     name = _node_name(session, invocation.name)
     if not session.call("Node", "status", name)[0].get("drained"):
         return
@@ -179,7 +182,7 @@ def _start(invocation: Invocation, session: Session) -> Screen:
 
 
 def _force_cleanup(invocation: Invocation, session: Session) -> Screen:
-    """Run ``clussvc forcecleanup`` on this machine, which itself checks that no service is running."""
+    """Run ``clussvc forcecleanup`` on this machine. That program also checks that no service is running."""
     if invocation.cluster is not None:
         raise CommandFailed(
             5050,

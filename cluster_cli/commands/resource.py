@@ -80,7 +80,10 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
 
 def _selected(invocation: Invocation, session: Session) -> list[Mapping[str, Any]] | None:
-    """Return the status rows that /group, /type and /node select; None without them. A named resource must match."""
+    """Return the status rows that /group, /type and /node select, or None if no filter applies.
+
+    Raises CommandFailed if the named resource has a different group or type.
+    """
     group, type_, node = map(invocation.argument, ("group", "type", "node"))
     if not (group or type_ or (node and invocation.action.name.endswith("properties"))):
         return None
@@ -169,7 +172,7 @@ def _set_maintenance(session: Session, name: str, wanted: str) -> Screen:
 
 
 def _force_primary(session: Session, name: str, node: str, *, confirmed: bool) -> Screen:
-    """Force a promotion. Unless it is ``confirmed``, refuse with an account of what may be lost."""
+    """Force a promotion. If commits may be lost, refuse with an explanation unless ``confirmed`` (/yes) is set."""
     (one,) = session.call("Resource", "status", name)
     in_sync = one.get("in_step", [])
     awaited = [each for each in one.get("awaited", ()) if each.casefold() != node.casefold()]
@@ -215,7 +218,7 @@ def _position(position: Mapping[str, Any]) -> str:
 
 
 def _describe_loss(replicas: Sequence[Mapping[str, Any]], in_sync: Sequence[str], node: str) -> str:
-    """Describe the data loss according to the primary's last report, and name a replica that has more."""
+    """Describe the data loss according to the primary's last report, and name a replica that has more data."""
     known = sorted((each for each in replicas if each["until_ms"]), key=lambda each: -each["fitness"])
     chosen = next((each for each in known if each["node"].casefold() == node.casefold()), None)
     if chosen is None:

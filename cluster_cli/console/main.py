@@ -57,7 +57,7 @@ SESSION_ENDED: Final = "Your session has ended."
 
 Answer = tuple[int, Mapping[str, Any]]
 Proof = Mapping[str, Any] | str
-"""The arguments of ``Upkeep.sign_in``, or the reason for refusing the caller."""
+"""The result of authentication: the arguments for ``Upkeep.sign_in``, or the reason for refusing the caller."""
 
 _reporting: Final = threading.Lock()
 

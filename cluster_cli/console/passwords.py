@@ -28,10 +28,10 @@ WAITING_MAX: Final = 8
 _DISALLOW_NULL_AUTHTOK: Final = 0x1
 _FAIL_DELAY: Final = 10
 _NO_DELAY: Final = ctypes.CFUNCTYPE(None, ctypes.c_int, ctypes.c_uint, ctypes.c_void_p)(lambda *_: None)
-"""Replaces PAM's own delay after a failure, during which it would hold the lock that all callers share."""
+"""Callback that disables PAM's own delay after a failure. That delay would hold the lock that all callers share."""
 
 _pam_lock: Final = threading.Lock()
-"""Not every PAM module is thread-safe."""
+"""Serializes PAM calls, because not every PAM module is thread-safe."""
 
 
 class TooManyAttempts(Exception):

@@ -1,8 +1,8 @@
-"""Checks that every modifier of a command has an effect on its action.
+"""Validation of modifiers: options such as /wait that qualify a command's action. Each must have an effect.
 
 A misplaced modifier that would have narrowed or altered the action is refused, because running the action without it
-would do more than the user asked for. A harmless one only causes a warning, so that existing scripts keep working.
-Each modifier declares its actions in :mod:`cluster_cli.grammar.objects`.
+would do more than the user asked for. A harmless one only causes a warning, so that existing scripts keep working. Each
+modifier declares its actions in :mod:`cluster_cli.grammar.objects`.
 """
 
 from __future__ import annotations

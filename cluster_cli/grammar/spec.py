@@ -41,15 +41,18 @@ class OptionSpec(NamedTuple):
     may_be_empty: bool = False
     """``/option:`` with nothing after the colon is meaningful. Otherwise it is taken for an unset shell variable."""
     actions: tuple[str, ...] = ()
-    """For a modifier: the actions it belongs to. If its own name is among them, it is the action when no other is."""
+    """For a modifier: the actions that it belongs to.
+
+    If its own name is among them, the modifier serves as the action of a command that has no other.
+    """
     harmless: bool = False
-    """With other actions it causes a warning instead of an error, because ignoring it cannot widen the action."""
+    """For a modifier: using it with the wrong action is only a warning, because ignoring it cannot widen the action."""
     harmless_with: tuple[str, ...] = ()
     """Like ``harmless``, but for these actions only."""
     only_lists: tuple[str, ...] = ()
-    """The actions that it belongs to only when they list values."""
+    """For a modifier: the actions that it applies to only when they list values, not when they set values."""
     needs: Mapping[str, str] = MappingProxyType({})
-    """For some of its actions, another option that must be given too."""
+    """For a modifier: maps an action to another option that must also be given with that action."""
     excludes: tuple[str, ...] = ()
     """Options with which it cannot be combined."""
 

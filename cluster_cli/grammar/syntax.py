@@ -200,7 +200,10 @@ def _refuse_option_as_name(token: str) -> None:
 
 
 def _is_legacy_cluster_name(args: Sequence[str]) -> bool:
-    """Return whether the first word is one of LATER_OBJECTS, but the rest only fits a cluster with that name."""
+    """Return whether the first word is a cluster name, although it is also the name of one of LATER_OBJECTS.
+
+    That is so if the next word is an object, or an action of the cluster that the later object does not have.
+    """
     if len(args) < 2 or (first := args[0].casefold()) not in LATER_OBJECTS:
         return False
     if not is_option(args[1]):

@@ -23,7 +23,10 @@ PROPERTIES: Final = {
     r"(Enable)?ResourceDllDeadlock\w+|DeadlockTimeout": "PendingTimeout limits every call",
     r"DllName": "a type is found by its name",
 }
-"""Ignored common properties. Security is not one of them: removing a permission must not fail silently."""
+"""Patterns of the common properties that are ignored, each with a hint for the user.
+
+Security is not among them, because a command that removes a permission must not be ignored.
+"""
 
 
 def without_windows_options(invocation: Invocation, note: Callable[[str], None]) -> Invocation | None:

@@ -88,7 +88,10 @@ class Process:
         return module in self.argv
 
     def is_ours(self) -> bool:
-        """Return whether this run started the process. The kernel reuses namespace ids, possibly for another run."""
+        """Return whether this run of the lab started the process.
+
+        Its namespace does not prove that, because the kernel reuses namespace ids, possibly for another run.
+        """
         with contextlib.suppress(OSError):
             return f"LAB_OF={RUN_ID}".encode() in Path(f"/proc/{self.pid}/environ").read_bytes().split(b"\0")
         return False
@@ -160,7 +163,7 @@ class Node:
     """One machine of the lab, and the cluster service on it."""
 
     starter: ClassVar[Callable[..., StartedProcess] | None] = None
-    """Optional replacement for starting this checkout's ``clussvc`` program. The tests set a cheaper one."""
+    """Optional function that starts this checkout's ``clussvc`` program. The tests set one that uses less CPU time."""
 
     def __init__(self, lab: Lab, number: int) -> None:
         self._lab = lab
@@ -185,7 +188,7 @@ class Node:
 
     @property
     def paths(self) -> tuple[str, ...]:
-        """Path options for ``clussvc create`` and ``join``. Empty if the machine has private default paths."""
+        """Path options for ``clussvc create`` and ``join``. Empty if the machine has its own /etc and /var."""
         if self._lab.own_files:
             return ()
         return "--config", str(self.config), "--data", str(self.data), "--socket", str(self.socket)
@@ -239,7 +242,7 @@ class Node:
         assert self.holder is not None
         self._lab.switch_ip(*(f"link set {port} down" for port in self.ports))
         os.kill(self.holder.pid, signal.SIGKILL)
-        # PID 1 cannot exit until nsenter(1) has reaped the service, and nsenter is stopped if the service was.
+        # PID 1 cannot exit until nsenter(1) has reaped the service, and nsenter is paused if the service was paused.
         self._wake_services()
         self.holder.stop()
         self._forget_services()
@@ -280,7 +283,8 @@ class Node:
         """Return the command line that runs a command on the machine."""
         self._assert_up()
         assert self.holder is not None
-        # nsenter(1) stays on the host and stops when its child does. A stopped one would outlive a killed lab.
+        # nsenter(1) stays on the host, and pauses when its child is paused. Without the parent-death signal, a paused
+        # nsenter would outlive a lab that was killed.
         bound = ("setpriv", "--pdeathsig", "KILL", "--")
         return [*bound, "nsenter", "-t", str(self.holder.pid), "-n", "-p", "-m", "-u", "-i", "--", *words]
 

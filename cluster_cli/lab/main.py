@@ -26,7 +26,7 @@ from cluster_cli.lab.lab import Lab, LabError
 
 NODES_MAX: Final = 16
 MARKER: Final = "lab.out"
-"""Output file of the lab's server. A directory is only ever removed if it contains this file."""
+"""Output file of the lab's server. It also marks a lab: ``down`` removes a directory only if it contains this file."""
 DOWN_TIMEOUT_S: Final = 60.0
 POLL_S: Final = 0.05
 _ON_MACHINES: Final = {
@@ -138,7 +138,7 @@ def _serve(directory: Path, options: argparse.Namespace) -> int:
         control.enabled = {node.name for node in lab.nodes if options.cluster}
         while not control.down:
             control.serve_one()
-    # Closed last: 'down' waits for this before it deletes the files.
+    # Close the listener last: 'down' deletes the files as soon as it is closed.
     control.listener.close()
     return 0
 

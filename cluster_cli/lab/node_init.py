@@ -1,8 +1,8 @@
 """Init process (PID 1) of a lab machine: sets the host name, mounts an empty /run and /dev/shm, and reaps orphans.
 
 It is started as ``node_init.py NAME`` in new network, PID, mount, UTS and IPC namespaces, and prints ``ready``. Its
-standard input is the lifeline, to which nothing is ever written. The lifeline closes however the lab exits. This
-process then exits, and the kernel kills all others in the PID namespace.
+standard input is the lifeline: a pipe from the lab to which nothing is ever written. The pipe closes no matter how the
+lab exits. This process then exits, and the kernel kills all others in the PID namespace.
 """
 
 from __future__ import annotations

@@ -18,13 +18,15 @@ PRIVATE: Final = ("etc", "var", "srv", "mnt", "home", "usr/local")
 SHARED: Final = "/srv/shared"
 """The same directory on all machines: for disk images, witness directories and files to copy."""
 _WRITABLE: Final = ("var/lib", "var/log", "usr/local/bin", "srv/shared")
-"""Created in advance, because in a user namespace an overlay cannot copy up directories of the real root."""
+"""Directories that are created in advance: in a user namespace, an overlay cannot copy up those that the host's root
+owns.
+"""
 _LINKS: Final = {
     "node.toml": "disk/files/etc/clussvc/node.toml",
     "data": "disk/files/var/lib/clussvc",
     "admin.sock": "run/admin.sock",
 }
-"""The host reaches the files of a node under the same names as in a lab without private directories."""
+"""Symbolic links that give a node's files the same paths on the host as in a lab without private directories."""
 
 _SYSTEMCTL: Final = """#!/bin/sh
 # The lab has no systemd. This stand-in controls the unit clussvc; other units go to the real program.

@@ -34,8 +34,10 @@ status=0
 "$0" -m "$@" || status=$?
 exit "$status"
 """
-"""Script of the bash that is PID 1 in the sandbox and reaps orphans. It replaces /run, where tools leave names behind,
-unless that would hide the working or the temporary directory.
+"""The bash script that runs as PID 1 in the sandbox and reaps orphans.
+
+It mounts an empty /run, where tools would leave files behind, unless that would hide the working directory or the
+temporary directory.
 """
 
 

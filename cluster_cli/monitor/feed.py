@@ -24,7 +24,7 @@ PAUSE_FACTOR = 10
 """The overview of a large cluster is slow to compute, so pause this many times as long as the last one took."""
 RETRY_S = 1.0
 RENEW_S = 60.0
-"""Failback windows and failover periods change the overview without any event."""
+"""Refetch the overview at least this often: failback windows and failover periods change it without any event."""
 
 
 class Feed:
@@ -98,7 +98,7 @@ class Feed:
         except AttributeError as problem:
             raise ClusterError("older-release", f"The node runs an earlier release: {problem}.") from problem
         page = answer.pop("page")
-        # The lease differs every time, so do not compare it.
+        # The remaining lease time differs in every answer, so leave it out of the comparison.
         shown = {key: value for key, value in answer.items() if key != "quorum_lease_ms"}
         with self._lock:
             changed = page is not None or shown != self._status or bool(self._problem)

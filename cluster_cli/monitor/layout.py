@@ -15,7 +15,7 @@ from typing import Any, Final
 from clussvc.model.user_input.text import sanitize, width
 
 FRESH_S = 8.0
-"""Data counts as current for this long, because the next poll is under way."""
+"""Data up to this age is shown as current, because the next poll is still under way."""
 NAME_COLUMNS_MAX = 24
 NODE_CELL_COLUMNS = 12
 EVENTS_SHOWN = 8

@@ -328,7 +328,7 @@ def parse(args: Sequence[str]) -> NlbInvocation:
             own = tuple(rest)
     _check_effects(spec, own, options)
     if options.get("dest") and spec.shape in (ArgumentShape.SCOPE, ArgumentShape.PORT_SCOPE) and scope.host is None:
-        # nlb.exe sends the command to that address, so only the host that has it acts.
+        # /dest selects a host: nlb.exe sends the command to that address, so only the host with that address acts.
         scope = scope if options["dest"] == scope.cluster else HostScope(cluster=scope.cluster, host=options["dest"])
     if "local" in options and scope.cluster is None:
         scope = HostScope()

@@ -30,7 +30,10 @@ class _Untranslated(Exception):
 
 
 def translate_constraints(cib: Cib, plan: ImportPlan) -> None:
-    """Translate all constraints. Locations refer to the original resources, so they come before groups are merged."""
+    """Translate all constraints.
+
+    Location constraints come first, because they refer to the resources as they were before colocation merges groups.
+    """
     steps: tuple[tuple[str, Callable[[Element, Cib, ImportPlan], None]], ...] = (
         ("rsc_location", _locate),
         ("rsc_colocation", _join),
@@ -134,7 +137,10 @@ def _nodes(rule: Element, cib: Cib) -> list[str]:
 
 
 def _opt_in(cib: Cib, plan: ImportPlan) -> None:
-    """Ban groups from nodes without a location constraint. A Leadership can run wherever its replicas do."""
+    """Ban each group from the nodes for which it has no location constraint (symmetric-cluster=false).
+
+    A group with a Leadership resource is exempt, because it can run wherever its replicas do.
+    """
     for group in plan.groups:
         if group.resources[0] not in plan.primaries.values():
             group.scores = dict.fromkeys(cib.nodes, -INFINITY) | group.scores
@@ -177,7 +183,8 @@ def _join(constraint: Element, cib: Cib, plan: ImportPlan) -> None:
         _role_group(first, plan), _role_group(second, plan)
         if first.how.casefold() not in _PROMOTED or first.name not in plan.primaries:
             raise _Untranslated("advisory colocation is not supported; give both groups the same preferred owners")
-        # Preferred owners cannot follow a failover: a database's address would stay behind.
+        # Merge the groups even though the colocation is advisory. With preferred owners alone, a database's address
+        # would not follow a failover of the primary.
         join(first, second)
         raise _Untranslated(f"{second.name} always runs with the promoted {first.name} here, in the same group")
 

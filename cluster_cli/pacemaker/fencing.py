@@ -51,7 +51,10 @@ def translate_fencing(cib: Cib, plan: ImportPlan) -> None:
 
 
 def _topology(cib: Cib, plan: ImportPlan) -> dict[str, list[list[str]]]:
-    """Return each node's levels in order. A target name takes precedence over a pattern, and that over an attribute."""
+    """Return each node's fencing levels in order.
+
+    Levels that name the node take precedence over those with a pattern, and those over levels with a node attribute.
+    """
     found: dict[str, list[list[str]]] = {}
     entries = sorted(cib.root.iterfind("fencing-topology/*"), key=lambda each: score_of(each.get("index", "")) or 0)
     for kind in ("target", "target-pattern", "target-attribute"):
@@ -101,7 +104,7 @@ def _action(cib: Cib, device: Stonith) -> str:
 
 def _commands(cib: Cib, level: list[Stonith], node: str, number: int) -> Iterator[str]:
     """Yield one command for each device of a level, all with the same Order."""
-    # Old configurations reboot a server with two feeds by a level of four devices: off, off, on, on.
+    # Old configurations reboot a server with two power feeds through a level of four devices: off, off, on, on.
     switching_off = [device for device in level if _action(cib, device) != "on"]
     for device in switching_off:
         given = device.parameters

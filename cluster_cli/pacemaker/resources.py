@@ -1,4 +1,7 @@
-"""Translation of Pacemaker resources. A clone becomes a parallel group, and its promoted role a Leadership."""
+"""Translation of Pacemaker resources.
+
+A clone becomes a parallel group. Its promoted role becomes a Leadership resource, which represents the primary.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,10 @@ _UNDERSTOOD: Final = frozenset(
         *(f"{what}-{bound}" for what in ("clone", "promoted", "master") for bound in ("max", "node-max")),
     }
 )
-"""Meta attributes that are translated or irrelevant: everything is created offline, and agents are always notified."""
+"""Meta attributes that need no "not translated" message.
+
+They are either translated or irrelevant: everything is created offline, and agents are always notified.
+"""
 _NO_FENCE: Final = (
     "it could power off a machine that Pacemaker still uses; add it afterwards with 'cluster fence NAME /create'"
 )
@@ -150,11 +156,15 @@ class _ResourceTranslator:
                 if deep:
                     resource.private["CheckLevel"] = settings["OCF_CHECK_LEVEL"]
         if longest_ms := max(limits_ms.values()):
-            # The agent gets nine tenths of PendingTimeout.
+            # The agent gets only nine tenths of PendingTimeout, so scale the timeout up.
             resource.common["PendingTimeout"] = str(-(-longest_ms * 10 // 9))
 
     def _translate_restart_policy(self, meta: Meta, resource: ImportedResource) -> None:
-        """Pacemaker's migration-threshold counts the failure that causes the move; RestartThreshold does not."""
+        """Translate the meta attributes for restarts and stickiness.
+
+        Pacemaker's migration-threshold counts the failure that causes the move. RestartThreshold does not, so it is one
+        less.
+        """
         failures = score_of(meta.get("migration-threshold", "0")) or 0
         if 0 < failures < INFINITY:
             resource.common["RestartThreshold"] = str(failures - 1)

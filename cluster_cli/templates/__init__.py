@@ -49,7 +49,7 @@ class TemplateResource:
     needs: tuple[str, ...] = ()
     """The names of its dependencies. Those that are not created are skipped."""
     when: str = ""
-    """The resource is created only if this value is not empty."""
+    """The name of a template value. If it is set, the resource is created only if that value is not empty."""
     common: Mapping[str, str | int] = field(default_factory=dict)
     """Its common properties, such as RestartThreshold."""
     group: str = "{group}"

@@ -112,7 +112,7 @@ class FakeAccess:
         self.balancer: dict[str, Mapping[str, Any]] = {}
         """The replies of the local NLB host, by request."""
         self.missing: tuple[str, ...] = ()
-        """What this machine does not permit the service to do."""
+        """Warnings about privileges that the service lacks on this machine."""
         self.broken_devices: dict[str, str] = {}
         """Fence devices that fail, with their error messages."""
         self.liars: set[str] = set()

@@ -44,7 +44,7 @@ def test_concurrent_writes_to_one_set_create_no_false_flow(tmp_path: Path) -> No
     program = tmp_path / "race"
     subprocess.run(
         [
-            # Not -O2, with which the compiler would write both words of a key at once.
+            # Do not use -O2: the compiler would then write both machine words of a key in one instruction.
             *("gcc", "-g", "-O1", "-std=c11", "-pthread", f"-I{CORE}", f"-I{ROOT / 'clussvc/native'}"),
             *("-o", str(program), str(ROOT / "tests/fuzz/nlb_sets_race.c"), str(CORE / "nlb_table.c")),
         ],

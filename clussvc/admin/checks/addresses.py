@@ -49,7 +49,10 @@ def address_refusal(config: Config, resource: Resource) -> Report | None:
 
 
 def _routing_refusal(config: Config, resource: Resource, address: IPv4Address | IPv6Address) -> Report | None:
-    """Refuse to force an address onto a node outside its subnet if other nodes are in that subnet."""
+    """Refuse an address with an explicit Network if it would cut a possible owner off from other nodes.
+
+    That happens if the owner has no interface in the address's subnet, but another node's address is in that subnet.
+    """
     prefix = _configured_prefix(resource) or (64 if address.version == 6 else None)
     if not resource.private.get("Network") or prefix is None or prefix > address.max_prefixlen:
         return None
@@ -85,7 +88,7 @@ def node_refusal(config: Config, name: str, addresses: tuple[str, ...], port: in
 
 
 def address_notes(config: Config, resource: Resource) -> list[str]:
-    """Return warnings about an address that is acceptable."""
+    """Return a warning if the resource's SubnetMask or PrefixLength differs from that of the nodes' subnet."""
     address = _address(resource)
     subnet = _subnet(config, address) if address is not None else None
     if subnet is None or _configured_prefix(resource) in (None, subnet.prefixlen):

@@ -1,4 +1,4 @@
-"""Bringing a group online that is in maintenance mode (``/hold``) and whose owner is down."""
+"""Handling of /online for a group that is in maintenance mode (``/hold``) and whose owner is down."""
 
 from __future__ import annotations
 

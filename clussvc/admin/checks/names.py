@@ -36,9 +36,9 @@ def resolve_name(name: str, lookup: Callable[[str], T | None], objects: Iterable
 
 
 def new_name(kind: str, name: str) -> str | Report:
-    """Return a new name in its stored form, or a refusal if commands could not express it.
+    """Return a new name in its stored form, or a refusal if it could not be typed unambiguously in a command.
 
-    Whether the name is free is decided by ``apply``.
+    ``apply`` decides whether the name is free.
     """
     stored = normalize_name(name)
     reason = ""

@@ -22,7 +22,7 @@ def name_refusal(config: Config, resource: Resource) -> Report | None:
 
 
 def name_notes(resource: Resource) -> list[str]:
-    """Return warnings about a name that is acceptable."""
+    """Return a warning if the resource's name is too long for NetBIOS clients."""
     return [
         f"{name} is longer than {NETBIOS_MAX} characters; NetBIOS clients will see it as {name[:NETBIOS_MAX].upper()}."
         for name in _names(resource)[:1]

@@ -1,4 +1,4 @@
-"""Renaming and deleting a resource that NLB port rules refer to by name."""
+"""Updates that rename or delete a resource, taking account of NLB port rules that refer to it by name."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from clussvc.resources.load_balancing import rules_after_rename, rules_following
 
 
 def rename_update(config: Config, resource: Resource, name: str) -> Update:
-    """Return the update that renames a resource and rewrites the rules that follow it, in one log entry."""
+    """Return the update that renames a resource and rewrites the port rules that name it, in one log entry."""
     update = Rename(kind="resource", id=resource.id, name=name)
     rewrites = [
         SetResourceProperties(
@@ -30,7 +30,7 @@ def rename_update(config: Config, resource: Resource, name: str) -> Update:
 
 
 def delete_update(config: Config, resource: Resource) -> Update:
-    """Return the update that deletes a resource. Raises Refused while a rule follows it."""
+    """Return the update that deletes a resource. Raises Refused if a port rule names the resource."""
     followers = rules_following(config, resource) if resource.instance_of is None else []
     if followers:
         rules = ", ".join(f"'{rule.title}' of {balancer.name!r}" for balancer, rule in followers)

@@ -36,7 +36,7 @@ def start_refusal(access: ClusterAccess, update: updates.Update, notes: list[str
         return None
     before, at_ms = access.config(), time.time_ns() // 1_000_000
     proposal = updates.Proposal(request=RequestId("probe"), proposer=access.node_id(), at_ms=at_ms, update=update)
-    # Below functional level 1 a refused batch takes partial effect, so use the result regardless.
+    # Below functional level 1 a refused batch takes partial effect, so use the result even after a refusal.
     after = apply(replace(before, recent={}), proposal).config
     found, unprobed = _probe(access, after, probing.being_started(before, after))
     if blocking := [each for each in found if each.blocks]:
@@ -57,11 +57,11 @@ def _may_start(update: updates.Update) -> bool:
 
 
 def with_probes(access: ClusterAccess, groups: Collection[GroupId], others: Sequence[Finding]) -> list[Finding]:
-    """Add the results of probing these groups, or all, to the other findings about groups."""
+    """Probe the resources of ``groups`` (of all groups if it is empty), and merge the results with ``others``."""
     config = access.config()
     chosen = [each for each in config.resources.values() if not groups or each.group in groups]
     found, unprobed = _probe(access, config, [each for each in chosen if each.instance_of is None])
-    # A node that is down has been reported already, and a node with a conflict has not passed.
+    # Do not report an unreachable node twice. Drop the PASS findings of nodes that have a blocking conflict.
     unprobed = [each for each in unprobed if not any(one.text.startswith(f"{each.node} was not") for one in others)]
     failed = tuple(f"{each.node} " for each in found if each.blocks)
     return [
@@ -102,7 +102,9 @@ def _probe(
 
 
 def _activities(config: Config, plain: object) -> dict[ResourceId, Activity]:
-    """Parse one node's answer and redact it. Agents may print their parameters, including those not stored yet."""
+    """Parse one node's answer and redact it: agents may print their parameters, even secrets that are not
+    stored yet.
+    """
     found = codec.from_plain(dict[ResourceId, Activity], plain)
     redactor = Redactor(secret_texts(config) if found else ())
     return {resource: replace(each, text=redactor.redact(each.text)) for resource, each in found.items()}

@@ -25,7 +25,7 @@ def possible_owners(config: Config, resource: Resource) -> list[NodeId]:
 
 
 def force_refusal(config: Config, primary: Resource) -> Report | None:
-    """Refuse a forced promotion below functional level 2, where the log cannot record that a score is ignored."""
+    """Refuse a forced promotion below functional level 2, which cannot record that a promotion score is ignored."""
     if config.level >= 2 or not uses_scores(config, primary):
         return None
     return bad_argument(
@@ -51,9 +51,9 @@ def target_refusal(config: Config, group: Group, node: NodeId, *, online: bool =
 
 
 def with_best_placement(config: Config, group: Group, online: Update) -> Update:
-    """Return the update ``online``, preceded by a move if the group is idle and another node has a better replica.
+    """Return the update ``online``, preceded by a move if the group is offline and another node has a better replica.
 
-    An idle group was placed before the replicas reported their status. A group that an administrator moved stays.
+    Such a group got its owner before the replicas reported their status. A group that an administrator moved stays.
     """
     resources = list(config.resources_of(group.id))
     idle = all(each.state is ResourceState.OFFLINE and not each.persistent_state for each in resources)

@@ -1,6 +1,6 @@
-"""Refuses property changes with a certain mistake, and notes doubtful ones, before they are proposed.
+"""Input validation for property values, beyond the kinds and ranges in their declarations.
 
-This is the input validation for property values, beyond the kinds and ranges in their declarations.
+Before a change is proposed, a value that is certainly wrong is refused, and a doubtful one gets a note.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from clussvc.resources.mistakes import mistakes_of
 
 
 def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) -> Report | None:
-    """Refuse the first certain mistake in the values that an update changes. Doubtful ones are added to ``notes``."""
+    """Refuse an update that sets a value that is certainly wrong. Warnings about doubtful values go to ``notes``."""
     for before, after, names in _changes(config, update):
         owner = f"{kind_of(after)} {after.name!r}"
         if needed := _cleared_required_property(config, before, after):
@@ -30,7 +30,8 @@ def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) ->
         wanted = {name.casefold(): value for name, value in after.private.items()}
         for mistake in mistakes_of(after if isinstance(after, Config) else config, after, names):
             key = mistake.name.casefold()
-            # Setting the same value again used to work, so scripts may rely on it. Validation reports the value.
+            # A wrong value that is already stored may be set again, because scripts may rely on that. ``cluster
+            # validate`` reports it.
             if mistake.certain and stored.get(key) != wanted.get(key):
                 return bad_property(owner, mistake.name, mistake.reason)
             notes.append(f"Property {mistake.name} of {owner}: {mistake.reason}.")

@@ -28,7 +28,11 @@ def _query_nodes(access: ClusterAccess, question: Mapping[str, Any], *nodes: str
 
 
 def device_access(access: ClusterAccess) -> Problems:
-    """Return whether each node can use the quorum disk or witness. From functional level 2 on, this is replicated."""
+    """Return each node's problem with the quorum disk or witness.
+
+    From functional level 2 on, these are in the replicated configuration. Below it, or without quorum, the nodes are
+    queried.
+    """
     config, view = access.config(), access.view()
     if not config.quorum_device_description:
         return {}
@@ -39,7 +43,10 @@ def device_access(access: ClusterAccess) -> Problems:
 
 
 def config_with_access(access: ClusterAccess) -> Config:
-    """Return the configuration for simulations, including each node's access to the disk or witness at any level."""
+    """Return the configuration for simulations, with each node's problem with the quorum disk or witness.
+
+    Below functional level 2 the configuration does not store these problems, so the nodes are queried.
+    """
     config = access.config()
     if config.level >= 2 or not config.quorum_device_description:
         return config
@@ -111,7 +118,7 @@ def refusal_without_quorum(access: ClusterAccess) -> Report | None:
 
 
 def unreachable_node(access: ClusterAccess) -> str:
-    """Return the name of a node that is recorded as up but has sent no heartbeat for a lease, or an empty string."""
+    """Return the name of a node that is recorded as up but has sent no heartbeat for one lease period, or ""."""
     config = access.config()
     for node, peer in access.view().peers.items():
         silent = peer.silent_ms is None or peer.silent_ms > config.timing.lease_ms

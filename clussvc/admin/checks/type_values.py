@@ -48,7 +48,7 @@ def _first_objection(access: ClusterAccess, config: Config, update: Update, note
     for resource, names in _changed_resources(config, update):
         info, owner = find_type(config, resource.type), f"resource {resource.name!r}"
         if info is None or check_private(config, info, resource.private):
-            continue  # Incomplete, or ``apply`` will refuse it with a better message.
+            continue  # The values are incomplete, or ``apply`` will refuse them with a better message.
         try:
             problems = access.value_problems(info.name, complete_private(info, resource.private))
         except ClusterError as error:
@@ -71,7 +71,7 @@ def _quoting_hint(resource: Resource, names: tuple[str, ...]) -> str:
 def _server_problems(
     access: ClusterAccess, config: Config, resource: Resource, names: tuple[str, ...], notes: list[str]
 ) -> Sequence[str]:
-    """Return the objections of the server's own checker, with secrets redacted."""
+    """Return the errors that the server's own configuration checker finds, with secrets redacted."""
     if resource.group not in config.groups:
         return ()
     desired = with_resources(config, [resource])

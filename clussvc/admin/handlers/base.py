@@ -68,7 +68,10 @@ REASON_LENGTH_MAX = 500
 WHO_LENGTH_MAX = 100
 EXECUTE_TIMEOUT_MS = 10_000
 CLOCKS_AGE_MS, CLOCKS_RECENT_MS = 60_000, 2_000
-"""Maximum age of the readings of the nodes' clocks: normally, and when one of them shows a certificate as expired."""
+"""Maximum age of the readings of the nodes' clocks, which decide whether a certificate has expired.
+
+The shorter age applies once any clock shows the certificate as expired.
+"""
 _IDENTIFIERS: Final = uuid.UUID("6f0c8b1e-6a0f-4b0e-9d55-2f1d7a6f3b10")
 """The UUID namespace for deriving the ids of new objects from request ids."""
 
@@ -238,9 +241,7 @@ class Handler:
         self.in_batch = False
         """The change is part of a batch or a preview."""
         self._redacts_output = False
-        """The call is a query whose answer must not contain secrets, and which does not need the exact
-        configuration.
-        """
+        """The current call is a query that gets the configuration with secrets redacted from stored program output."""
 
     @property
     def config(self) -> Config:
@@ -288,7 +289,7 @@ class Handler:
             raise Refused(replace(refusal, code="no-quorum", message=message))
         self.require(Role.READ_ONLY)
         if self.caller.ends_ms:
-            # A wrong clock costs only this request here, so a single known clock decides.
+            # Here one known clock is enough to treat the certificate as expired: a wrong clock fails only this request.
             self._require_unexpired(1)
 
     def request_id(self, given: object) -> RequestId:

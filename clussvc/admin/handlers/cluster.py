@@ -58,7 +58,7 @@ LINES_MAX = 1_000
 PAGE_LINES, PAGE_WAIT_MS, PAGE_POLL_MS = 50, 5_000, 100
 
 _OUTLOOK = ResilienceCache(time.monotonic)
-"""Shared by all clients, because a handler lives only as long as its connection."""
+"""Cache of the failure tolerance. All clients share it, because a handler lives only as long as its connection."""
 
 
 def _check(refusal: Report | None) -> None:

@@ -80,7 +80,8 @@ class ConfigurationHandler(Handler):
         """Make the configuration match the document, provided that the difference still has that ``digest``."""
 
         def build(identifier: str) -> Update:
-            # Compare only here, so that a retry whose first attempt succeeded does not conflict with itself.
+            # Compare inside ``build``: if an earlier attempt of this request has just changed the configuration,
+            # ``execute`` then returns that attempt's outcome instead of a refusal.
             changes, _ = self._changes(document, prune=prune, cursor=cursor)
             if _digest(changes) != digest:
                 raise Refused(_CHANGED)

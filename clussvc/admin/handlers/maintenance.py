@@ -22,7 +22,7 @@ from clussvc.model.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE
 from clussvc.model.reports import Report, bad_argument
 
 ROUNDS_MAX: Final = 12
-"""A key rotation takes four rounds."""
+"""Limit on the rounds of one key rotation, which normally takes four."""
 PIECE_BYTES: Final = 1 << 20
 
 
@@ -134,7 +134,8 @@ class UpkeepHandler(ConsoleAccess):
 
     def _key_states(self) -> Mapping[str, RotationState]:
         reply = self._query_key_states({}, ())
-        self.catch_up()  # After the query: a node may have admitted another just before it answered.
+        # Catch up after the query, because a node may have admitted a new node just before it answered.
+        self.catch_up()
         names = [node.name for _, node in sorted(self.config.nodes.items())]
         if set(names) != set(reply):
             raise Refused(_rotation_incomplete("A node joined or left during the key rotation"))

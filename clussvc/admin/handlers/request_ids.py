@@ -20,7 +20,7 @@ from clussvc.model.ids import RequestId
 from clussvc.model.reports import Report
 
 _SEPARATOR: Final = "§"
-"""Not ASCII, so no client's id contains it."""
+"""Separates the client's id from the digest. It is not ASCII, so no client's id contains it."""
 
 
 def find_request(config: Config, request: RequestId) -> RequestId | None:

@@ -85,9 +85,10 @@ class EarlierState:
 
 
 def earlier_state(config: Config, entries: Iterable[HistoryEntry], reached: int) -> EarlierState:
-    """Return the state before ``entries``, which are all events with changes up to now, newest first.
+    """Return the state before ``entries``, by undoing them.
 
-    ``reached`` is the number of the last change before them, or 0. Raises HistoryIncomplete.
+    ``entries`` are all events with changes since the target event, newest first. ``reached`` is the number of the last
+    change before them, or 0. Raises HistoryIncomplete.
     """
     found = EarlierState()
     expected = config.changes
@@ -171,7 +172,7 @@ def renames(found: EarlierState) -> Iterator[Change]:
 
 
 def earlier_document(config: Config, found: EarlierState) -> dict[str, Any]:
-    """Return a document of the values that differed then. ``config`` must already have the earlier names."""
+    """Return a document with the earlier values that differ from today's. ``config`` must have the earlier names."""
     document: dict[str, Any] = {section: {} for section in SECTIONS}
     lost = {each.rpartition(" of ")[2] for each in found.secrets}
     for (kind, name), values in found.values.items():

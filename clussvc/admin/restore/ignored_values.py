@@ -1,4 +1,4 @@
-"""Notes about values in a configuration file that are not applied because the resource itself owns them."""
+"""Notes about values in a configuration file that are not applied, because the resource maintains them itself."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from clussvc.model.resources.state_properties import file_may_set
 
 
 def ignored_values(config: Config, document: Mapping[str, Any]) -> Iterator[str]:
-    """Yield a note for each such value that differs from the stored one. The document must already be validated."""
+    """Yield a note for each value that the resource maintains and that differs in the already validated document."""
     for group in (document.get("groups") or {}).values():
         for name, entry in ((group or {}).get(RESOURCES) or {}).items():
             resource = config.resource_named(name)

@@ -10,9 +10,12 @@ from clussvc.admin.wire import CHANGES_MAX
 from clussvc.codec import PROPOSAL_BYTES_MAX
 
 STEP_BYTES_MAX: Final = PROPOSAL_BYTES_MAX * 3 // 4
-"""The rest of an entry is left for the identifiers and field names that each change adds."""
+"""Size limit of one step. The rest of the log entry is left for the ids and field names that each change adds."""
 CHANGE_BYTES_MAX: Final = STEP_BYTES_MAX // 3
-"""Limit for the properties in one change, excluding their old values (preconditions) and one further property."""
+"""Size limit for the properties that one change sets.
+
+The rest of a step is left for their old values (the preconditions) and one further property.
+"""
 _ITEM_BYTES: Final = 5
 """The most that MessagePack adds to a value."""
 
@@ -62,7 +65,7 @@ def size_of(value: Any) -> int:
     if isinstance(value, str):
         return len(value.encode(errors="replace")) + _ITEM_BYTES
     if isinstance(value, Mapping):
-        if "parts" in value:  # An assignment has its value twice, of which one is stored.
+        if "parts" in value:  # An assignment carries its value both as text and as parts. Only one is stored.
             return size_of(value["name"]) + max(size_of(value["text"]), size_of(value["parts"]))
         return sum(map(size_of, value.values())) + _ITEM_BYTES
     return sum(map(size_of, value)) + _ITEM_BYTES if isinstance(value, (list, tuple)) else _ITEM_BYTES

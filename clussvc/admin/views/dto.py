@@ -1,7 +1,8 @@
 """Data transfer objects: the JSON-compatible mappings that the API returns.
 
 There is one function per kind of object. It builds a mapping with stable keys from the configuration and the node's
-live view. Reports and errors are passed on unchanged: code, status, message, severity and force code.
+live view. Reports and errors keep their code, status, severity and force code. Their messages pass through
+``plain_wording``.
 """
 
 from __future__ import annotations
@@ -58,7 +59,11 @@ def error_of(error: ClusterError) -> Plain:
 
 
 def notes_of(view: LiveView, config: Config) -> list[str]:
-    """Return the notes for every answer of this node: that it may be stale, or else what is in maintenance mode."""
+    """Return the notes that accompany the answer to every query.
+
+    An active member with quorum lists what is in maintenance mode. Any other node reports its own state, and without
+    quorum warns that the answer may be stale.
+    """
     if view.phase is NodePhase.MEMBER and view.holds_quorum:
         return describe_all_maintenance(config)[:10]
     reason = f" ({masked_text(view.note)})" if view.note else ""

@@ -1,6 +1,7 @@
 """Redaction of program output that is stored in the configuration, such as the reason why a resource failed.
 
-New output is redacted before it is stored. This covers what an earlier release stored, and secrets marked since.
+New output is redacted before it is stored. This module handles output that an earlier release stored, and output with
+values that were marked as secret only later.
 """
 
 from __future__ import annotations

@@ -507,7 +507,7 @@ def test_known_leader_exit_triggers_an_immediate_election(make_world: MakeWorld)
 
 
 def test_false_leader_exit_on_one_node_is_harmless(make_world: MakeWorld) -> None:
-    """The other nodes stick to the leader that they still hear."""
+    """The other nodes keep their leader, because they still receive its messages."""
     world = make_world(3)
     old = world.lead()
     elections = sum(world.node(node).statistics().elections_started for node in world.founders)

@@ -231,7 +231,7 @@ def test_one_cut_link_stock_library_fails(tmp_path: Path) -> None:
 
 
 def test_one_cut_link_ours(tmp_path: Path) -> None:
-    """Nothing changes, because a node that hears the leader supports no other candidate."""
+    """Nothing changes, because a node that receives the leader's messages supports no other candidate."""
     with ours(tmp_path, 3) as cluster:
         assert (0.0, 0) == one_of_three_links_is_cut(cluster)
 

@@ -202,9 +202,10 @@ def test_reverted_node_does_not_vote_twice(make_world: MakeWorld) -> None:
 
 @pytest.mark.parametrize("compaction", [1_000, 25])
 def test_node_ahead_of_a_reverted_majority_stops(make_world: MakeWorld, compaction: int) -> None:
-    """Two nodes were reverted undetectably and continued. The third stops with the reason.
+    """Two nodes were reverted undetectably and continued. The third node stops and reports the reason.
 
-    It neither mistakes their entries for its own nor waits for ever. With its files removed, it follows the others.
+    It neither mistakes their entries for its own nor waits for ever. Once its files are removed, it replicates from
+    them.
     """
     world = make_world(3, settings=RaftSettings(compaction_entries=compaction))
     world.wall_s = 1.7e9

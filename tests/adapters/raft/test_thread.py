@@ -239,7 +239,7 @@ def test_failing_state_machine_stops_the_node(tmp_path: Path) -> None:
 
 
 def test_another_release_of_the_library_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Safety was verified for one version only. The message says how to install it."""
+    """Safety was verified for one version of the library only. The error says how to install that version."""
     monkeypatch.setattr("clussvc.consensus.raft.library.VERSION", "0.3.18")
     with pytest.raises(ClusterError, match=r"pip install pysyncobj==0\.3\.17"):
         one_node(tmp_path, Counter(), lambda error: None)
