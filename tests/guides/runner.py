@@ -18,7 +18,7 @@ from tests.guides.markup import Checks, Step, parse
 ROOT = Path(__file__).resolve().parents[2]
 FILES = Path(__file__).with_name("files")
 COMMAND_TIMEOUT_S = 300.0
-WAIT_TIMEOUT_S = 90.0
+WAIT_TIMEOUT_S = 180.0
 IS_MEMBER = Checks(expect=('"phase": "member"', '"holds_quorum": true'), wait=True)
 
 # script/lab itself would also build the virtual environment, which the tests already run in.
