@@ -87,7 +87,7 @@ def online(resource: Any) -> None:
     if not (folder / "mysql").is_dir():
         raise RuntimeError(f"there is no database in {folder}: correct Folder, or create one with Initialize=1")
     settings += [f"--bind-address={resource.address_of_group()}", f"--port={resource.Port}"]
-    # Otherwise files are named after the node.
+    # Without --log-basename, some files would be named after the node.
     settings += [f"--socket={folder}/mariadb.sock", "--log-basename=mariadb"]
     resource.start_process(["mariadbd", *settings], user=resource.User)
     resource.wait_until(lambda: is_alive(resource))

@@ -49,7 +49,7 @@ def check_config(values: Any, trial: Any) -> str:
     """Run 'nginx -t'."""
     if (path := _config_file(values, trial)) is None:
         return ""
-    # Offline, a log that cannot be opened ends the test after parsing, before it creates logs or binds to addresses.
+    # While offline, name a log that cannot be opened: the test then ends before it creates logs or binds addresses.
     directives = "daemon off;" if trial.online else "daemon off; error_log /dev/null/none;"
     done = trial.run(["nginx", "-t", "-e", "stderr", "-c", path, "-g", directives])
     if not done.status or (not trial.online and ("syntax is ok" in done.output or "No such file" in done.output)):
@@ -88,7 +88,7 @@ def is_alive(resource: Any) -> bool:
         resource.clear_warning("path")
         return True
     problem = f"it answers {answer!r} for {resource.Path}" if answer else f"it does not answer for {resource.Path}"
-    # nginx refuses a request of version 1.1 without a Host header by itself.
+    # nginx rejects an HTTP/1.1 request without a Host header itself, so this reply does not depend on a backend.
     if strict or not (answer or _status_line(resource, "HEAD / HTTP/1.1", 10)).startswith("HTTP/"):
         raise RuntimeError(problem)
     resource.raise_warning("path", problem)

@@ -85,7 +85,7 @@ def online(resource: Any) -> None:
 def offline(resource: Any) -> None:
     """Stop cleanly, so that the server saves its data."""
     resource.stop_processes(resource.pending_timeout_ms * 3 // 4)
-    with contextlib.suppress(OSError):  # Without the stamp, the next start only keeps a spare link.
+    with contextlib.suppress(OSError):  # Without the stamp, the next start only makes a backup link.
         folder = resource.path_on_disk(resource.Folder)
         (folder / STAMP).symlink_to(_identity(folder / _file_names(resource)["dbfilename"]))
 
@@ -98,7 +98,7 @@ def _protect_snapshot(resource: Any, folder: Path) -> None:
     if not (aof.exists() or any((folder / names["appenddirname"]).glob("*"))):
         others = sorted(each.name for each in folder.glob("*.rdb") if not each.name.startswith("temp-"))
         if snapshot.exists():
-            # A snapshot is a valid AOF, of which it is the preamble.
+            # A snapshot is a valid AOF that consists only of an RDB preamble.
             copy = 'cp --reflink=auto "$1" "$2.new" && sync "$2.new" && mv "$2.new" "$2" && sync .'
             argv = ["sh", "-c", copy, "sh", snapshot, aof]
             done = resource.run(argv, user=resource.User, folder=folder, limit_ms=resource.pending_timeout_ms)

@@ -111,7 +111,7 @@ def unpack(path: Path, value: bytes) -> bool:
 
 
 def describe(paths: Iterable[str]) -> dict[str, str]:
-    """Return, for each existing path, why a file of its kind cannot be packed; empty if it can."""
+    """Map each existing path to the reason why its file type cannot be packed, or to "" if it can."""
     found = {}
     for path in paths:
         with contextlib.suppress(OSError):

@@ -1,7 +1,8 @@
-"""Connection limit for a listener that no single client can exhaust.
+"""Connection limit for a listener, designed so that no single client can use up all connections.
 
-When the table is full, a new connection displaces one of the client that holds the most: its longest idle connection,
-or a busy one if that client holds more than the newcomer does. Idle connections therefore never lock anyone out.
+When the table is full, a new connection displaces one from the client that has the most connections. That is the
+client's longest idle connection, or a busy one if the client has more connections than the newcomer. Idle connections
+therefore never lock anyone out.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Atomic file writes (write and rename): a file has either its old or its new contents, even after a crash.
+"""Atomic file writes: a file has either its old or its new contents, even after a crash.
 
-An atomic write goes to a temporary file, which is synced (fsync) and then replaces the target by an atomic rename.
+The contents go to a temporary file, which is synced (fsync) and then replaces the target by an atomic rename.
 """
 
 from __future__ import annotations

@@ -81,7 +81,7 @@ def counted_size(config: Config, content: str) -> int:
 
 
 def size_limits(config: Config) -> dict[str, int]:
-    """Return how many compressed bytes each checkpoint may take if the others keep their size."""
+    """Return, for each checkpoint, its maximum compressed size in bytes, assuming that the others keep their size."""
     sizes = {each.id: counted_size(config, each.content) for each in config.checkpoints.values()}
     by_resource: Counter[ResourceId] = Counter()
     for each in config.checkpoints.values():

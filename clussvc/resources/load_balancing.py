@@ -44,7 +44,7 @@ def _serving(config: Config, group: Group) -> Iterator[Resource]:
 
 
 def rules_following(config: Config, followed: Resource) -> list[tuple[Resource, PortRule]]:
-    """Return the port rules that follow a resource or one of its instances, each with its load-balancing resource."""
+    """Return the port rules that name this resource or one of its instances, each with its load-balancing resource."""
     return [
         (balancer, rule)
         for balancer in config.resources.values()
@@ -55,7 +55,7 @@ def rules_following(config: Config, followed: Resource) -> list[tuple[Resource, 
 
 
 def rules_after_rename(config: Config, renamed: Resource, name: str) -> list[tuple[Resource, tuple[str, ...]]]:
-    """Return the load-balancing resources whose rules follow a resource, each with its rules for the new name."""
+    """Return the load-balancing resources whose port rules name a renamed resource, each with its updated rules."""
 
     def rewritten(text: str) -> str:
         rule = parse_rule(text)

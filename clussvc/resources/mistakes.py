@@ -1,7 +1,8 @@
-"""Property values that are valid by their declaration, but do not do what the administrator meant.
+"""Detection of property values that are valid by their declaration, but probably not what the administrator meant.
 
-These checks apply when a value is typed and in validation. They are not part of a type's ``check``, which also runs
-before every start and so would keep a resource offline that an earlier release ran with the same values.
+These checks run when an administrator sets a value, and in validation. They are not part of a type's ``check``, because
+that also runs before every start and would keep a resource offline that ran with the same values under an earlier
+release.
 """
 
 from __future__ import annotations

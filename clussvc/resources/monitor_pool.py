@@ -1,10 +1,10 @@
-"""State of this node's resource monitors as the core sees it: which are ready, and which owe a reply.
+"""State of this node's resource monitors as the core sees it: which are ready, and which have a reply outstanding.
 
 A monitor is *clean* once it has replied to the latest TerminateEverything. A new monitor gets that command at once,
 because a predecessor of the same name may have left processes or addresses behind, and it gets no other command until
 it has replied. While the node is a member, the reply may arrive before the cleanup is complete and name the resources
-that are still being cleaned up; only those must wait. "All monitors are clean" therefore proves that nothing of an
-earlier incarnation runs on this node, which the node asserts when it asks to be admitted (rule R2).
+that are still being cleaned up; only those must wait. If all monitors are clean, nothing of an earlier incarnation runs
+on this node. The node asserts this when it asks to be admitted (rule R2).
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ DEFAULT_MONITOR = ""
 
 RESTARTS_AT_ONCE_MAX = 5
 RESTART_PAUSE_MS = 1_000
-"""After this many crashes, each soon after the start, restarts are delayed so that a crash loop cannot occupy the
-machine.
+"""Restart delay of a monitor that has crashed more than RESTARTS_AT_ONCE_MAX times, each soon after its start. It keeps
+a crash loop from occupying the machine.
 """
 
 STABLE_AFTER_MS = 60_000
@@ -38,12 +38,16 @@ SUSPICION_MS = 1_800_000
 """A crash older than this no longer counts against the resources that had calls in progress."""
 
 ISOLATED_MAX = 100
-"""Each monitor is a process of about 40 MB."""
+"""Maximum number of resources that get a separate monitor after crashes. Each monitor is a process of about 40 MB."""
 
 
 @dataclass(slots=True)
 class MonitorState:
-    """State of one monitor. ``owes`` is the ticket of an unanswered TerminateEverything."""
+    """State of one monitor.
+
+    ``owes`` is the ticket (request number) of an unanswered TerminateEverything. ``fed_until_ms`` is the lease expiry
+    that was last sent to the monitor.
+    """
 
     name: str
     started: bool = False
@@ -56,7 +60,7 @@ class MonitorState:
     """When to start the process; None if it is starting or running."""
     ask_again_ms: int | None = None
     died_because: str = ""
-    """Set after a crash, until the next monitor has cleaned up and the resources have been marked failed."""
+    """The reason for a crash. Set until the next monitor has cleaned up and the resources have been marked failed."""
     left: tuple[ResourceId, ...] = ()
     undoing: set[ResourceId] = field(default_factory=set)
     """Resources whose leftovers from a predecessor are still being cleaned up. The monitor accepts commands for the

@@ -67,7 +67,7 @@ class CommandMonitor:
 
 
 class OwnedResources(Protocol):
-    """The view that this node's groups give of its resources."""
+    """Queries about this node's resources, answered by the code that runs its groups."""
 
     def monitor_of(self, resource_id: ResourceId) -> str:
         """Return the name of the monitor that handles a resource."""
@@ -177,8 +177,8 @@ class MonitorSession:
     def handle_started(self, name: str, now_ms: int, *, member: bool) -> CommandMonitor:
         """Handle the start of a monitor process, and return its cleanup command.
 
-        On a member, resources need not wait for the cleanup of other resources. A node that is not a member must
-        confirm that it holds nothing at all.
+        If the node is a member, a resource may start while the leftovers of others are still being cleaned up.
+        Otherwise the cleanup must finish completely, because the node has to confirm that it runs nothing.
         """
         monitor = self._pool.handle_started(name, now_ms)
         return _terminate(monitor, "a new monitor cleans up after its predecessor", piecemeal=member)
@@ -306,7 +306,8 @@ class MonitorSession:
         for resource in moved:
             owner = self._pool.get(owned.monitor_of(resource))
             if owner is not None and resource in owner.opened:
-                # The new group's epochs apply from now on. Without this, commands under them would look stale.
+                # Send the new group, or the monitor would compare its epochs with the old group's and refuse them as
+                # stale.
                 actions += _open(owner, resource, owned)
         opening: dict[str, MonitorState] = {}
         for command in commands:

@@ -1,8 +1,8 @@
 """Queue of private properties that scripts and types have set on this node and that are not committed yet.
 
 A change is kept until the replicated log has accepted or refused it, so none is lost in an election. Only the newest
-value of a property counts. A proposal is repeated unchanged under the same request id until it has an outcome, and
-newer values of that resource follow only then. A late old value therefore never replaces a newer one. Changes beyond
+value of a property counts. A proposal is repeated unchanged under the same request id until it has an outcome, and only
+then is the resource's next change proposed. A delayed old value therefore never replaces a newer one. Changes beyond
 CHANGES_MAX are rejected.
 """
 

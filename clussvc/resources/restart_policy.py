@@ -1,22 +1,19 @@
 """Restart policy and restart backoff: whether a failed resource is restarted, stays failed, or fails over.
 
-The rule is that of MSCS. A resource may be restarted RestartThreshold times within RestartPeriod on one node
-(Pacemaker: fail count and migration-threshold). With a threshold of 3, the first three failures cause a restart, and
-the fourth escalates if it occurs within the period of the first. RestartAction 0 never restarts. 1 restarts, but leaves
-the group in place when the threshold is exceeded. 2 then requests a failover.
+The rule is that of MSCS. A resource may be restarted automatically RestartThreshold times within RestartPeriod on one
+node. This is the restart limit or failure threshold (Pacemaker: fail count and migration-threshold). With a threshold
+of 3, the first three failures cause a restart, and the fourth escalates if it occurs within the period of the first.
+RestartAction 0 never restarts. 1 restarts, but leaves the group in place when the threshold is exceeded. 2 requests a
+failover when it is exceeded.
 
 A resource that fails because something else is missing (a database that is restarting, an address that another host
-still holds) fails again at once, and would use up every remedy within seconds. The delay before a restart therefore
-grows with consecutive failures, which each node counts in memory only. The first delays add up to less than the start
-of a program, so a group still leaves a faulty node as quickly as without them. The delay spaces attempts and is not a
-penalty: time spent online counts towards it, so the clients of a server that ran for some seconds wait only for its
-start.
+still holds) fails again at once, and this crash loop would use up its restarts and failovers within seconds. The delay
+before a restart therefore grows with consecutive failures, which each node counts in memory only. The first delays add
+up to less than a program takes to start, so a group still leaves a faulty node as quickly as without them. Time spent
+online is subtracted from the delay, so a server that ran for some seconds is normally restarted at once.
 
-A resource that has given up and that no other node has taken stays failed for RetryPeriodOnFailure, or for growing
-delays if that is not set. It then gets its full number of restarts again.
-
-RestartThreshold is thus the restart limit (failure threshold) for automatic restarts, and the backoff slows a
-crash loop.
+A resource has *given up* when it is no longer restarted. Unless another node takes its group, it stays failed for
+RetryPeriodOnFailure, or for growing delays if that is not set. It then gets its full number of restarts again.
 """
 
 from __future__ import annotations

@@ -27,7 +27,7 @@ _ADDRESSES: Final = {"IP Address": ("Address",), "Network Load Balancing": ("Clu
 
 
 def server_mistakes(config: Config, resource: Resource) -> Iterator[SettingProblem]:
-    """Return the mistakes of these kinds in one resource."""
+    """Yield the resource's paths that leave the shared disk, and its DHCP ranges that contain addresses in use."""
     for name in _PATHS_ON_DISK.get(resource.type, ()):
         for item in _items(resource, name):
             path = item.partition("=")[2].strip() if name == "FurtherShares" else item

@@ -1,5 +1,7 @@
 """Resource state machine on the owner node: how commands and monitor reports change the state of one resource.
 
+Every state transition in the lifecycle of a resource is decided here.
+
 ```
            bring online              online
   OFFLINE --------------> ONLINE  ----------> ONLINE
@@ -16,8 +18,6 @@ count as stopped when its group is released. The restart policy decides as soon 
 is carried out once the dependents are down, the resource is terminated, and its restart backoff has passed.
 
 Invariant: ``state`` is OFFLINE, or FAILED without ``dirty``, exactly when no part of the resource can be running.
-
-Every state transition in the lifecycle of a resource is decided here.
 """
 
 from __future__ import annotations
@@ -39,7 +39,9 @@ REPORTED_DELAY_MS_MIN = 1_000
 """Shorter restart delays are not mentioned in messages, since they are not noticeable."""
 
 STABLE_AFTER_MS = 5_000
-"""A new or changed resource is proven after being online this long. A program that exits sooner has failed to start."""
+"""A new or changed resource is *proven* (known to work) after being online this long. A program that exits sooner has
+failed to start.
+"""
 
 DETAIL_LENGTH_MAX = 300
 """Maximum length of a failure's text, which is stored in the replicated log."""
@@ -90,18 +92,18 @@ class LocalResource:
     """Restart backoff state. It is shared by all epochs of the resource on this node."""
     last_failure: str = ""
     untold: list[LocalFailure] = field(default_factory=list)
-    """Failures that the owner has not collected yet; it collects them after every input."""
+    """Failures that the group's owner logic has not reported yet; it collects them after every input."""
     restarts_ms: list[int] = field(default_factory=list)
     unproven: bool = False
     """It has not yet run with its current values. See :mod:`clussvc.groups.owner.unproven` for this field and the
     following ones.
     """
     change: int = 0
-    """The latest value of ``Resource.unproven`` that was seen."""
+    """The latest change number that was seen in ``Resource.unproven``."""
     change_told: int = 0
-    """The latest change that was reported as stable (proven)."""
+    """The latest change number that was reported as proven."""
     changed_running_ms: int | None = None
-    """When it was changed during its current run."""
+    """When the properties were changed during the current run; None if they were not."""
     was_changed_running: bool = False
     joined_running: bool | None = None
     """Whether another resource of the group was online when this one was due to start; None if it was not due yet."""
@@ -169,7 +171,7 @@ class LocalResource:
                 pass
 
     def mark_stable(self) -> None:
-        """Record the end of a run that started successfully, which proves the values it was started with."""
+        """Mark the resource as proven after a run that started successfully, unless it was changed during that run."""
         self.unproven = self.unproven and self.changed_running_ms is not None
 
     def fail(self, detail: str, resource: Resource, now_ms: int, *, terminated: bool, alone: bool = False) -> None:

@@ -1,13 +1,13 @@
-"""ARP over a packet socket: duplicate address detection and gratuitous ARP.
+"""ARP over a packet socket: duplicate address detection and gratuitous ARP (GARP).
 
-The probe follows RFC 5227 (the sender address is zero, so no ARP table changes) but is faster. The RFC gives a new host
-seven seconds, while an address that fails over is needed within a fraction of one. A host on the local network replies
-within a millisecond, and a slower one is detected while the address is announced (RFC 5227, 2.4).
+A gratuitous ARP updates the ARP cache of every neighbour after an address has moved.
+
+The duplicate probe follows RFC 5227 (the sender address is zero, so no ARP table changes) but is faster. The RFC gives
+a new host seven seconds, while an address that fails over is needed within a fraction of a second. A host on the local
+network replies within a millisecond, and a slower one is detected while the address is announced (RFC 5227, 2.4).
 
 A reply is identified by its MAC address and may come from another interface of this machine, because Linux answers on
 every interface for all its addresses. :mod:`clussvc.linux.net.ipv4_claim` decides whether it is a conflict.
-
-A gratuitous ARP (GARP) updates the ARP cache of every neighbour after an address has moved.
 """
 
 from __future__ import annotations
@@ -123,14 +123,14 @@ def announce(interface: str, hardware: bytes, address: ipaddress.IPv4Address) ->
 
 
 def _packet_socket() -> socket.socket:
-    """Open a packet socket that receives nothing until it is bound. Binding a receiving socket is as slow as closing
-    it.
+    """Open a packet socket that receives nothing until it is bound. Binding one that already receives takes
+    milliseconds, like closing it.
     """
     return socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)
 
 
 def _close_in_background(wire: socket.socket) -> None:
-    """Close a packet socket in a thread. The close waits 5 to 15 ms for all CPUs, while clients wait for the
-    address.
+    """Close a packet socket in a thread. The kernel takes 5 to 15 ms to synchronise all CPUs, which would delay a
+    failover.
     """
     threading.Thread(target=os.close, args=(wire.detach(),), name="closer", daemon=True).start()

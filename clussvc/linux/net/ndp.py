@@ -1,11 +1,11 @@
 """IPv6 neighbour discovery (RFC 4861): duplicate address detection and unsolicited neighbour advertisements.
 
-The kernel's own detection (RFC 4862) takes one to two seconds. An address that fails over is therefore probed here
-first, as with ARP (:mod:`clussvc.linux.net.arp`); its holder replies within a millisecond. The kernel then allows the
-address to be used while it probes again (optimistic DAD, RFC 4429), and removes it if a late reply arrives. Unlike with
-IPv4, a Linux interface never answers for another interface's address.
-
 An unsolicited neighbor advertisement is IPv6's counterpart of gratuitous ARP.
+
+The kernel's own duplicate detection (RFC 4862) takes one to two seconds. An address that fails over is therefore probed
+here first, as with ARP (:mod:`clussvc.linux.net.arp`); its holder replies within a millisecond. The kernel then allows
+the address to be used while it probes again (optimistic DAD, RFC 4429), and removes it if a late reply arrives. Unlike
+with IPv4, a Linux interface never answers for another interface's address.
 """
 
 from __future__ import annotations

@@ -1,9 +1,7 @@
 """Links, addresses and routes of this network namespace, through rtnetlink.
 
-It covers only what is needed: listing links and addresses, adding and deleting an address, looking up a route, and
-change notifications.
-
-The routing table is only read.
+It covers only what is needed: listing links and addresses, adding and deleting an address, looking up a route in the
+routing table, and change notifications.
 """
 
 from __future__ import annotations

@@ -1,10 +1,8 @@
 """Running programs as another user, with other resource limits (ulimit), or with their own host name.
 
-A program started as another user keeps nothing of root. It gets that user's groups, no capabilities, and an environment
-that inherits only the locale, the time zone and PATH from the monitor. setpriv(1) and prlimit(1) arrange that and then
-exec the program.
-
-Dropping privileges therefore needs no setuid call in the monitor itself.
+A program started as another user keeps none of root's privileges. It gets that user's groups, no capabilities, and an
+environment that inherits only the locale, the time zone and PATH from the monitor. setpriv(1) and prlimit(1) arrange
+that and then exec the program, so dropping privileges needs no setuid call in the monitor itself.
 """
 
 from __future__ import annotations

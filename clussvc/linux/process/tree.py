@@ -1,14 +1,13 @@
-"""Process trees: finds the processes of a resource and kills them so that none is left.
+"""Process trees: finds the processes of a resource and force-kills them so that none is left.
 
 Every process is started in a new session, with two environment markers that its descendants inherit:
 ``CLUSSVC_RESOURCE`` (the resource) and ``CLUSSVC_RUN`` (the monitor's run directory). A process belongs to a resource
-if any of five tests applies: it is in the resource's cgroup, carries its tag, descends from a started process, is in a
-started session, or has the markers. The first two cannot be evaded; without cgroups, the others have to suffice.
+if any of five tests applies: it is in the resource's cgroup, carries its tag (see
+:mod:`clussvc.resources.monitor.process.tags`), descends from a started process, is in a started session, or has the
+markers. The first two rely on the kernel and survive daemonising; without cgroups, the others have to suffice.
 
 Killing is repeated until a scan of /proc finds nothing, so a process forked meanwhile is found by the next scan.
 Signals are sent through pidfds, after checking that the process is the one that was seen.
-
-This is the force kill with which a resource is terminated.
 """
 
 from __future__ import annotations
@@ -45,7 +44,9 @@ class ProcessInfo:
     exists.
     """
     environment_at: int
-    """The id under which /proc shows its environment; 0 for dead processes and for kernel threads, which most are."""
+    """The pid or thread id under which /proc shows its environment; 0 for dead processes and kernel threads, which have
+    none.
+    """
 
 
 def list_processes() -> dict[int, ProcessInfo]:
@@ -160,8 +161,8 @@ class ProcessOrigin(Protocol):
         """Return the processes in the cgroups."""
 
     def has_tag(self, pid: int) -> bool | None:
-        """Return True if a descendant of this process has the tag, False if it has another one, and None if it has
-        none.
+        """Return True if ``pid``, a descendant of the monitor, has the resource's tag; False if it has another; else
+        None.
         """
 
 

@@ -1,9 +1,7 @@
-"""Finds the processes and kernel objects that use a block device or the file system on it.
+"""Finds the processes and kernel objects that use a block device or the file system on it, like fuser or lsof.
 
 Files are identified by device number and mount id. Their paths prove nothing: the same path means another directory in
 a container, and a file on a lazily unmounted file system has no path at all.
-
-It answers the same question as fuser or lsof.
 """
 
 from __future__ import annotations
@@ -38,7 +36,7 @@ class FileSystemIdentity:
     devices: frozenset[int]
     """Its device numbers."""
     mount_ids: frozenset[int]
-    """Its mounts. They identify files where the number does not: on btrfs, and on XFS after a shutdown."""
+    """Its mount ids. They identify files where the device number does not: on btrfs, and on XFS after a shutdown."""
     subvolumes: bool
     """Its files report device numbers that are not in ``devices``."""
 

@@ -21,7 +21,10 @@ Directory = tuple[str, PurePosixPath]
 
 
 def detach(own: Sequence[Mount], tables: Collection[Sequence[Mount]], is_wanted: Callable[[Mount], bool]) -> None:
-    """Detach the wanted mounts of other namespaces where they cover an empty directory that nothing else covers."""
+    """Detach the mounts of other namespaces that ``is_wanted`` selects, by replacing the directory under each.
+
+    That is done only for an empty directory that is not the mount point of any other mount.
+    """
     wanted: set[Directory | None] = set()
     others: set[Directory | None] = {None}
     for table in tables:

@@ -1,8 +1,8 @@
 """Loop devices (loop(4)) that lock their backing file and detach when their last user closes them.
 
-The lock is a kernel file lock held by the loop device itself, which keeps the open file on which it was taken. It
-therefore exists exactly as long as anything can still be written, even if the process that took it is killed, and it
-ends with the machine. Cluster file systems and NFS make it visible to other machines.
+The backing file is locked with flock(2), and the loop device keeps that open file, and so the lock. The lock therefore
+exists exactly as long as anything can still be written, even if the process that took it is killed, and it is released
+if the machine goes down. Cluster file systems and NFS make it visible to other machines.
 """
 
 from __future__ import annotations
@@ -46,8 +46,8 @@ def lock(path: str) -> int:
 
 
 def attach(path: str) -> tuple[str, int]:
-    """Attach a file to a loop device. Returns the device name, and a descriptor that keeps it attached until it is
-    used.
+    """Attach a file to a loop device. Returns the device name, and a descriptor that keeps it attached while it is
+    open.
 
     Raises the errors of ``lock``, and ClusterError(``no-loop-device``).
     """

@@ -1,14 +1,12 @@
-"""Exclusive write access to a data disk through persistent reservations (SCSI-3 PR), where the disk supports them.
+"""Storage fencing (I/O fencing): exclusive write access to a data disk through SCSI-3 persistent reservations (PR).
 
 Each pair of resource and node has a *key*, whose upper half identifies the resource. A holder with the same upper half
 is a node that ran the resource before. It is preempted, since the cluster has established that it has released the
 resource or is down; a machine that was paused meanwhile finds its writes rejected. Any other holder is foreign and is
 left alone.
 
-A reservation covers the whole disk. It is therefore taken only if the file system is on the whole disk or on its only
-partition.
-
-This is storage fencing (I/O fencing) by SCSI reservation.
+A SCSI reservation covers the whole disk. It is therefore taken only if the file system is on the whole disk or on its
+only partition, and only if the disk supports reservations.
 """
 
 from __future__ import annotations

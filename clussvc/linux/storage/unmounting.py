@@ -1,9 +1,7 @@
-"""Unmounting a disk: removes all its mounts in all namespaces, and kills the processes that still use it.
+"""Forced unmount, which lets a busy disk fail over: removes its mounts in all namespaces and kills its users.
 
 An empty mount point proves nothing. The disk is released only when no process has the device open for writing and the
-kernel grants an exclusive open, which it refuses while the file system is alive anywhere.
-
-This forced unmount is what lets a busy disk fail over.
+kernel grants an exclusive open, which it refuses while the file system is still mounted or in use anywhere.
 """
 
 from __future__ import annotations
@@ -60,7 +58,7 @@ class MountedDisk:
     file: str = ""
     """For a temporary loop device, its backing file. Once the device is free, its name may be given to another file."""
     attachment: str = ""
-    """For such a device, the result of ``loops.attachment`` when it was set up."""
+    """For such a device, the result of ``loop_devices.attachment`` when it was set up."""
     kills_users: bool = True
     """If False, processes that use the disk are reported but not signalled."""
 
@@ -256,7 +254,7 @@ def unmount(point: str, flags: int = 0) -> None:
 
 
 def _detach(point: str) -> None:
-    """Remove another file system from a directory of the disk. Its users do not use the disk, and keep running."""
+    """Lazily unmount a file system that is mounted on a directory of the disk. Its users are not killed."""
     # Otherwise, removing a recursive bind mount of /dev would propagate and unmount the real /dev/pts.
     if _LIBC.mount(None, os.fsencode(point), None, ctypes.c_ulong(_RECURSIVELY_PRIVATE), None) == 0:
         unmount(point, _DETACH)

@@ -1,13 +1,11 @@
-"""LVM logical volumes and LUKS-encrypted volumes that one node uses at a time.
+"""LVM logical volumes and LUKS-encrypted (dm-crypt) volumes: device mapper devices that one node uses at a time.
 
 **LVM.** A volume group carries the *system ID* of the machine that may use it, and LVM on other machines leaves it
-alone. The ID moves from node to node with the resource. A tag names the resource, so that a volume group is taken from
-another machine only if the cluster has had it before.
+alone. The ID moves from node to node with the resource. An LVM tag names the resource, so that a volume group is taken
+from another machine only if this resource has used it before.
 
 **LUKS.** The key is a passphrase, or a *token* in the disk's header of any kind that cryptsetup supports, such as each
 node's TPM or a key in the kernel keyring.
-
-Both kinds of volume are device mapper devices; LUKS uses dm-crypt.
 """
 
 from __future__ import annotations
@@ -55,7 +53,7 @@ def split_name(disk: str) -> tuple[str, str] | None:
     group, _, volume = disk.removeprefix("/dev/").partition("/")
     if not group or not volume or "/" in volume or group in ("disk", "mapper"):
         return None
-    # Some disks have such names too. An inactive volume has no device.
+    # Some other disks also have paths like /dev/X/Y. A missing path may be an inactive volume.
     other = disk.startswith("/") and os.path.exists(disk) and not os.path.realpath(disk).startswith("/dev/dm-")
     return None if other else (group, volume)
 
@@ -183,8 +181,9 @@ def update_size(device: str, name: str, passphrase: str) -> None:
 
 
 def _with_key(argv: Sequence[str], device: str, passphrase: str) -> tuple[int, str]:
-    """Run cryptsetup with the passphrase or with each token in turn. By itself it gives up at the first token of
-    another node's TPM.
+    """Run cryptsetup with the passphrase, or with each token in turn.
+
+    Left to itself, cryptsetup would give up at the first token that belongs to another node's TPM.
     """
     if passphrase:
         return _run(("cryptsetup", *argv, "--key-file", "-"), passphrase.encode())

@@ -56,7 +56,7 @@ class CheckpointManager:
         self._reported: dict[str, str] = {}
         """The digest of the content reported last, by checkpoint."""
         self._specs: dict[str, CheckpointSpec] = {}
-        """The description that was compared with the files last, by checkpoint."""
+        """The spec with which the files were last compared, by checkpoint."""
         self._scan_lock = threading.RLock()
 
     def restore(self, slot: ResourceSlot) -> None:
@@ -157,7 +157,7 @@ class CheckpointManager:
         """Report the files if they have changed. Raises OSError, and ClusterError if they cannot be a checkpoint."""
         resource, path = slot.spec.resource, Path(checkpoint.path)
         if self._specs.get(checkpoint.id) is not checkpoint:
-            # The cluster may have dropped what was reported, or may now want it in the other form.
+            # The spec has changed: the cluster may have dropped the reported content, or ``secret`` may have changed.
             self._specs[checkpoint.id] = checkpoint
             self._seen.pop(checkpoint.id, None)
             if self._reported.get(checkpoint.id, checkpoint.saved) != checkpoint.saved:
@@ -206,8 +206,8 @@ class CheckpointManager:
         return base64.b64encode(value).decode()
 
     def _decode(self, checkpoint: CheckpointSpec) -> bytes:
-        """Decode a checkpoint. The content decides whether it is decrypted, since ``secret`` may have changed after it
-        was saved.
+        """Decode a checkpoint, and decrypt it if the content is encrypted. ``secret`` is ignored, because it may have
+        changed after the checkpoint was saved.
         """
         value = base64.b64decode(checkpoint.content)
         if archives.is_packed(value):

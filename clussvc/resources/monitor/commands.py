@@ -129,7 +129,7 @@ class CommandHandler:
                 assert_never(command)
 
     def announce_again(self) -> None:
-        """Have resources repeat their network announcements, because a node has become reachable again."""
+        """Have resources repeat their network announcements (gratuitous ARP), because a node is reachable again."""
         for slot in self._states.slots.values():
             instance: object = slot.instance
             if slot.state is ResourceState.ONLINE and slot.termination is None and isinstance(instance, Announcing):

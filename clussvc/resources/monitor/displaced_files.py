@@ -20,21 +20,26 @@ COPY_TIMEOUT_S: Final = 60.0
 
 
 class DisplacedFiles:
-    """Tracks, for each checkpoint, the one local state that may be overwritten. Thread-safe."""
+    """Tracks, for each checkpoint, the digest of the local files that may be overwritten without a backup.
+    Thread-safe.
+    """
 
     def __init__(self, run_dir: Path) -> None:
         self._file = run_dir / "replaceable.json"
         self._lock = threading.Lock()
 
     def note(self, checkpoint: str, packed: bytes | None) -> None:
-        """Record the local files as saved or restored. None means that no local state is known to exist elsewhere."""
+        """Record that these packed files were saved or restored and so need no backup. None clears the record."""
         with self._lock:
             known, digest = self._read(), "" if packed is None else hashlib.sha256(packed).hexdigest()
             if known.get(checkpoint, "") != digest:
                 write_atomically(self._file, json.dumps({**known, checkpoint: digest}).encode(), mode=0o600)
 
     def keep(self, checkpoint: str, path: Path, incoming: bytes) -> Path | None:
-        """Copy the path unless nothing would be lost, and return the copy. Raises OSError and ClusterError."""
+        """Back up the path before ``incoming`` replaces it, and return the backup; None if nothing would be lost.
+
+        Raises OSError and ClusterError.
+        """
         if not os.path.lexists(path) or (path.is_dir() and not path.is_symlink() and not any(path.iterdir())):
             return None
         state = _state_of(path)

@@ -1,9 +1,10 @@
 """Entry point calls: the order in which workers call a resource type, and how its results are verified.
 
 An entry point may be wrong about its service, or unable to tell. Terminating a resource is therefore a round of four
-steps: call ``terminate``, kill the processes, undo the undo record, and check whether the service still runs. The round
-is repeated until it succeeds or time runs out, because the kill may unblock a service that refused to stop, and a
-service that could not be queried may respond again. :mod:`clussvc.resources.types.base` defines the error codes.
+steps: call ``terminate``, kill the processes, revert the changes in the undo record, and check whether the service
+still runs. The round is repeated until it succeeds or time runs out, because the kill may unblock a service that
+refused to stop, and a service that could not be queried may respond again. :mod:`clussvc.resources.types.base` defines
+the error codes.
 """
 
 from __future__ import annotations
@@ -36,11 +37,11 @@ QUERY_TIMEOUT_MS: Final = 10_000
 """How long to retry a query that is not urgent."""
 RETRY_INTERVAL_MS: Final = 100
 HINT_TIMEOUT_MS: Final = 500
-"""Timeout for a type that can only guess whether its service runs. Most negative answers come at once."""
+"""Timeout of ``service_runs`` for types whose ``knows_its_service`` is False. Most negative answers come at once."""
 LATE_RETURN_MS: Final = 500
 """How long a termination waits for an aborted call to return, in order to undo what its last step created."""
 LAST_RETURN_MS: Final = 100
-"""The same during a terminate-all, which must fit within the node's release budget."""
+"""Replaces LATE_RETURN_MS during a terminate-all, which must fit within the node's release budget."""
 PROMOTION_SCORE_INTERVAL_MS: Final = 4_000
 """Interval between promotion score queries. Every changed score becomes an entry in the replicated log."""
 
@@ -90,7 +91,9 @@ class EntryPoints:
         self.online(slot, slot.instance)
 
     def online(self, slot: ResourceSlot, instance: TypeInstance | None = None) -> None:
-        """Start the resource after stopping any unmanaged copy of its service. Raises unless it is alive afterwards."""
+        """Start the resource, first stopping its service if that runs unmanaged. Raises unless it is alive
+        afterwards.
+        """
         slot.entry_lock, slot.is_primary, slot.upstream, slot.score_due_ms = threading.Lock(), False, None, 0
         self._checkpoints.restore(slot)
         instance = self.open(slot) if instance is None else instance
@@ -193,8 +196,8 @@ class EntryPoints:
         return self.seems_to_run(slot, HINT_TIMEOUT_MS)
 
     def seems_to_run(self, slot: ResourceSlot, limit_ms: int) -> bool:
-        """Return whether a type that can only guess reports its service as running; False if it does not
-        reply in time.
+        """Call ``service_runs`` of a type whose ``knows_its_service`` is False. Returns False for other types and on
+        timeout.
         """
         instance = slot.instance
         if instance is None or instance.knows_its_service:
@@ -304,7 +307,7 @@ class EntryPoints:
         return None
 
     def sweep(self, slot: ResourceSlot) -> None:
-        """Kill the processes of a resource and undo its undo record without calling its entry points."""
+        """Kill the processes of a resource and revert the changes in its undo record, without calling ``terminate``."""
         try:
             self._kill(slot)
         finally:
@@ -338,8 +341,9 @@ def retry_until_known(query: Callable[[], T], limit_ms: int) -> T:
 
 
 def _returns_late(aborted: Call | None, limit_ms: int) -> bool:
-    """Wait for an aborted call that is still running, and return whether it has returned. Its last step may have
-    created something.
+    """Wait for an aborted call that is still running, and return whether it finished during the wait.
+
+    If it did, its last step may have created something, so the caller must terminate the resource again.
     """
     if aborted is None or not aborted.started or aborted.finished.is_set():
         return False

@@ -1,9 +1,11 @@
 """Resource handle: the ``Resource`` object through which a resource type or script acts.
 
 Everything that a type creates goes through the handle, so that it can be stopped whatever the type does. Starting a
-process and writing an undo record are refused while the resource is being stopped, under the same lock that declares
-the stop. Calls that stop something (offline, terminate, close) may run commands at any time; the processes that these
-leave are killed.
+process and writing an undo record are refused while the resource is being stopped; the check and the stop take the same
+lock. Calls that stop something (offline, terminate, close) may run commands at any time; the processes that these leave
+behind are killed.
+
+A *run* lasts from one start of the resource until it stops or fails. Runs are numbered.
 """
 
 from __future__ import annotations
@@ -145,7 +147,7 @@ class ResourceHandle:
         self._permit: int | None = None
         self._run = 0
         self.exited_in_run = -1
-        """The latest run in which an essential process exited by itself."""
+        """The number of the latest run in which an essential process exited without being killed by a signal."""
         self._checkpoint: int | None = None
         self._busy_count = 0
         self._processes: dict[int, ManagedProcess] = {}
@@ -197,7 +199,9 @@ class ResourceHandle:
         self._pending_timeout_ms = spec.pending_timeout_ms
 
     def changed_in(self, spec: ResourceSpec) -> tuple[str, ...]:
-        """Return the names of the properties that others have changed since this run began."""
+        """Return the names of the properties that were changed in the cluster, not by the resource, and not yet
+        applied.
+        """
         return self.properties.changed_in(spec.private)
 
     def apply_properties(self, spec: ResourceSpec, changed: Sequence[str]) -> None:
@@ -395,8 +399,10 @@ class ResourceHandle:
         self._watch(self._processes[process.pid], self._run, self._log_path().stat().st_size)
 
     def _watch(self, process: ManagedProcess, run: int, printed: int) -> None:
-        """Treat the exit of the process as a failure of this run. The reason is usually in its output after byte
-        ``printed``.
+        """Treat the exit of the process as a failure of this run.
+
+        ``printed`` is the offset in the output file at which the process's output, and usually its error message,
+        begins.
         """
 
         def ended() -> None:

@@ -1,7 +1,7 @@
 """Handle by which a Leadership resource promotes and demotes the local replica in the same monitor.
 
-See docs/decisions/copies-with-one-leader.md. A handle refers to one *run* of the replica. Every run starts as a
-standby, so nothing needs to be undone once the replica has been restarted.
+See docs/decisions/copies-with-one-leader.md. A handle refers to one *run* of the replica, from its start until it stops
+or fails. Every run starts as a standby, so a replica that has been restarted needs no demotion.
 """
 
 from __future__ import annotations

@@ -1,12 +1,11 @@
-"""Schedule of the looks-alive and is-alive polls (health checks).
+"""Schedule of the looks-alive and is-alive polls (health checks; Pacemaker's monitor interval).
 
 A due poll is only posted to the monitor's main loop. The scheduler thread never runs one, so no poll delays another.
-Resources with the same interval share one job, their *round*. The round ticks every TICK_MS or more, and each tick
-posts the polls of one part of its resources together, because waking the monitor costs more than a poll. A hash of the
-resource id selects the part, which spreads the polls over the interval. Missed ticks are coalesced into one. The
-schedule does not depend on the wall clock (see :mod:`.interval_scheduler`).
 
-The poll interval of this health monitoring is what Pacemaker calls the monitor interval.
+Resources with the same poll interval share one scheduler job, called a *round*. The interval is divided into ticks of
+at least TICK_MS, and each tick posts a batch of polls, because waking the monitor costs more than a poll. A hash of the
+resource id selects the tick, which spreads the health monitoring over the interval. Missed ticks are coalesced into
+one. The schedule does not depend on the wall clock (see :mod:`.interval_scheduler`).
 """
 
 from __future__ import annotations

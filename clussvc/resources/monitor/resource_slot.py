@@ -85,7 +85,7 @@ class Termination:
     """OFFLINE, FAILED, or None to report nothing, as when cleaning up after a call that returned late."""
     detail: str
     swept: bool = False
-    """The entry point hung, so its processes are being killed without it."""
+    """True if ``terminate`` hung, so that the processes are being killed without waiting for it."""
 
 
 @dataclass(slots=True)
@@ -111,14 +111,16 @@ class ResourceSlot:
     want_reload: bool = False
     """The properties changed while the resource was online or coming online."""
     expected: LiveMigration | None = None
-    """The live migration that the offline resource prepares for. What it starts for that is kept until it is online."""
+    """The incoming live migration for which the offline resource is prepared. Processes started for it are kept until
+    the resource is online.
+    """
     want_expect: int | None = None
     """The start permit for an ``expect`` call that is still pending."""
     ignored_failure: str = ""
     """The latest failure that was ignored in maintenance mode."""
     entry_lock: threading.Lock = field(default_factory=threading.Lock)
-    """Serialises entry points during one run, because a Leadership resource also calls some. Guards the
-    fields below.
+    """Serialises entry point calls during one run, because a Leadership resource calls ``promote`` and ``demote`` from
+    its own thread. Also guards the fields below.
     """
     is_primary: bool = False
     upstream: Primary | None = None

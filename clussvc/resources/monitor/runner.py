@@ -96,8 +96,8 @@ from clussvc.resources.monitor.sync_set_client import SyncSetClient
 from clussvc.resources.types.base import Copies
 
 FINAL_CHECK_MS: Final = 50
-"""Total time for asking all scripts whether their service still runs, before the monitor's final report (its last
-will) is sent.
+"""Total time for asking all scripts whether their service still runs, before the monitor tells the other nodes that
+this node is down (``failsafe.last_will``).
 """
 HOUSEKEEPING_MS: Final = 2_000
 
@@ -386,5 +386,5 @@ class ResourceMonitor(HandleSink):
         )
 
     def watch(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
-        if not self._done:  # The main loop no longer runs otherwise.
+        if not self._done:  # Once ``_done`` is set, the main loop no longer runs.
             self._fd_watcher.set(resource, fd, handler)

@@ -43,8 +43,8 @@ class ServiceLink:
         self._outbox: deque[bytes] = deque()
         self.gone = False
         self.died = False
-        """The service closed the connection in both directions. A live service that stops this monitor keeps
-        reading.
+        """True if the service closed the connection in both directions, and so has died. A live service that stops this
+        monitor closes only its sending side.
         """
 
     def start(self) -> None:

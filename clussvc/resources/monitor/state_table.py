@@ -76,10 +76,11 @@ class StateTable:
             if isinstance(outcome, Exception):
                 self.log(slot, LogLevel.ERROR, f"an event handler failed: {describe_error(outcome)}")
         elif call.kind is CallKind.CLOSE:
-            # Accept it however late it returns; a second close would do no better.
+            # Accept the result of close even after its timeout; calling close again would not help.
             self._closed(slot, outcome)
         elif call.aborted or call.timed_out:
-            # Undo whatever its last step created. A running termination has either waited for it or starts again.
+            # Undo whatever the call's last step created. A termination in progress either waited for the call or is
+            # repeated.
             if call.started and call.kind is not CallKind.OPEN and slot.state is not ResourceState.ONLINE:
                 self.terminate(slot, None, "")
         else:

@@ -20,7 +20,7 @@ DISCONNECTED_TIMEOUT_MS: Final = 400
 STALLED_TIMEOUT_MS: Final = 700
 """How long a connected replica may acknowledge nothing while writes are outstanding."""
 LAG_BYTES_MAX: Final = 16 * 1024 * 1024
-"""A replica with a larger replication lag is not added to the required set yet."""
+"""A replica with a larger replication lag is not added to the synchronous set yet, and so cannot be promoted."""
 SAMPLES_MAX: Final = 600
 
 
@@ -90,7 +90,9 @@ class ReplicationProgress:
     def __init__(self) -> None:
         self.written = (0, 0)
         self.replicas: dict[str, tuple[int, int]] = {}
-        """Every replica that has connected in this term. The time may be too early, but never too late."""
+        """Position and write time of every replica that has connected in this term. The time may be too early, never
+        too late.
+        """
         self.connected: Names = frozenset()
         self._recent: deque[tuple[int, int]] = deque(maxlen=SAMPLES_MAX)
 

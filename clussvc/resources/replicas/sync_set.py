@@ -5,11 +5,11 @@ A replicated database has a set of replicas whose acknowledgement every commit w
 *agreed* set. A commit is lost if a node that lacks it is promoted. One invariant must therefore hold whenever a node
 fails:
 
-    Every agreed node other than the primary is required.
+    Every node in the agreed set, other than the primary, is in the required set.
 
-So a replica is first required, and agreed only once it has everything that was written before it became required. It is
-removed from the agreed set first and from the required set afterwards. A proposal without a known outcome counts as
-both committed and not committed, whichever is worse.
+A replica is therefore added to the required set first, and to the agreed set only once it has everything that was
+written before it became required. It is removed from the agreed set first and from the required set afterwards. While
+the outcome of a proposal is unknown, each step must be safe whether or not it was committed.
 
 This module is pure. The primary's manager polls its database, calls :func:`next_step`, performs that one step, and
 polls again.
@@ -75,7 +75,11 @@ def next_step(
 
 
 def out_of_sync_reason(config: Config, resource: Resource, node: NodeId) -> str | None:
-    """Return why a node must not become the primary, or None. ``apply`` can produce this text, so it is frozen."""
+    """Return why a node must not become the primary, or None.
+
+    A replica that is outside the synchronous set, for example because of replication lag, is not promoted
+    automatically (compare Patroni's ``maximum_lag_on_failover``). ``apply`` can produce this text, so it is frozen.
+    """
     if not resource.in_step or node in resource.in_step:
         return None
     able = ", ".join(config.node_name(each) for each in resource.in_step)

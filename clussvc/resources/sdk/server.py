@@ -15,7 +15,7 @@ from clussvc.resources.types.needs import missing
 
 POLL_INTERVAL_MS: Final = 25
 WILDCARD_TEST_ADDRESS: Final = "127.0.0.2"
-"""A port that is in use at this address is assumed to be in use at all addresses."""
+"""A second loopback address. A port that is in use there is assumed to be bound to the wildcard address."""
 
 Values = Mapping[str, PropertyValue]
 
@@ -40,7 +40,7 @@ class ServerType(ResourceType):
 
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
-        """Check that the programs are installed, and that Port is not in use at all addresses."""
+        """Check that the programs are installed, and that nothing listens on Port at the wildcard address."""
         return cls._missing_prerequisites(values, WILDCARD_TEST_ADDRESS)
 
     @classmethod

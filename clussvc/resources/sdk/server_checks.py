@@ -12,7 +12,7 @@ _MISSING_FILE: Final = re.compile(r"no such file|file does ?n.t exist|(cannot|un
 
 
 def missing_directory(trial: Trial, name: str, path: str, *, is_created: bool = False) -> list[str]:
-    """Report a directory with which the next start of a running resource would fail.
+    """Report a missing directory that would make the next start of a running resource fail.
 
     ``is_created`` means that the resource creates the directory itself, so only its parent must exist. Nothing is
     reported for an offline resource, whose disk may not be mounted.
@@ -25,7 +25,10 @@ def missing_directory(trial: Trial, name: str, path: str, *, is_created: bool = 
 
 
 def rejection(trial: Trial, server: str, complaint: str) -> list[str]:
-    """Turn a checker's error into a problem. Raises ClusterError(``cannot-check``) if an absent disk may explain it."""
+    """Turn the error message of a server's configuration checker into a list with one problem.
+
+    Raises ClusterError(``cannot-check``) if the resource is offline and a file is missing, since it may be on the disk.
+    """
     complaint = complaint.replace(f"{trial.folder}/", "")
     if not trial.online and _MISSING_FILE.search(complaint):
         raise ClusterError(CANNOT_CHECK, f"{server} needs a file that may come with the group's disk: {complaint}")

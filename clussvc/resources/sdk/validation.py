@@ -36,7 +36,7 @@ class Readiness:
 def call_check(of_type: type[ResourceType], values: Values, limit_ms: int = VALIDATION_TIMEOUT_MS) -> tuple[str, ...]:
     """Call the type's ``check`` with these complete values, and return the problems."""
     if not has_parameters(of_type.check, VALUES):
-        return ()  # It is an unrelated method of the type.
+        return ()  # A method named ``check`` with other parameters is not this entry point.
     return _call_with_timeout("check", lambda: of_type.check(values), limit_ms)
 
 

@@ -179,7 +179,7 @@ class Resource(Protocol):
 
     @property
     def copies(self) -> int:
-        """The number of replicas, if another resource promotes one instance of this resource; otherwise 0."""
+        """The number of replicas if this is a replica resource, one of whose instances is promoted; otherwise 0."""
 
     @property
     def base_name(self) -> str:
@@ -203,7 +203,9 @@ class Resource(Protocol):
 
     @property
     def journey(self) -> LiveMigration | None:
-        """For a type that ``travels``: the live migration by which the resource is leaving or has just arrived."""
+        """The live migration by which the resource is leaving or has just arrived. Only for types that declare
+        ``travels``.
+        """
 
     @property
     def pending_timeout_ms(self) -> int:
@@ -223,8 +225,11 @@ class Resource(Protocol):
         """Write an error to the service log."""
 
     def raise_warning(self, key: str, text: str) -> None:
-        """Report a lasting condition that needs attention. It becomes an event, and shows in status and validation
-        until it is cleared or the resource is started again. Repeating the call costs nothing."""
+        """Report a lasting condition that needs attention.
+
+        The warning becomes an event, and shows in status and validation until it is cleared or the resource is started
+        again. Repeating the call has no further effect.
+        """
 
     def clear_warning(self, key: str) -> None:
         """Withdraw the warning with this key, if it is raised."""
@@ -233,7 +238,7 @@ class Resource(Protocol):
         """Add a warning or an error to the event history. More than ten a minute go to the service log only."""
 
     def report_progress(self, checkpoint: int) -> None:
-        """Report progress while pending. A checkpoint that differs from the previous one restarts the pending
+        """Report progress while pending. ``checkpoint`` is a progress counter: a new value restarts the pending
         timeout.
         """
 
@@ -358,7 +363,7 @@ class ResourceType(ABC):
     """The declaration: name, properties and intervals. It is replicated to all nodes (see ``Config.types``)."""
 
     knows_its_service: ClassVar[bool] = True
-    """False if ``service_runs`` is unreliable. It then gets a short timeout, and is not called after a lease
+    """False if ``service_runs`` is unreliable. That method then gets a short timeout, and is not called after a lease
     expires.
     """
 
@@ -374,7 +379,8 @@ class ResourceType(ABC):
         """Validate the private properties on this node before ``online``. Raises ClusterError(``bad-property``)."""
         values = {name: self.resource.properties[name] for name in self.resource.properties}
         problems = check_private(self.info, values)
-        if not problems and has_parameters(self.check, VALUES):  # Otherwise it is an unrelated method of the type.
+        # A ``check`` with other parameters is not the entry point.
+        if not problems and has_parameters(self.check, VALUES):
             problems = tuple(self.check(complete_private(self.info, values)) or ())
         if problems:
             raise ClusterError("bad-property", "; ".join(problems))
@@ -397,7 +403,7 @@ class ResourceType(ABC):
         self.terminate()
 
     def expect(self, journey: LiveMigration) -> None:  # noqa: B027 -- optional
-        """Prepare to receive a live migration, for a type that ``travels``. The service still runs on another node.
+        """Prepare to receive a live migration (types that declare ``travels``). The service still runs on another node.
 
         The type may start processes that receive the state. They must not serve clients or write to anything shared.
         Either ``online`` is called on this instance next, or the processes are killed.
@@ -412,8 +418,8 @@ class ResourceType(ABC):
     def reload(self, changed: Sequence[str]) -> bool | None:
         """Apply changed private properties while the resource stays online. Those named in ``changed`` have new values.
 
-        Return False to keep the old values until the resource is next brought online. After an error it is called again
-        with the old values, which stay in effect on every node until the properties are set again.
+        Return False to keep the old values until the resource is next brought online. If this method raises an error,
+        it is called again with the old values, which stay in effect on every node until the properties are set again.
         """
         return False
 
@@ -434,12 +440,12 @@ class ResourceType(ABC):
         raise ClusterError("cannot-lead", f"the type {self.info.name} cannot be promoted by a Leadership")
 
     def demote(self) -> None:
-        """Demote the primary to a standby, and return only when that is done. After an error it is terminated."""
+        """Demote the primary to a standby, and return only when that is done. On error the resource is terminated."""
         raise ClusterError("cannot-lead", f"the type {self.info.name} cannot be demoted")
 
     def follow(self, leader: Primary) -> None:  # noqa: B027 -- optional
-        """Replicate from ``leader``, which is a new primary or the one found at online. After an error it is called
-        again.
+        """Replicate from the primary ``leader``. Called after ``online``, when the primary changes, and again after an
+        error.
         """
 
     def fitness(self) -> int | None:
@@ -463,10 +469,10 @@ class ResourceType(ABC):
         """Probe for the service on this node. Return a clause such as "the unit is running", or "" if it is not active.
 
         Called on every possible owner before an administrator's start and in validation, outside the monitor and
-        without ``open``. It must change nothing: the resource offers only properties, providers and ``run``. Any result
-        refuses the start on other nodes, unless it is an ``Activity`` with weaker evidence. If the type has
-        ``service_runs``, a text also means that the monitor can stop or adopt the service. The default calls
-        ``service_runs``.
+        without ``open``. It must change nothing: the resource offers only properties, providers and ``run``. A
+        non-empty result prevents the start on other nodes, unless it is an ``Activity`` with weaker evidence. If the
+        type defines ``service_runs``, a string result also means that the monitor can stop or adopt the service. The
+        default calls ``service_runs``.
         """
         self.open()
         try:
@@ -495,16 +501,18 @@ class ResourceType(ABC):
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Run the server's own checker on these values and return its objections, which refuse the change.
+        """Run the server's own configuration checker on these values, and return the problems. Any problem refuses the
+        change.
 
         Called after ``check`` has passed, in a separate process on the owner of the group or on a possible owner. It
-        must change nothing outside ``trial.folder``. Raises ClusterError(``cannot-check``) if it cannot judge.
+        must change nothing outside ``trial.folder``. Raises ClusterError(``cannot-check``) if it cannot check the
+        values.
         """
         return ()
 
     @classmethod
     def has_config_checker(cls, values: Mapping[str, PropertyValue]) -> bool:
-        """Return whether it is worth sending a request for ``check_config`` to another node."""
+        """Return whether the type implements ``check_config``, so that it is worth requesting the check from a node."""
         return any("check_config" in vars(each) for each in cls.__mro__ if each is not ResourceType)
 
     @classmethod

@@ -1,16 +1,17 @@
-"""Leadership resource type: promotes the replica on this node (the promoted role of a promotable clone).
+"""Leadership resource type: promotes the replica on this node.
+
+It corresponds to the promoted role of Pacemaker's promotable clone (formerly multi-state or master/slave resource).
 
 The replicas are the instances of a resource in a parallel group whose type, script or agent has ``promote`` and
 ``demote``. A Leadership belongs in an ordinary group, as a dependency of the address and anything else that needs the
-primary. There are then never more primaries than that group has owners.
+primary. That group has one owner at a time, so there is at most one primary.
 
 A replica stops being the primary when its ``demote`` has succeeded or when it is gone. If there is no time to demote
 it, or the demotion fails, it is terminated. It then counts as failed and is restarted like any replica.
 
-A replica that is not a candidate is promoted only after ``/forceleader``. The planner avoids such replicas, but the
-scores in the Raft log are a few seconds old, so the replica is queried again immediately before its promotion.
-
-Pacemaker used to call such a clone a multi-state or master/slave resource.
+A replica is a *candidate* unless its ``promotion_obstacle`` reports a reason such as stale data. Other replicas are
+promoted only after ``/forceleader``. The planner avoids them, but the promotion scores in the Raft log are a few
+seconds old, so the replica is queried again immediately before its promotion.
 """
 
 from __future__ import annotations
@@ -60,7 +61,7 @@ class Leadership(ResourceType):
         replica = self._wait_for(lambda: self.resource.local_copy(name), limit_s, POLL_INTERVAL_MS)
         copies = self.resource.tell_copies(None)
         if self.resource.node_name in copies.nodes:
-            # An administrator forced this node. That permits one promotion, so withdraw it first.
+            # An administrator chose this node with /forceleader. That permits only one promotion, so clear it first.
             self.resource.tell_copies((), term=copies.term)
         else:
             replica = self._wait_for(lambda: self._candidate(name), limit_s, CANDIDATE_POLL_MS)

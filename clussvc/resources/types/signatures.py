@@ -1,8 +1,8 @@
 """Signatures of the optional entry points of types and scripts.
 
-The original seven entry points are recognised by name alone. A script or type may have a helper with the name of an
-entry point that was added later. Those are therefore recognised only if their parameters have the documented names, in
-the documented order.
+The seven basic entry points (open, online, offline, terminate, looks_alive, is_alive, close) are recognised by name
+alone. An existing script or type may have a helper with the same name as an optional entry point. Optional entry points
+are therefore recognised only if their parameters have the documented names, in the documented order.
 """
 
 from __future__ import annotations

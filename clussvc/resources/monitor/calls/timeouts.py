@@ -19,7 +19,7 @@ CHECK_INTERVAL_MS: Final = 50
 """Interval between timeout checks while new calls are starting."""
 
 _UNTHROTTLED: Final = frozenset({CallKind.TERMINATE, CallKind.EVENT})
-"""Calls that bypass the throttle, because they stop something or react to something that has stopped."""
+"""Calls that bypass the throttle, because they terminate a resource or handle an event such as a process exit."""
 
 
 def short_timeout_ms(slot: ResourceSlot) -> int:

@@ -1,13 +1,15 @@
 """Worker thread pool for entry points. Each call has its own thread, so a hung call delays no other.
 
-Threads are created on demand and exit when idle. Calls that stop something run at once. Calls that start or poll
-something are throttled (:mod:`clussvc.resources.monitor.calls.throttle`). A call that is no longer wanted is *aborted*:
-an exception is raised in its thread before its next Python instruction, so it can do nothing more even if its current
-system call returns much later. Running calls are listed in :mod:`clussvc.resources.monitor.calls.active_calls`.
+Threads are created on demand and exit when idle. Terminations, event handlers and internal work run at once. All other
+calls, including a clean offline, are throttled (:mod:`clussvc.resources.monitor.calls.throttle`). A call that is no
+longer wanted is *aborted*: an exception is raised in its thread before its next Python instruction, so it can do
+nothing more even if its current system call returns much later. Running calls are listed in
+:mod:`clussvc.resources.monitor.calls.active_calls`.
 
 An abort can arrive between any two function calls, and would leave an Event, a Condition or a Future locked. Calls
-therefore share only plain locks in ``with`` blocks and SimpleQueues with the monitor's threads. A finalizer that
-happens to be running swallows the exception. The call is then still refused every start, and ends at its next pause.
+therefore share only plain locks in ``with`` blocks and SimpleQueues with the monitor's threads. If a finalizer happens
+to be running, it swallows the exception. The aborted call then continues, but it may not start any process, and the
+exception is raised again the next time it sleeps in ``Call.pause``.
 """
 
 from __future__ import annotations
@@ -29,10 +31,12 @@ from clussvc.resources.monitor.calls.throttle import Throttle
 IDLE_S: Final = 30.0
 """An idle thread exits after this time."""
 STARTS_AT_ONCE: Final = 16
-"""Default limit of concurrent young calls that start or stop a resource (``parallel_starts``)."""
+"""Default limit (``parallel_starts``) on throttled calls, other than polls, that have run for less than
+STARTS_YOUNG_MS.
+"""
 STARTS_YOUNG_MS: Final = 200
 POLLS_AT_ONCE: Final = 2
-"""Kept low, since most polls take less time than waking another thread."""
+"""The same limit for polls. It is low because most polls take less time than waking another thread."""
 POLLS_YOUNG_MS: Final = 20
 
 _here = threading.local()
@@ -109,7 +113,7 @@ class Call:
         self._before: set[int] = set()
         self._lock = threading.Lock()
         self._abort_deferred = False
-        """While set, an abort is only flagged, and the call raises it itself."""
+        """While set, ``abort`` only sets ``aborted``; ``without_abort`` raises CallAborted when its step is done."""
         self._ident: int | None = None
 
     def abort(self) -> None:

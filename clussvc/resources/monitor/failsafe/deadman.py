@@ -1,16 +1,15 @@
 """Deadman switch and start gate: nothing starts without a lease, and everything stops when it expires (rule R4).
 
-The *start gate* numbers the terms during which things may be started. Every start presents the number of its permit.
-Closing the gate first increments the number, under the same lock that a start takes, so no late start can slip in after
-a termination.
+The *start gate* issues *permits* to start processes or change the system. A permit is the current value of a counter,
+and is valid while the counter is unchanged. Closing the gate first increments the counter, under the same lock that a
+start takes, so no late start can slip in after a termination.
 
-The *deadman* is a dedicated thread with its own timer on CLOCK_BOOTTIME. It shares no queue with the work that it
-terminates, so hung workers cannot delay it, and it reads lease extensions from shared memory (``lease_shm``).
+The *deadman* (dead man's switch) stops all resources on lease expiration. It is a dedicated thread with its own timer
+on CLOCK_BOOTTIME. It shares no queue with the work that it terminates, so hung workers cannot delay it, and it reads
+lease extensions from shared memory (``lease_shm``).
 
-Invariants: an expired lease fires exactly once, even if a newer lease has arrived meanwhile. Nothing is permitted
-between the expiry of the lease and the end of the termination.
-
-The dead man's switch is what turns a lease expiration into stopped services.
+Invariants: the deadman fires exactly once for each expired lease, even if a newer lease has arrived meanwhile. Nothing
+may start between the expiry of the lease and the end of the termination.
 """
 
 from __future__ import annotations
@@ -108,8 +107,9 @@ class Deadman:
             return until_ms
 
     def _was_extended(self) -> bool:
-        """Adopt an extension that was written to shared memory in time, and return whether there was one. Hold the
-        lock.
+        """Adopt an extension that was written to shared memory in time, and return whether there was one.
+
+        The caller must hold the lock.
         """
         if self._shared_lease is None or self._until_ms is None:
             return False

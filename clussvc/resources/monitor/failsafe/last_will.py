@@ -1,12 +1,12 @@
 """Last will: the "I am down" datagram that the last monitor of a dead service sends to the other nodes.
 
 The running service writes the complete, signed datagram and its targets to a file. The datagram states that this
-incarnation is over and runs nothing. That is not true yet, so the file must be kept as secret as the heartbeat key. A
-monitor sends it only after terminating everything, when the service process is gone and no other monitor's directory is
-marked dirty (``dirty_marker``). If any of that is in doubt, it is not sent, and the other nodes wait for the usual
-heartbeat timeout.
+incarnation is over and runs nothing. That is false while the service runs, so the file must be kept as secret as the
+heartbeat key. A monitor sends the datagram only after terminating everything, when the service process is gone and no
+other monitor's directory is marked dirty (``dirty_marker``). If any of that is in doubt, nothing is sent, and the other
+nodes wait for the usual heartbeat timeout.
 
-From then on the statement stays true, so it is harmless if it arrives late, twice or not at all.
+Once these conditions hold, the statement stays true, so the datagram may safely arrive late, twice or not at all.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ class ParentService:
 
 
 def send_will(run_dir: Path, service: ParentService) -> bool:
-    """Send the will if it is true now, and return whether it was sent.
+    """Send the last will if the service is dead and no monitor is dirty. Return whether it was sent.
 
     The caller must have terminated everything and marked its directory clean.
     """

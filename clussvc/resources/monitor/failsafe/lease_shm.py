@@ -2,11 +2,11 @@
 
 Extending the lease over the connection would make the deadman depend on the monitor's main loop, which may have five
 hundred commands queued on a busy machine. It would also wake four threads ten times a second. Instead the service
-writes the expiry to shared memory, and the deadman reads it when the expiry it knew of arrives. Only the first lease
-and a lease after a gap are sent as commands, because the timer has to be set.
+writes the expiry to shared memory, and the deadman reads it when its timer expires. A *gap* occurs when a lease expires
+before the next one is written. The first lease, a lease after a gap and a shortened lease are also sent as commands,
+because the timer has to be set.
 
-The same 64-bit word counts the gaps, so that a lease that expired before the next was written does not appear
-continuous.
+The 64-bit word that holds the expiry also counts the gaps, so that an interrupted lease does not appear continuous.
 """
 
 from __future__ import annotations

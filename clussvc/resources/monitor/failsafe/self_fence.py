@@ -37,8 +37,10 @@ class SelfFenceTimer:
         self._thread.start()
 
     def arm(self, lease_ended_ms: int, reason: str) -> int:
-        """Set the deadline for a terminate-all whose lease expired, or will expire, at that time. Returns its
-        number.
+        """Set the deadline of a terminate-all to one release budget after ``lease_ended_ms``, which may be in the
+        future.
+
+        Returns the number to pass to ``finish``.
         """
         with self._changed:
             self._count += 1
@@ -49,8 +51,8 @@ class SelfFenceTimer:
             return self._count
 
     def finish(self, number: int, *, clean: bool) -> None:
-        """Record the end of a terminate-all. Unless it was ``clean``, the deadline stays, and a later attempt may meet
-        it.
+        """Record the end of a terminate-all. If it was not ``clean``, its deadline stays until a later one ends
+        cleanly.
         """
         with self._changed:
             if clean:

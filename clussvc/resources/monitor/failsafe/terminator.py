@@ -1,4 +1,4 @@
-"""Terminate-all: stops everything that a monitor runs after a lost lease, the death of the service, or a new start.
+"""Terminate-all: stops everything that a monitor runs, when the lease expires, the service dies or a monitor starts.
 
 First all processes are killed together. Then all resources are terminated in parallel. Finally the changes left by
 crashed monitors are undone. Nothing can start meanwhile, and terminate-all runs do not overlap.

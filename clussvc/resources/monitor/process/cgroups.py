@@ -62,7 +62,7 @@ class ResourceOrigin:
         owner = self._cgroups.tags.owner(pid)
         if owner != self._resource:
             return None if owner is None else False
-        # A monitor that runs as a resource of this one assigns its own tags.
+        # The process may belong to a nested monitor that runs as another resource and assigns its own tags.
         return not self._cgroups.is_elsewhere(pid, self._resource)
 
     def kill(self) -> None:

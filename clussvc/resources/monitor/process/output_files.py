@@ -1,4 +1,4 @@
-"""Output files of resources, with a size limit that keeps them from filling the disk.
+"""Output capture: files for the stdout and stderr of resources, with a size limit that keeps the disk from filling.
 
 Programs write to files rather than pipes: a pipe would block them while unread, and kill them when the monitor dies.
 The files are watched with inotify, and one that grows too long is cut to its tail within a tenth of a second. All are
@@ -7,8 +7,6 @@ opened for appending, so writers continue at the new end.
 The output of a command is an unnamed file that is discarded when the command exits. The command may leave a daemon that
 keeps writing, however. Such a file is kept until no process has it open, which is detected by requesting a file lease
 (F_SETLEASE).
-
-This output capture covers stdout and stderr.
 """
 
 from __future__ import annotations
@@ -32,7 +30,7 @@ BYTES_MAX: Final = 1 << 20
 """A file larger than this is cut to its last KEPT_BYTES."""
 KEPT_BYTES: Final = 1 << 16
 PAUSE_S: Final = 0.1
-"""Minimum interval between two checks, however much is written."""
+"""Minimum interval between two size checks, even if the files change continuously."""
 UNWATCHED_S: Final = 1.0
 """Polling interval for files that inotify does not watch."""
 
@@ -61,7 +59,8 @@ class OutputFiles:
     def begin(self) -> tuple[IO[bytes], int]:
         """Return a new output file, and a descriptor for the command that the caller must close."""
         output = tempfile.TemporaryFile()  # noqa: SIM115 -- closed by ``end``, or when a daemon has let go of it
-        # If the file is opened while the lease is held, the kernel sends this signal instead of a fatal one.
+        # Breaking the file lease of ``_is_held`` would send SIGIO, which is fatal. Have the kernel send SIGCHLD
+        # instead.
         fcntl.fcntl(output, fcntl.F_SETSIG, signal.SIGCHLD)
         # A separate open file description, so that the kernel can tell whether another process has the file open.
         theirs = os.open(f"/proc/self/fd/{output.fileno()}", os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC)

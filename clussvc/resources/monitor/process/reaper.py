@@ -1,13 +1,13 @@
 """Zombie reaper: reaps adopted orphans at once, but never a process whose exit status is still needed.
 
-An unreaped process still responds to ``kill -0``, so an agent that waits for its daemon to exit would be waiting for
-the monitor. A child that a script has started with ``subprocess``, however, must be left to that script.
+An unreaped process still responds to ``kill -0``, so an agent that waits for its daemon to exit would wait until the
+monitor reaps it. A child that a script has started with ``subprocess``, however, must be left to that script.
 
-The kernel distinguishes the two: a thread is the parent of what it forks, while orphans go to the first thread, which
-runs the monitor's main loop and forks nothing. The children of an exited thread also go there. Workers do not exit
-while they have children, so the only problem is a thread that a script has created and that has forked. Once there has
-been such a thread, a child is certainly an orphan only if neither this process nor the child leads its session, because
-a process forked here cannot enter such a session.
+The kernel distinguishes the two: a thread is the parent of the processes that it forks, while orphans become children
+of the main thread, which runs the monitor's main loop and forks nothing. The children of an exited thread also pass to
+the main thread. Workers do not exit while they have children, so only a thread that a script has created can cause
+confusion. Once such a thread has forked, a child counts as an orphan only if its session is neither the monitor's nor
+one that the child itself leads. A process forked by the monitor can be in no other session.
 """
 
 from __future__ import annotations

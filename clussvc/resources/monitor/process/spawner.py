@@ -1,13 +1,11 @@
-"""Process spawner: starts the processes of resources and reports how they exited.
+"""Process spawner, the basis of process supervision: starts the processes of resources and reports how they exited.
 
 One thread that lives as long as the monitor forks all of them, because the parent-death signal is tied to the forking
 thread. setpriv(1) sets that signal. Without setpriv, the processes of a killed monitor run until the next monitor
 starts.
 
-A process started here is not reaped until its resource is terminated. As long as the zombie holds its pid, the session
-with that id can only be its own.
-
-It is the basis of process supervision: the monitor learns here that a child process has died.
+A process started here is not reaped until its resource is terminated. While the zombie holds its pid, no unrelated
+session can get that id, so the session id still identifies the process's descendants.
 """
 
 from __future__ import annotations

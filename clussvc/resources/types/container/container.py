@@ -99,7 +99,7 @@ class Container(ServerType):
         return cls._errors(values) or container_options.ineffective(str(values["Options"]))
 
     def check_again(self) -> None:
-        """Validate without the rule for ineffective options. Stored ones only cause a warning, so that a failover
+        """Validate the properties, but accept ineffective options. ``start`` only warns about them, so that a failover
         succeeds.
         """
         given = {name: self.resource.properties[name] for name in self.resource.properties}
@@ -153,8 +153,8 @@ class Container(ServerType):
         ]
 
     def find_running(self) -> str | Activity:
-        """Report a container with the same image outside the cluster. It is the same service if it has the
-        same data.
+        """Report an unmanaged container with the same image. It counts as the same service if it shares a writable
+        volume.
         """
         image = _inspect_image(self.values, "{{.Id}}")
         running = self._podman("ps", "--quiet", "--no-trunc").split() if image else ()
@@ -185,8 +185,8 @@ class Container(ServerType):
         return container_volumes.configured(self.resource, items(self.values, "Volumes"))
 
     def _create(self, volumes: Sequence[Volume]) -> None:
-        # After a kill, "create --replace" of podman 5.4 fails once. This command may fail too, but removes the
-        # container.
+        # Remove the old container first, because "create --replace" of podman 5.4 fails once after a kill. "rm" may
+        # fail too, but still removes the container.
         self.resource.run([*PODMAN, "rm", "--force", "--time=0", "--ignore", self._name])
         try:
             self._empty += container_volumes.create_missing(volumes, self.text("Image"), self._podman, self.run_checked)

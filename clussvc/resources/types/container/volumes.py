@@ -73,10 +73,11 @@ def volume_on_disk(resource: Resource, target: str, volumes: Sequence[Volume]) -
 
 
 def create_missing(volumes: Sequence[Volume], image: str, podman: Command, run: Command) -> list[Path]:
-    """Create directories on the disk with what the image has at their targets, as podman does for a new volume.
+    """Create missing volume directories on the disk, and copy the image's files into them as podman does for a new
+    volume.
 
-    Returns those for which the image has nothing.
-    A missing absolute path is an error: it may belong to a disk that is not mounted.
+    Returns the directories that stay empty because the image has no directory at their target. A missing absolute path
+    is an error: it may belong to a disk that is not mounted.
     """
     missing = [each for each in volumes if not os.path.lexists(each.source)]
     for volume in missing:

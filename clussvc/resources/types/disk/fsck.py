@@ -1,8 +1,7 @@
 """File system check (fsck, chkdsk) and identity check before a disk is mounted, with the rules of MSCS.
 
-The checker's output is kept in a log file, which the messages name.
-
-The identity is the disk signature, which is the UUID of the file system.
+A disk is identified by its signature, which is the UUID of its file system. The output of fsck is kept in a log file,
+whose path appears in the messages.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import Finished, Resource, text_property
 
 LONG_TIMEOUT_MS: Final = 24 * 3600_000
-"""A full check of a large disk takes hours, and a mount after a crash can take minutes."""
+"""Timeout for fsck and mount. A full check of a large disk takes hours, and a mount after a crash can take minutes."""
 STORE_TIMEOUT_MS: Final = 10_000
 """Timeout for the cluster to store a property."""
 DIAGNOSE_TIMEOUT_MS: Final = 20_000

@@ -45,7 +45,7 @@ LOCK_TIMEOUT_MS: Final = 100_000
 """Timeout for another node's lock. NFS keeps the lock of a dead node for up to 90 s."""
 
 GROWTH_BYTES_MIN: Final = 1 << 20
-"""A smaller difference is rounding."""
+"""Minimum increase in size that counts as growth. A smaller difference is due to rounding."""
 
 SEARCH_S: Final = 2.0
 """How long a probe searches for processes that have the device open."""
@@ -179,7 +179,7 @@ def release_layers(
 
 
 def find_use(disk: str) -> str | Activity:
-    """Return how this node uses the disk now; empty if it does not. The cluster never ends or adopts such a use."""
+    """Return how this node uses the disk now; empty if it does not. The cluster never stops or adopts such a user."""
     names = volumes.split_name(disk)
     path = volumes.device_of(*names) if names else disk
     if not os.path.exists(path):
@@ -197,8 +197,8 @@ def find_use(disk: str) -> str | Activity:
 
 
 def _stays_claimed(device: str) -> bool:
-    """Test repeatedly whether the device is claimed. The test is itself a brief claim, so a concurrent one
-    can fail it.
+    """Return whether the device stays claimed over several tests. Each test claims the device briefly, so a single one
+    could be fooled by a concurrent test.
     """
     for _ in range(3):
         if is_free(device):

@@ -45,7 +45,7 @@ def problem_with(point: str) -> str:
 
 
 def _check_below(resource: Resource, point: str) -> None:
-    """Require a dependency if the mount point is on another cluster disk, since it exists only while that is
+    """Require a dependency on the cluster disk that holds the mount point, which exists only while that disk is
     mounted.
     """
     mine = {os.path.realpath(str(each.properties["MountPoint"])) for each in resource.providers(DISK)}

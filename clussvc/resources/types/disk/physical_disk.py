@@ -1,12 +1,11 @@
 """Physical Disk resource type: a file system on shared storage, mounted on the node that owns the group.
 
+The disk is typically a LUN on a SAN (iSCSI or Fibre Channel). :mod:`.layers` describes how other nodes are kept from
+using it.
+
 Online finds the disk, acquires it exclusively, identifies and checks its file system, and mounts it. Offline kills the
 remaining users and unmounts it. The resource counts as offline only when the kernel confirms that the device is free;
 see :mod:`clussvc.linux.storage.unmounting`.
-
-:mod:`.layers` describes how other nodes are kept from using the disk.
-
-The disk is typically a LUN on a SAN (iSCSI or Fibre Channel).
 """
 
 from __future__ import annotations
@@ -181,11 +180,11 @@ class PhysicalDisk(ResourceType):
         self._undo_record = held
 
     def _replay_log(self, disk: str, device: str, point: str, found: FileSystem) -> None:
-        """Mount and unmount the file system, so that the kernel completes what a crash has left in its log."""
+        """Mount and unmount the file system, so that the kernel replays its journal after a crash."""
         self._mount(disk, device, point, found)
         mounted = unmounting.MountedDisk(device=device, point=point)
         unmounting.release(mounted, grace_s=GRACE_S, warn=self.resource.log_warning)
-        # From here on, a user of the device did not get it from this resource.
+        # The device is unmounted again, so a stop must not kill its users: they did not get it from this resource.
         self._record(device="", mount_id=None)
 
     def _mount(self, disk: str, device: str, point: str, found: FileSystem) -> None:

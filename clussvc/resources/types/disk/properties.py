@@ -13,9 +13,7 @@ from clussvc.resources.types.config_check import Trial
 
 
 def problems(values: Mapping[str, PropertyValue], trial: Trial) -> Iterator[str]:
-    """Yield the problems that would fail the next mount. A change is not refused for a property that it does
-    not set.
-    """
+    """Yield the problems that would make the next mount fail. For a change, only the changed properties are checked."""
     changed = {name.casefold() for name in trial.changed}
     if changed and not changed & {"disk", "filesystem", "mountoptions", "signature"}:
         return

@@ -33,7 +33,7 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 
 PROGRAMS: Final = "/usr/lib/rabbitmq/bin"
-"""The wrappers in /usr/sbin are for the machine's own broker."""
+"""Directory of RabbitMQ's programs. The wrappers in /usr/sbin are only for the machine's own broker."""
 USER: Final = "rabbitmq"
 GREETING: Final = b"AMQP\0\0\x09\x01"
 QUERY_TIMEOUT_S: Final = 10.0
@@ -118,7 +118,7 @@ class MessageQueuing(ServerType):
     def start(self) -> None:
         """Write the configuration, and start epmd and the broker."""
         directory = data_directory(self.resource, self.text("Folder"), user=USER)
-        if shutil.disk_usage(directory).free < FREE_BYTES_MIN:  # It would exit with status 0 and no useful message.
+        if shutil.disk_usage(directory).free < FREE_BYTES_MIN:  # RabbitMQ would exit silently with status 0.
             raise ClusterError(
                 "disk-full", f"the disk of {directory} is full, and RabbitMQ cannot start: free some space"
             )

@@ -1,4 +1,7 @@
-"""Virtual IP address (VIP, floating IP): the base class of the types IP Address and IPv6 Address.
+"""Virtual IP address (VIP, floating IP, IP takeover, IP failover): the base class of IP Address and IPv6 Address.
+
+The address is added to an interface as a secondary address (IP alias). The cluster decides the owner, so VRRP is not
+used.
 
 Online checks the network for a duplicate, adds the address, and announces it (gratuitous ARP or neighbour
 advertisement) so that neighbours and switches send to this node at once. An undo record is written first, so that a
@@ -13,9 +16,6 @@ that takes over repeats the duplicate check until the address is gone.
 The address gets the prefix length of the interface's subnet, whatever was configured. With a shorter prefix the node
 would look on the local segment for hosts that are behind its routers. With a longer one its own connections to
 neighbours would use the address as their source, and break when it moves.
-
-This IP takeover (IP failover) adds a secondary address, or IP alias, to the interface. The cluster decides the owner,
-so VRRP is not used.
 """
 
 from __future__ import annotations
@@ -49,11 +49,16 @@ lifetime.
 """
 RESTORES_MAX: Final = 20
 RESTORES_PERIOD_S: Final = 60.0
-"""An address that is removed more often within this period fails, so that its group can move."""
+"""The resource fails, so that its group can move, if its address is removed more than RESTORES_MAX times in this
+period.
+"""
 SUBNET_TIMEOUT_S: Final = 2.0
 SUBNET_POLL_S: Final = 0.02
-"""Time that a removed address waits for the node's own address in its subnet. If it were added first it would become
-the interface's primary address, and the node's own connections would break when it moves.
+"""Timeout and poll interval for restoring a removed address, which first waits for the node's own address in the
+subnet.
+
+If the virtual address were added first it would become the interface's primary address, and the node's own connections
+would break when it moves.
 """
 
 NETWORK: Final = PropertyInfo(

@@ -89,8 +89,8 @@ class IPAddress(AddressType):
                 setting.write_text("1")
 
     def on_links_checked(self, links: list[Link]) -> None:
-        """Announce the address again if another interface came up. It may be on the same segment and reply for the
-        address.
+        """Announce the address again if another interface came up, which may be on the same segment and answer ARP for
+        it.
         """
         others = frozenset(link.index for link in links if link.works and link.uses_arp)
         new, self._working_links = others - self._working_links, others

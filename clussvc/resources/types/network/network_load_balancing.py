@@ -225,7 +225,9 @@ class NetworkLoadBalancing(ResourceType):
         self._wait_until_ready()
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """Return whether the changes can apply online. The host process gets nearly all of them from the service."""
+        """Return whether the changes apply without a restart. The service sends most settings to the running host
+        process.
+        """
         return self._instance().restart_settings == self._fixed
 
     def offline(self) -> None:
@@ -274,7 +276,7 @@ class NetworkLoadBalancing(ResourceType):
         return instance
 
     def _check_mtu(self) -> None:
-        # An interface that is gone counts as a lost link, for which the host waits.
+        # Ignore a missing interface: the host process treats it as a lost link and waits for it.
         with contextlib.suppress(OSError):
             require_mtu(self._interface, MTU_MIN, "load balancing")
 

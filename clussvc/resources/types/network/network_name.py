@@ -119,7 +119,7 @@ class NetworkName(ResourceType):
         self._online = False
         self._withdrawing = False
         self._names = self._configured_names()
-        """The name and domain that are in effect. The properties show others during a reload."""
+        """The name and domain that are in effect. During a reload the properties may already hold new ones."""
         self._stopping = threading.Event()
         self._wake = threading.Event()
         self._attempted = threading.Event()
@@ -273,9 +273,7 @@ class NetworkName(ResourceType):
                 raise
 
     def _is_fatal(self, error: ClusterError) -> bool:
-        """Record an error that keeps the name from coming online, and return whether it does. An online name stays
-        online.
-        """
+        """Return whether the error keeps the name from coming online, and if so record it. Always False once online."""
         with self._lock:
             if self._online or not (self._required or error.code == "name-taken"):
                 return False

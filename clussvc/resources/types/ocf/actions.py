@@ -24,7 +24,9 @@ TIMEOUT_SHARE: Final = 0.9
 """The share of a timeout that an agent gets, which leaves time to report an error."""
 POLL_TIMEOUT_MS: Final = 27_000
 FOLLOW_TIMEOUT_MS: Final = 10_000
-"""Some agents block until they have all data, and cannot be promoted meanwhile. The notification is repeated."""
+"""Timeout for notifying a replica of a new primary. Some agents block until they have all data, and cannot be promoted
+meanwhile. A notification that times out is repeated.
+"""
 MONITOR_INTERVAL_MS: Final = 10_000
 """The monitor interval passed to agents. They only test whether it is zero, which means a probe."""
 
@@ -38,7 +40,8 @@ class AgentActions:
         self.agent = agent
         self.metadata = agent.metadata()
         identifier = re.sub(r"[^A-Za-z0-9_-]", "-", resource.id)
-        # A resource created below functional level 2 has no such property, and keeps the identity it has always had.
+        # A resource created below functional level 2 has no ResourceInstance, and keeps using its id as the instance
+        # name.
         instance = text_property(resource, INSTANCE) or identifier
         self._shim_directory = resource.run_folder / f"ocf-{identifier}"
         spelled = self.metadata.with_declared_names(parameters)

@@ -15,7 +15,7 @@ from clussvc.model.resources.replicas import Primary
 INFINITY: Final = 1_000_000
 """The value of INFINITY in Pacemaker's scores."""
 NO_SCORE: Final = -1
-"""An agent without a score must not be promoted."""
+"""The score of an agent that has set none. It is negative, so the replica is not promoted."""
 
 
 def clone_environment(instances: int, number: int, *, promotable: bool) -> dict[str, str]:
@@ -37,7 +37,7 @@ def notify_environment(when: str, operation: str, node: str) -> dict[str, str]:
 
 
 def publish_primary(shims: Path, instance: str, leader: Primary | None) -> None:
-    """Make the shims report this other node as the primary, or that there is none."""
+    """Make the shims report ``leader``, which is another node, as the primary. None means that no other node is."""
     attribute = shims / "attributes" / f"{instance}_REPL_INFO"
     if leader is None:
         attribute.unlink(missing_ok=True)

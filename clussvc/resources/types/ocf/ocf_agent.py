@@ -213,8 +213,8 @@ class OcfAgent(ResourceType):
         return self._actions().score if self._agent().needs_promotion else None
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """Run ``reload-agent`` if all changed parameters are reloadable. A replica is excluded: it would forget its
-        role.
+        """Run ``reload-agent`` if all changed parameters are reloadable. Replicas are not reloaded, since the new
+        AgentActions would not know whether they are promoted.
         """
         if self.resource.copies:
             return False
@@ -350,7 +350,10 @@ def _waits_for_a_disk(parameters: Mapping[str, str]) -> bool:
 
 
 def _proves_stopped(stopped: int, monitored: int, *, killed: bool) -> bool:
-    """Return whether the statuses of stop and monitor prove a stop. ``killed``: none of its processes can be alive."""
+    """Return whether the exit statuses of stop and monitor prove that the service has stopped.
+
+    ``killed`` means that none of its processes can be alive.
+    """
     if monitored in ocf.ALIVE or not killed:
         return monitored == ocf.NOT_RUNNING
     return stopped == 0 or monitored in (ocf.NOT_RUNNING, *ocf.CANNOT_RUN)

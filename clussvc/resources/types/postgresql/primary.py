@@ -172,7 +172,8 @@ class PostgreSQLPrimary(ResourceType):
         if not origin.is_own:
             record_origin(layout, Origin.ADOPTED)
         promotion.clear_recovery_targets(layout, sync.query)
-        # The archive has the real history file of a timeline that is known to have run.
+        # Do not archive placeholders for timelines that are known to have run: the archive has their real history
+        # files.
         started = copies.history.started if copies.history else 0
         sync.start([each for each in skipped if each > started])
         if copies.history is None and sync.timeline > int(str(self.resource.properties["Timeline"])) + copies.term:
@@ -274,14 +275,18 @@ class PostgreSQLPrimary(ResourceType):
         self.resource.log_information(f"a new database was created in {layout.data}")
 
     def _begin_history(self, layout: ReplicaLayout, copies: Copies) -> Copies:
-        """Make this node's data the start of the history. From now on only replicas of them can be promoted."""
+        """Make this node's data the first state of the replicated database. From now on only its replicas can be
+        promoted.
+        """
         self.resource.properties["Timeline"] = newest_timeline(layout.data)
         self.resource.properties["Initialize"] = 0
         return self.resource.tell_copies({self.resource.node_name}, term=copies.term)
 
     def _standby_session(self, layout: ReplicaLayout) -> SqlSession | None:
-        """Return a session if the local server is a standby. One that was promoted outside the cluster is restarted as
-        one.
+        """Return a session if the local server is a standby.
+
+        A server that was promoted outside the cluster is killed, so that it restarts as a standby, and None is
+        returned.
         """
         session = layout.connect()
         if session.query("select pg_is_in_recovery()") == [("t",)]:
@@ -303,7 +308,10 @@ class PostgreSQLPrimary(ResourceType):
             raise
 
     def answers_as_primary(self) -> bool:
-        """Return whether the server answers and is not in recovery. A failover would not help one that is only full."""
+        """Return whether the server answers and is not in recovery.
+
+        A server without free connections counts as answering, because a failover would not help.
+        """
         try:
             with self._layout.connect() as session:
                 primary = session.query("select not pg_is_in_recovery()") == [("t",)]

@@ -16,7 +16,9 @@ from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 
 GRACE_MS: Final = 5_000
-"""Longer than a failover of the primary, during which readers are still served."""
+"""How long a replica may be without a primary. It covers a failover of the primary, during which readers are still
+served.
+"""
 IS_CURRENT: Final = (
     "select not pg_is_in_recovery() or exists (select from pg_stat_wal_receiver where status = 'streaming')"
 )

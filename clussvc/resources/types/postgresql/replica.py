@@ -4,13 +4,14 @@ The stored name of the type is ``PostgreSQL Copy``. The resource belongs in a pa
 node. Its server always starts as a standby, and a PostgreSQL Primary resource promotes one of them. A node without data
 waits until there is a primary to take a base backup from, or until it becomes the first primary.
 
-A server that the primary's resource has stopped is restarted as a standby at once. Any other exit is a failure.
+A server that the PostgreSQL Primary resource has stopped is restarted as a standby at once. Any other exit is a
+failure. A *follower thread* does that restart, and keeps the standby connected to the current primary.
 
 A replica that has diverged from the primary is rewound (pg_rewind), or replaced by a base backup if the cluster created
 it. That happens only while no commit waits for it. It is then outside the synchronous set and cannot be promoted (see
-:mod:`clussvc.resources.replicas.sync_set`), so nothing depends on its data. Data of any other :mod:`origin
-<.server.origin>` are compared with the primary before they are connected to it, and are kept if they contain anything
-that the primary lacks.
+:mod:`clussvc.resources.replicas.sync_set`), so nothing depends on its data. A data directory of any other origin (see
+:mod:`.server.origin`) is compared with the primary before it is connected, and is kept if it contains anything that the
+primary lacks.
 """
 
 from __future__ import annotations
@@ -66,7 +67,7 @@ IDLE_POLL_INTERVAL_S: Final = 0.5
 FAST_POLL_PERIOD_S: Final = 3.0
 """Poll faster for this long after a start, and after the primary's address has moved."""
 RECONNECT_AFTER_S: Final = 0.3
-"""During that period, a WAL receiver that has not connected within this time is restarted."""
+"""During fast polling, a WAL receiver that has not connected within this time is restarted."""
 NAME_AFTER_S: Final = 0.3
 REPAIR_AFTER_S: Final = 2.0
 """Time without replication from a reachable primary after which a repair begins."""
@@ -292,7 +293,9 @@ class PostgreSQLReplica(ResourceType):
         return bool(code) and code == str(self.resource.properties.latest("Discard") or "").strip()
 
     def _protect_unlogged_tables(self) -> None:
-        """Refuse the first start of a database whose unlogged tables have survived so far."""
+        """Refuse the first start of a foreign database that has data in unlogged tables, which a standby
+        would empty.
+        """
         layout = self._layout
         if self._is_discarded("unlogged") or self._settings.control()["Database cluster state"] != "shut down":
             return
@@ -448,18 +451,21 @@ class PostgreSQLReplica(ResourceType):
         session = self._layout.connect()
         session.query(
             f"prepare follows as {REPLICATION_STATE}"
-        )  # Planning it would cost several times as much as running it.
+        )  # Prepared, because planning costs several times as much as running it.
         return session
 
     def _follow(self, session: SqlSession, *, moved: bool) -> None:
-        """Put the streamed timeline into the replica's application_name. Only then does the primary count its
-        confirmations.
+        """Poll the replication state, restart a stuck WAL receiver, and put the streamed timeline into
+        application_name.
+
+        The primary counts the replica's acknowledgements only once the name holds the primary's timeline.
         """
         ((is_primary, timeline, pid, replayed),) = session.query("execute follows")
         self._configuration.update_access(session, is_primary=is_primary == "t")
         now_s = time.monotonic()
         if timeline != self._sent:
-            # A timeline known at the start may be the old one of a future primary, which is about to begin its own.
+            # Wait before using a timeline that was known at the start: it may come from a server that is about to be
+            # promoted to a new one.
             self._name_after_s = now_s + (0 if self._sent or int(timeline or 0) > self._known else NAME_AFTER_S)
             self._sent = timeline or self._sent
         # A diverged replica is repeatedly sent WAL that it already has.
@@ -479,7 +485,7 @@ class PostgreSQLReplica(ResourceType):
         if moved or timeline or new:
             self._tried_s = now_s
         if pid and (moved or (now_s - self._tried_s > RECONNECT_AFTER_S and now_s < self._fast_until_s)):
-            # The receiver waits for the address on its old node, or for a lost packet, and would do so for a long time.
+            # Restart the WAL receiver. It would wait a long time for the primary's old node, or for a lost packet.
             self._tried_s = now_s
             with contextlib.suppress(ProcessLookupError):
                 os.kill(int(pid), signal.SIGTERM)
@@ -512,7 +518,10 @@ class PostgreSQLReplica(ResourceType):
             self.resource.failed(f"{layout.data} could not be rewound or replaced by a base backup")
 
     def _adopt(self) -> None:
-        """Restart data of another origin as a replica if they can be one. Otherwise stop the server and raise."""
+        """Stop the server for a restart as a replica, if its data directory of another origin can be adopted.
+
+        If it is unusable, stop the server and raise ClusterError(``data-unusable``).
+        """
         self._layout.refuse_if_promoted()
         try:
             if self._upstream.adopt(self._settings.control()["Database system identifier"]):

@@ -44,7 +44,7 @@ QUIT_TIMEOUT_MS: Final = 1_000
 RELOADABLE: Final = frozenset({"healthquery", "healthdatabase", "stopmode", "version", "initialize"})
 """Properties that can change without restarting the server."""
 WILDCARD_TEST_ADDRESS: Final = "127.0.0.2"
-"""A port that is in use at this address is assumed to be in use at all addresses."""
+"""A second loopback address. A port that is in use there is assumed to be bound to the wildcard address."""
 
 
 class PostgreSQL(ResourceType):
@@ -119,7 +119,9 @@ class PostgreSQL(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that the server is installed, its user exists, and its port is not in use at all addresses."""
+        """Check that the server is installed, its user exists, and nothing listens on its port at the
+        wildcard address.
+        """
         programs = data.find_programs(str(values["ProgramFolder"]), str(values["Version"]))
         return missing(
             programs=[str(programs / name) for name in ("postgres", "psql")],
@@ -139,7 +141,7 @@ class PostgreSQL(ResourceType):
             if data.is_empty(directory):
                 data.initdb(self.resource, directory, data.find_programs(self._text("ProgramFolder")), user)
                 self.resource.log_information(f"a new database was created in {directory}")
-            # Otherwise a disk that is not mounted could later be mistaken for an empty one.
+            # Initialize only once. If the disk is ever not mounted, the empty directory must not get a new database.
             self.resource.properties["Initialize"] = 0
         data.check(directory, user)
         self.resource.properties["Version"] = data.version_of(directory)
@@ -196,8 +198,9 @@ class PostgreSQL(ResourceType):
             os.close(pidfd)
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """Apply the properties that only the cluster reads. Raises ClusterError(``bad-property``) for a
-        failing query.
+        """Return whether the changes apply without a restart (RELOADABLE).
+
+        Raises ClusterError(``bad-property``) if a changed health query fails.
         """
         if {"healthquery", "healthdatabase"} & {name.casefold() for name in changed}:
             done = self._psql(self._text("HealthQuery"), QUERY_TIMEOUT_MS)

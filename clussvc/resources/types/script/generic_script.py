@@ -1,8 +1,8 @@
 """Generic Script resource type: a Python file of functions controls the resource.
 
 The file may define ``open, online, offline, terminate, looks_alive, is_alive, close``, each of which receives the
-resource. Only ``looks_alive`` and ``is_alive`` are required. Entry points that were added later are distinguished from
-the script's own helpers by their parameter names (:mod:`clussvc.resources.types.signatures`).
+resource. Only ``looks_alive`` and ``is_alive`` are required. Further optional entry points are distinguished from the
+script's own helpers by their parameter names (:mod:`clussvc.resources.types.signatures`).
 
 The file is executed each time the resource is opened, which happens before every online, so its globals do not outlive
 a run. For online, offline and similar calls, True, 0 and None mean success, which covers both conventions of MSCS
@@ -11,8 +11,8 @@ line in the script.
 
 ``looks_alive`` and ``is_alive`` also detect whether the service runs, whoever started it. Many scripts cannot tell, and
 always return True. True is therefore trusted only after the script has once returned False, which it should do before
-the first online. If it returns True even then, the service is stopped first. If that changes nothing, the script is no
-longer used for this purpose.
+the first online. If it returns True before the first online, the service is stopped first. If it still returns True
+afterwards, its health checks are no longer used to detect a running service.
 """
 
 from __future__ import annotations
@@ -43,7 +43,9 @@ from clussvc.resources.value_rules import check_absolute
 PROBE_TIMEOUT_S: Final = 1.0
 """How long a probe waits for the health checks of a script."""
 UNCONFIRMED_ALIVE_MAX: Final = 3
-"""The True that follows both ``offline`` and ``terminate``, which proves that stopping changes nothing."""
+"""A script counts as always alive at this many True results without a False: before a stop, after ``offline``, and
+after ``terminate``.
+"""
 TRIAL_ID: Final = ResourceId("trial")
 """The id of the resource in ``cluster restype /check``."""
 ALIVE_WHILE_STOPPED: Final = "is_alive of the script returns true although everything was stopped"
@@ -140,8 +142,9 @@ def _mistakes(script: Script) -> list[str]:
 
 
 def _misspelt(script: Script, values: Mapping[str, PropertyValue], changed: Sequence[str]) -> list[str]:
-    """Report names that are near misses of those the script lists. If ``changed`` is not empty, only those
-    are checked.
+    """Report property names that look like misspellings of those in the script's KNOWN_PROPERTIES.
+
+    If ``changed`` is not empty, only those names are checked.
     """
     known = [str(each) for each in script.names.get(KNOWN_PROPERTIES, ())]
     wanted = {name.casefold() for name in changed or values}
@@ -188,8 +191,9 @@ class GenericScript(ResourceType):
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that the path is absolute, and call the script's ``check`` if this node, which may be no owner, has the
-        file.
+        """Check that the path is absolute, and call the script's ``check`` if this node has the file.
+
+        A missing file is no error, because this node may not be a possible owner.
         """
         if problems := check_absolute(values, "ScriptFilepath"):
             return problems
@@ -419,8 +423,8 @@ class GenericScript(ResourceType):
         return self._as_health(name, result)
 
     def _as_health(self, name: str, result: object) -> bool:
-        """Convert a health check's result to a bool. Raises ClusterError for one that is true or false only by
-        accident.
+        """Convert a health check's result to a bool. Raises ClusterError if its truth value misleads, as for an exit
+        status.
         """
         if isinstance(result, bool):
             return result

@@ -159,7 +159,7 @@ def _useless_health_checks(script: Script, tree: ast.Module) -> Iterator[str]:
 
 
 def _hidden_open(script: Script, tree: ast.Module) -> Iterator[str]:
-    """Report calls that mean Python's ``open`` and reach the entry point of that name."""
+    """Report calls that are meant for Python's ``open`` but reach the script's entry point of that name."""
     definition = _definition(script, tree, "open")
     if definition is None:
         return

@@ -14,7 +14,9 @@ from clussvc.resources.types.signatures import OPTIONAL_FUNCTIONS, has_parameter
 
 SCRIPT_BYTES_MAX: Final = 1 << 20
 COMPILED_MAX: Final = 64
-"""Number of compiled scripts that are cached by their text. A restart reads the file again while clients wait."""
+"""Number of compiled scripts that are cached by their text. Caching shortens a restart, which loads the
+script again.
+"""
 
 BASIC_ENTRY_POINTS: Final = ("open", "online", "offline", "terminate", "looks_alive", "is_alive", "close")
 

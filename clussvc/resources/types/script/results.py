@@ -12,7 +12,9 @@ _NEGATIVE_TEXTS: Final = frozenset({"false", "no", "none"})
 
 
 class ExitStatus(int):
-    """The status of ``resource.run``: an int that can be recognised if a health check returns it as it is."""
+    """The exit status from ``resource.run``. It is a subclass of int, so that a health check that returns it can be
+    detected.
+    """
 
     __slots__ = ()
 

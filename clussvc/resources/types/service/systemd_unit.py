@@ -51,7 +51,9 @@ class SystemdUnit:
     """Controls one unit and its family, given the name that the administrator configured."""
 
     def __init__(self, typed: str, run: Run, warn: Callable[[str], None], groups: Sequence[str] | None = None) -> None:
-        """``warn`` receives warnings for the administrator. ``groups`` restores that attribute from an undo record."""
+        """``warn`` receives warnings for the administrator. ``groups`` are the control groups from an undo record, if
+        any.
+        """
         self._typed = typed
         self._systemctl = Systemctl(run)
         self._warn = warn
@@ -67,7 +69,7 @@ class SystemdUnit:
         """Whether the override is loaded, so that systemd does not restart the unit."""
         self._killed = False
         self._cached_state: tuple[bool, int] = (False, 0)
-        """Whether it runs, and when that was observed after a start or a stop."""
+        """Whether the unit runs, and when that was observed after a start or a stop."""
         self._unanswered = False
 
     # --- starting -------------------------------------------------------------------------------------------------
@@ -275,9 +277,9 @@ class SystemdUnit:
     def _still_active(self, unit: UnitStatus) -> bool:
         before = self._active_units.get(unit.id)
         if before is None:
-            # A part that has never been active.
+            # A unit of the family that was never active does not count as a failure.
             return bool(self._active_units)
-        # Units that systemd generates from init scripts stay active when their daemon dies.
+        # A unit that systemd generates from an init script stays active when its daemon dies; only SubState changes.
         return unit.is_active and not (unit.source and before.sub == "running" and unit.sub == "exited")
 
     def _seems_alive(self, error: ClusterError) -> bool:

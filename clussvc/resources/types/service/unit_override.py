@@ -34,7 +34,9 @@ RELOAD_TIMEOUT_MS: Final = 20_000
 DATE_S: Final = 946_684_800
 """The modification time of all overrides, older than any unit file."""
 STEM: Final = "zz-clussvc"
-"""The base of the override's file name. Drop-ins are read in the order of their names, and the last setting wins."""
+"""Prefix of the override's file name. It sorts last, because drop-ins are read in name order and the last
+setting wins.
+"""
 
 _reloading = threading.Lock()
 

@@ -34,8 +34,9 @@ class UnitProcesses:
     """0 if there is no main process, or systemd does not know it."""
 
     def is_visible(self) -> bool:
-        """Return whether the control group is visible. Call it while the unit is active; if not, an empty group proves
-        nothing.
+        """Return whether this process can see the control group. Call it while the unit is active.
+
+        If the group is not visible, finding it empty later does not prove that the unit has stopped.
         """
         return bool(members(self.group))
 

@@ -1,13 +1,12 @@
 """File Server resource type: the Samba (SMB, CIFS) server of one virtual name, on which File Shares depend.
 
 In MSCS one permanent service of the node serves all shares. Here each virtual server has its own accounts and its own
-process, which must belong to one resource. A resource's processes end with it, and stopping one share must not stop the
-others. Several shares of one name therefore depend on a File Server, and can be added, changed and removed while it
-runs. A File Share without a File Server runs a server of its own.
+process, which must belong to one resource. It cannot belong to one of several shares, because a resource's processes
+are killed when it stops. Several shares of one name therefore depend on a File Server, and can be added, changed and
+removed while it runs. A File Share without a File Server runs a server of its own.
 
-Several File Servers can run on one node, each at the addresses on which it depends.
-
-Only one node serves a name at a time, so CTDB is not used.
+Several File Servers can run on one node, each at the addresses on which it depends. Only one node serves a name at a
+time, so CTDB is not used.
 """
 
 from __future__ import annotations
@@ -35,7 +34,7 @@ from clussvc.resources.types.shares.smb_server import (
 )
 
 STOP_GRACE_MS: Final = 2_000
-"""Samba exits within a few hundredths of a second, but a process that waits for a dead disk never does."""
+"""Grace period after SIGTERM. Samba exits within a few hundredths of a second, unless it waits for a dead disk."""
 
 
 class FileServer(ResourceType):
@@ -60,7 +59,7 @@ class FileServer(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that Samba is installed, and that no server of the node listens on the port at all addresses."""
+        """Check that Samba is installed, and that nothing listens on the SMB port at the wildcard address."""
         found = missing(programs=PROGRAMS, ports=(PORT,), address="127.0.0.1")
         return tuple(f"{reason}: {REMEDY}" for reason in found)
 

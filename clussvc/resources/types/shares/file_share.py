@@ -171,10 +171,11 @@ class FileShare(ResourceType):
         return marker is not None and marker.exists()
 
     def _marker(self) -> Path | None:
-        """Return the file which records that this directory on the group's disk was shared; None if it is elsewhere.
+        """Return the marker file that records that the directory has been shared; None if it is not on the group's
+        disk.
 
-        A user of a parent share can rename or delete such a directory. No other node would have it either, so that must
-        not make the group fail over, now or at the next start.
+        A user of a parent share can rename or delete such a directory. It would be missing on every other node too, so
+        its loss must not make the group fail over, now or at the next start.
         """
         directory, servers = self._directory(), self.resource.providers("File Server")
         if not any(directory.is_relative_to(str(each.MountPoint)) for each in self.resource.providers("Physical Disk")):
@@ -303,7 +304,9 @@ class FileShare(ResourceType):
 
 
 def _as_warnings(problems: Sequence[str]) -> tuple[list[str], Sequence[str]]:
-    """Pack whole problems into the texts of warnings. Return these and the problems that did not fit."""
+    """Pack the problems into warning texts without splitting any. Return the texts and the problems that did
+    not fit.
+    """
     texts: list[str] = []
     for index, problem in enumerate(problems):
         if texts and len(texts[-1]) + len(problem) < WARNING_LENGTH_MAX:

@@ -152,7 +152,7 @@ class KernelNFSShare(ResourceType):
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
-        """Stop the server's kernel threads, which cannot be killed. The last one releases the disk."""
+        """Stop the server's kernel threads, which cannot be killed. The disk is released when the last one exits."""
         if _nfsd_is_running():
             (CONTROL / "threads").write_text("0\n")
         if _nfsd_is_running():

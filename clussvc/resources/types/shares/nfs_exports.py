@@ -1,9 +1,7 @@
-"""The export ids of an NFS Share.
+"""Export ids of an NFS Share, kept stable so that clients get no stale file handle after a failover.
 
 Every file handle contains the id of its export. An id must therefore stay with one name and directory on every node,
 and must never be given to another. The table of ids is kept in the state directory, and only grows.
-
-Otherwise clients would get a stale file handle after a failover.
 """
 
 from __future__ import annotations

@@ -114,7 +114,7 @@ class NFSShare(ResourceType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that Ganesha is installed, and that no other server listens on the port at all addresses."""
+        """Check that Ganesha is installed, and that nothing listens on the NFS port at the wildcard address."""
         return tuple(
             f"{reason}: {REMEDY}" for reason in missing(programs=(PROGRAM,), ports=(PORT,), address="127.0.0.1")
         )
@@ -165,7 +165,9 @@ class NFSShare(ResourceType):
         return True
 
     def looks_alive(self) -> bool:
-        """Check that any exported directory exists. One that a user has removed does not fail the other shares."""
+        """Check that at least one exported directory exists. A directory that a user has removed does not fail the
+        others.
+        """
         shares = self._shares()
         present = {name: path for name, path in shares.items() if path.is_dir()}
         if not present:
@@ -198,8 +200,9 @@ class NFSShare(ResourceType):
         return on_disk(self.resource, str(self._values()["StateFolder"]))
 
     def _available_shares(self) -> dict[str, Path]:
-        """Return the shares whose directories exist. A missing one is an error, unless it was served before and others
-        remain.
+        """Return the shares whose directories exist.
+
+        A missing directory is an error, unless it was exported before and at least one other still exists.
         """
         shares, ids = self._shares(), self._unsaved or ExportIds(self._state())
         present = {name: path for name, path in shares.items() if path.is_dir()}
@@ -309,7 +312,7 @@ def _settings(
 ) -> Iterator[str]:
     grace = int(str(values["GracePeriod"]))
     yield f"NFS_CORE_PARAM {{ Protocols = 4; Bind_addr = {where}; Enable_NLM = false; Enable_RQUOTA = false;"
-    # Version 6 exits without this where it lacks CAP_SYS_RESOURCE. Older versions only warn about the unknown name.
+    # Without this setting, version 6 exits if it lacks CAP_SYS_RESOURCE. Older versions only warn that it is unknown.
     yield "    Allow_Set_Io_Flusher_Fail = true; }"
     # A client that does not renew its NFS lease loses its locks, so the lease must not exceed the grace period.
     yield f"NFSV4 {{ Lease_Lifetime = {grace or 10}; Grace_Period = {grace or 10};"

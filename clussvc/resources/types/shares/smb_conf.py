@@ -134,7 +134,7 @@ def access_of(values: Mapping[str, PropertyValue]) -> AccessList:
 def global_section(name: str, addresses: Sequence[str], port: int, state: str, directory: str) -> str:
     """Return the global section of an isolated server. Data that move with the group are in ``state``."""
     lines = (
-        # The same on every node, because the accounts belong to it. NetBIOS allows at most 15 characters.
+        # The name is the same on every node, because Samba's accounts belong to it. NetBIOS allows 15 characters.
         f"netbios name = {re.sub('[^A-Za-z0-9-]', '', name.partition('.')[0])[:15].upper() or 'FILES'}",
         "server role = standalone server",
         f"interfaces = {' '.join(addresses)}",

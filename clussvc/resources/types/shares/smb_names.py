@@ -1,7 +1,7 @@
-"""SMB share name conflicts: decides which directory gets a name that several of them request.
+"""SMB share name conflicts: decides which directory gets a share name that several directories request.
 
-A configured ShareName comes first, then the subdirectory that was shared first. The order is recorded in the server's
-state directory, so the result depends neither on the node nor on the order in which the shares come online.
+A configured ShareName has priority, followed by the subdirectory that was shared first. The order is recorded in the
+server's state directory, so the result depends neither on the node nor on the order in which the shares come online.
 """
 
 from __future__ import annotations
@@ -30,7 +30,9 @@ class NameRequest(NamedTuple):
 
     @property
     def key(self) -> tuple[str, str, bool]:
-        """The identity of the request. It stays the same if the share is renamed, for example by HideSubDirShares."""
+        """The identity of the request. It omits the name, which can change, as when HideSubDirShares appends
+        a ``$``.
+        """
         return self.resource, self.path, self.configured
 
 
@@ -67,8 +69,9 @@ def choose(state: Path, online: Mapping[str, Sequence[tuple[str, str]]], before:
 
 
 def _is_kept(request: NameRequest, online: Collection[str], with_subfolders: Collection[str]) -> bool:
-    """Return whether a name that is no longer requested keeps its priority: its resource is offline, or currently
-    shares no subdirectory.
+    """Return whether a recorded request that is no longer made keeps its priority.
+
+    A configured name does while its resource is offline. A subdirectory does while its resource shares no subdirectory.
     """
     return request.resource not in (online if request.configured else with_subfolders)
 

@@ -70,8 +70,8 @@ class SmbServer:
         self.directory = directory
         self.settings = directory / "smb.conf"
         self._claim = -1
-        """The locked descriptor of the directory. The resource that runs the server holds it until it or its monitor
-        ends.
+        """Descriptor that locks the directory. The resource that runs the server holds it until it stops or its monitor
+        dies.
         """
         self._process: Process | None = None
 
@@ -102,7 +102,7 @@ class SmbServer:
         self._write_smb_conf()
         link_from_disk(resource, state / "smb.conf", self.settings)
         try:
-            # smbd kills its whole process group when it exits, and has its own here.
+            # smbd kills its whole process group when it exits. That is safe, because it gets a session of its own.
             self._process = resource.start_process(
                 ["smbd", "--foreground", "--no-process-group", "-s", str(self.settings)]
             )
@@ -137,7 +137,9 @@ class SmbServer:
         threading.Thread(target=shutil.rmtree, args=(aside, True), daemon=True).start()
 
     def _is_claimed(self) -> bool:
-        """Lock the directory. False if it is locked or missing; all shares of a dead monitor try this at once."""
+        """Try to lock the directory. Return False if it is missing or locked by another resource, as happens when all
+        shares of a dead monitor are cleaned up at once.
+        """
         if self._claim >= 0:
             return True
         with contextlib.suppress(BlockingIOError, FileNotFoundError), contextlib.ExitStack() as unless_ours:
@@ -256,7 +258,9 @@ class SmbServer:
         return holders != before
 
     def _write_smb_conf(self) -> None:
-        """Write smb.conf. Users choose the names of subdirectories, so one is served only if it holds its name."""
+        """Write smb.conf. Users choose the names of subdirectories, so skip any whose name belongs to another
+        directory.
+        """
         files = [list(_sections(file).items()) for file in sorted((self.directory / "shares").iterdir())]
         holders = self._holders()
         chosen = {name.casefold(): text for sections in files for name, text in sections[:1]}

@@ -1,18 +1,16 @@
-"""Two-phase commit (2PC) over PostgreSQL's prepared transactions.
+"""Two-phase commit (2PC) over PostgreSQL's prepared transactions. The coordinator is the transaction manager of XA.
 
-An application begins a transaction here, prepares its part in each database under the name ``ID:DATABASE``, and
+An application begins a transaction here, prepares its *part* in each database under the name ``ID:DATABASE``, and
 requests the commit. The decision is made once, in the transaction log: a transaction goes from *open* to *committed* or
-*aborted*, and that is on disk before any database is told. A transaction is committed only if all its databases have
-prepared it. Everything else follows from the transaction log and may be repeated at any time, by this process or by its
-successor on another node.
+*aborted*, and the decision is on disk before it is sent to any database. A transaction is committed only if all its
+databases have prepared it. Everything else follows from the transaction log and may be repeated at any time, by this
+process or by its successor on another node.
 
-All prepared parts of a transaction share its outcome. A commit that omits a part is refused. A part that turns up after
+All prepared parts of a transaction share its outcome. A commit that omits a part is refused. A part that is found after
 the commit, because it was prepared late or its database was unreachable, is committed as well.
 
 A prepared transaction that is not in the transaction log is never touched. It may belong to another coordinator, or the
 log may be the wrong one.
-
-The coordinator has the role of the transaction manager in XA.
 """
 
 from __future__ import annotations

@@ -13,7 +13,9 @@ from clussvc.resources.types.vm.qmp import LINE_BYTES_MAX, open_session
 
 EVENT_SOCKET: Final = "events.sock"
 RESETS_MAX: Final = 3
-"""How often a reboot restarts the timeout during one outage. A guest in a boot loop must fail eventually."""
+"""Maximum number of reboots that restart the timeout during one outage, so that a guest in a boot loop fails
+eventually.
+"""
 
 
 class ProbeAction(Enum):

@@ -45,8 +45,9 @@ class QemuMigration:
         self._resource.properties[HANDSHAKE_PROPERTY] = f"awaited {epoch} {key} {address} {port}"
 
     def send(self, epoch: int, limit_ms: int, hardware: str) -> None:
-        """Send the guest, and return when it has stopped here for good. After a ClusterError the sent state is never
-        used.
+        """Migrate the guest, and return once it has permanently stopped on this node.
+
+        After a ClusterError the destination never uses the state that was sent.
         """
         try:
             key, address, port = self._resource.wait_until(
@@ -72,8 +73,9 @@ class QemuMigration:
         )
 
     def _transfer(self, address: str, port: int, limit_ms: int) -> dict[str, Any]:
-        """Migrate over a connection that we own. With its own, QEMU and the guest can hang as long as the other end
-        does.
+        """Migrate over a connection that this process opens and can shut down.
+
+        If QEMU opened the connection itself, it and the guest could hang for as long as the destination does.
         """
         with socket.create_connection((address, port), HANDSHAKE_TIMEOUT_MS / 1000) as connection:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, HANDSHAKE_TIMEOUT_MS)

@@ -162,7 +162,7 @@ class VirtualMachine(ServerType):
     def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:
         """Inspect the disks, and have QEMU build the machine without them; it quits before the guest runs.
 
-        Options may name files and ports that the running guest uses, so only those that are free of effects are tried.
+        Options may name files and ports that the running guest uses, so only those without side effects are tried.
         """
         disks = [path for each in items(values, "Disks") if (path := trial.path_on_disk(each)) is not None]
         problems = _format_problems(disks)
@@ -270,7 +270,9 @@ class VirtualMachine(ServerType):
         return self.is_alive()
 
     def is_alive(self) -> bool:
-        """Return whether the guest should be left alone. A restart would only harm one that is paused or rebooting."""
+        """Return True unless the guest needs a restart. A guest that is paused or rebooting would only be harmed by
+        one.
+        """
         status, was_reset = self._status(), self._resets is not None and self._resets.was_reset()
         if status in STOPPED:
             unreachable = status == "shutdown" and self._outage is not None and self._outage.shutting_down
@@ -360,7 +362,9 @@ class VirtualMachine(ServerType):
         return True
 
     def _require_unchanged(self) -> None:
-        """Refuse to migrate after a change of hardware: the guest's memory would corrupt any disk but its own."""
+        """Refuse to migrate after a hardware or disk change: a guest that resumed with a different disk would corrupt
+        it.
+        """
         latest = self.resource.properties.latest
         changed = [name for name in HARDWARE if latest(name) not in (None, self._started_with.get(name))]
         if changed:

@@ -1,13 +1,12 @@
-"""Dynamic DNS publisher: writes, verifies and removes the records of a virtual server.
+"""Dynamic DNS (DDNS) publisher: writes, verifies and removes the records of a virtual server, including reverse DNS.
 
-:mod:`clussvc.resources.dns_records` describes the records. Each update has a prerequisite: the name carries our
-ownership mark, or is unused, or resolves only to our addresses. If two clusters claim a name at the same moment, only
-one gets it.
+:mod:`clussvc.resources.dns_records` describes the records. The *mark* is the TXT record that identifies the owner of
+the name. Each update has a prerequisite: the name carries our mark, or is unused, or resolves only to our addresses. If
+two clusters claim a name at the same moment, only one gets it.
 
-The same prerequisite stops a former owner. Every update gives the mark a new revision, and is sent only if this node
-was still the owner after it had read the mark. However late it arrives, it cannot follow an update of a later owner.
-
-Dynamic DNS updates (DDNS) also maintain the PTR records for reverse DNS.
+The same prerequisite stops a node that no longer owns the resource. Every update gives the mark a new revision, and is
+sent only if this node was still the owner after it had read the mark. A delayed update therefore fails once a later
+owner has made one of its own.
 """
 
 from __future__ import annotations
@@ -160,7 +159,7 @@ class Publisher:
         return self._reverse(zones, had, gone=True)
 
     def _require_ours(self, zones: Zones, update: UpdateMessage) -> tuple[str, list[str]]:
-        """If the name is ours, add the evidence as prerequisites. Return the existing mark and the extras that it
+        """Add prerequisites that prove that the name is ours, if it is. Return the existing mark and the extras that it
         lists.
 
         A name that resolves only to our addresses also counts as ours. It was entered manually, or for a resource that

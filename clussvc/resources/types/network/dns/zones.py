@@ -21,7 +21,7 @@ from clussvc.model.errors import ClusterError
 TIMEOUT_S: Final = 2.0
 """Timeout for one request. A server on the same site replies within a few milliseconds."""
 CHANGED: Final = (Rcode.NXRRSET, Rcode.NXDOMAIN, Rcode.YXRRSET)
-"""Response codes for a failed prerequisite, other than "the name is unused"."""
+"""Response codes for a failed prerequisite, except YXDOMAIN (a name that had to be unused exists)."""
 
 _REFUSALS: Final = {
     Rcode.REFUSED: "refuses the change; allow the key in TsigKey to update the zone (update-policy in BIND)",

@@ -21,7 +21,9 @@ LIBRARY_DIRECTORIES: Final = ("lib", "lib/postgresql", "lib64", "lib64/pgsql", "
 """Where distributions keep the server's modules, relative to the parent of its programs."""
 NEEDS_RESTART: Final = frozenset({"datafolder", "port", "user", "programfolder"})
 CONNECTIONS_MIN: Final = 10
-"""Leaves room for the cluster's own sessions, which check the server, manage the replicas and rewind them."""
+"""Minimum max_connections. It leaves room for the cluster's sessions for health checks, replica management
+and rewinds.
+"""
 _TRUE: Final = ("on", "true", "yes", "1")
 
 
@@ -68,7 +70,9 @@ def check_settings(settings: Sequence[str], layout: ReplicaLayout, programs: Pat
 
 
 def _too_few_connections(settings: Mapping[str, str]) -> Iterator[str]:
-    """Compare max_connections with the reserved connections. ``postgres -C`` does not; only a start does."""
+    """Check that max_connections exceeds the reserved connections. The server checks that at start, but not with
+    ``-C``.
+    """
     defaults = {"max_connections": "100", "superuser_reserved_connections": "3", "reserved_connections": "0"}
     values = [settings.get(name, default) for name, default in defaults.items()]
     if all(value.isdecimal() for value in values):

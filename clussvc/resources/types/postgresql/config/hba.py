@@ -17,7 +17,9 @@ INVALID_RULES: Final = """
 select line_number, coalesce(error, 'the line is invalid'), to_jsonb(rule) ->> 'file_name'
 from pg_hba_file_rules as rule where type is null limit 1
 """
-"""A rule that has a type and an error is only a warning, such as hostssl on a server without TLS."""
+"""Query for the first invalid rule. An error on a rule that has a type is only a warning, such as hostssl
+without TLS.
+"""
 REJECT_ALL: Final = "".join(
     f"{kind} all,replication all {address}reject\n" for kind, address in (("local", ""), ("host", "all "))
 )
@@ -92,8 +94,9 @@ class HbaRules:
         return True
 
     def _first_error(self, session: SqlSession, rules: str, *, is_primary: bool) -> tuple[int, str] | None:
-        """Return the first invalid line and the reason, or ``(0, "")``. None if the primary's resource replaced the
-        file.
+        """Return the number of the first invalid line and the reason, or ``(0, "")`` if all are valid.
+
+        Returns None if the PostgreSQL Primary resource rewrote the file during the check.
         """
         layout = self._layout
         head = layout.own_rules + ("" if layout.admits_clients(is_primary=is_primary) else REJECT_ALL)

@@ -1,11 +1,12 @@
 """Server settings of a replica: its own ``postgresql.conf``, overridden by the cluster-wide property Settings.
 
-A standby cannot replay the WAL of a primary that allows more sessions, workers or locks than it does. It therefore runs
-with at least the primary's values, taken from its control file, whatever is configured.
+A standby cannot replay the WAL of a primary that allows more sessions, workers or locks than it does. These settings
+are called *limits* here. A standby therefore runs with at least the primary's limits, taken from the standby's control
+file, whatever is configured.
 
-Two earlier versions of the cluster's settings are kept. ``settings.good`` passed the checks last, and is used while the
-present ones do not. ``settings.started`` is what the server last started with, and is used after a start has failed
-with the text in ``settings.failed``.
+Two earlier versions of the settings are kept as fallbacks. ``settings.good`` is the latest that passed the checks, and
+is used while the current version fails them. ``settings.started`` is the latest with which the server started. It is
+used while the current version equals ``settings.failed``, the version with which a start has failed.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ STARTED: Final = "settings.started"
 FAILED: Final = "settings.failed"
 ALTER_SYSTEM_SWITCH_VERSION: Final = 17
 REWRITTEN: Final = ("primary_conninfo", "synchronous_standby_names")
-"""The cluster changes these with ALTER SYSTEM all the time."""
+"""Settings that the cluster itself changes frequently with ALTER SYSTEM. Changes to them trigger no check."""
 AT_LEAST_PRIMARY: Final = {
     "max_connections": "max_connections",
     "max_worker_processes": "max_worker_processes",
@@ -94,7 +95,7 @@ class ServerSettings:
         self.problem = ""
         """Why the configured settings are not in use; empty if they are."""
         self.overridden: list[str] = []
-        """Settings of the property to which ALTER SYSTEM gives another value on this node."""
+        """Names in the property Settings that ALTER SYSTEM overrides on this node."""
         self._harmful: list[str] = []
         self._altered: dict[str, str] = {}
         self._running: dict[str, int] = {}
@@ -194,12 +195,14 @@ class ServerSettings:
         return bool(self._harmful) and not self._harmful_in(text)
 
     def starting(self) -> None:
-        """Pin the limits for a server start. Only the command line can raise one that ALTER SYSTEM has set."""
+        """Record the settings for a server start. Raised limits that ALTER SYSTEM also sets go on the command line,
+        since only that overrides it.
+        """
         self._pinned = {name: value for name, value in self.raised.items() if name in self._altered}
         self._running, self._starting = self._configured | self.raised, self._text
 
     def started(self) -> None:
-        """Record that the server answers, so the settings of its start work."""
+        """Record that the server answers, which shows that the settings it was started with work."""
         text, self._starting = self._starting, ""
         if text:
             self._store(STARTED, text)
@@ -244,9 +247,9 @@ class ServerSettings:
         return True
 
     def lower(self) -> None:
-        """Write lowered limits to the WAL, which only a server that is not a standby does.
+        """Write reduced limits to the WAL. A standby cannot do that, and would keep using the higher ones.
 
-        A former primary that was shut down cleanly is started once for that, in single-user mode.
+        A former primary that was shut down cleanly is therefore started once in single-user mode.
         """
         if self.raised and self.control()["Database cluster state"] == "shut down":
             self.write(is_primary=True)

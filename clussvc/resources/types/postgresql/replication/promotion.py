@@ -1,6 +1,6 @@
-"""PostgreSQL promotion: the checks that precede it, and the choice of its timeline.
+"""PostgreSQL standby promotion: the checks that precede it, and the choice of its timeline.
 
-Standby promotion also ends a point-in-time recovery (PITR) from the WAL archive.
+A promotion also ends a point-in-time recovery (PITR) from the WAL archive.
 """
 
 from __future__ import annotations
@@ -30,7 +30,8 @@ def recorded_position(copies: Copies) -> WalPosition | None:
 def await_confirmation(resource: Resource, copies: Copies) -> Copies:
     """Wait until an administrator confirms a restored backup with /forceleader, and begin the next term.
 
-    A failure would move the group to a node that still has the data which the restore is meant to undo.
+    This waits instead of failing, because a failure would move the group to a node that still has the data which the
+    restore is meant to undo.
     """
     node = resource.node_name
     text = (

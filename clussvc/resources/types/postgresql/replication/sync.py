@@ -1,22 +1,21 @@
 """Synchronous replication on a PostgreSQL primary: manages ``synchronous_standby_names`` and the synchronous set.
 
-The manager polls the database, gets one step from :func:`clussvc.resources.replicas.sync_set.next_step`, carries it
-out, and polls again.
+A commit waits for every replica in the synchronous set, so this is not PostgreSQL's quorum commit. The manager polls
+the database, gets one step from :func:`clussvc.resources.replicas.sync_set.next_step`, carries it out, and polls again.
 
-**Which replicas count.** A server trusts the positions that a replica reports, although a replica that was ahead of
-this primary at its promotion reports positions of another history. A replica is therefore named by its node and its
-timeline, and takes that name only once it streams that timeline (:mod:`..replica`). Each promotion has its own
-timeline.
+**Which replicas count.** A server trusts the WAL positions that a replica reports. A replica that was ahead of this
+primary at its promotion, however, reports positions on another timeline. A replica's application_name therefore
+consists of its node and its timeline, and it takes that name only once it streams that timeline (:mod:`..replica`).
+Each promotion has its own timeline.
 
 **When a setting is effective.** Each WAL sender uses its own copy of the settings, and one that has not reloaded them
 can still acknowledge a commit. Every change therefore moves each name to another position in the list, and the manager
 waits until all senders show the new priorities. The checkpointer maintains the flag for whether commits wait at all,
-and reloads the settings before each checkpoint. That matters when no standby was required before.
+and reloads the settings before each checkpoint. If no standby was required before, the manager therefore also runs
+checkpoints.
 
 **Asynchronous replication** works in the same way, except that the server waits for no standby. A replica then counts
 as in sync if its lag is small.
-
-A commit waits for every replica in the synchronous set, so this is not PostgreSQL's quorum commit.
 """
 
 from __future__ import annotations
@@ -77,8 +76,9 @@ PRIORITIES: Final = "select application_name, sync_priority from pg_stat_replica
 
 
 def standby_names(copies: Collection[str], before: str) -> str:
-    """Return a value of synchronous_standby_names that requires all these names, each at another position than
-    ``before``.
+    """Return a value of synchronous_standby_names that requires all these names.
+
+    Each name gets a different position than it has in the previous value, ``before``.
     """
     if not copies:
         return ""
@@ -202,7 +202,7 @@ class SyncStandbyManager:
             session = self._layout.connect()
             session.query(
                 f"prepare look as {REPLICATION_STATE}"
-            )  # Planning it would cost several times as much as running it.
+            )  # Prepared, because planning costs several times as much as running it.
             self._session = session
         try:
             return self._session.query(query, limit_s=limit_s)
@@ -304,7 +304,7 @@ class SyncStandbyManager:
         self._resource.tell_standings(self._statuses, position=position, term=self._term)
 
     def _observe(self, rows: list[Row]) -> dict[str, int]:
-        """Advance the floor, and return what each replica on this timeline has flushed."""
+        """Advance the WAL floor, and return the flush position of each replica on this timeline."""
         confirmed = {
             node_of(name): int(at or 0)
             for _, _, name, at, _, state, _ in rows
@@ -323,7 +323,7 @@ class SyncStandbyManager:
             return True
         required = priorities_in(setting)
         if any(name in required and priority == "0" for _, _, name, _, priority, _, _ in rows):
-            self.query("select pg_reload_conf()")  # Its WAL sender started while this server was still a standby.
+            self.query("select pg_reload_conf()")  # A sender has priority 0 if it started before the promotion.
         counts = self._observe(rows)
         connected = [ReplicaConnection(name=name, confirmed=at) for name, at in counts.items()]
         self._progress.sample(written, connected, time.time_ns() // 1_000_000)

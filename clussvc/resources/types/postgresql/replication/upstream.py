@@ -116,7 +116,7 @@ class Upstream:
         discard = f'replace them: cluster res "{self._resource.base_name}" /priv Discard={code}'
         remedy = promote + (discard if code else "move them away")
         message = f"the data in {self._layout.data} {problem}. They are kept; {remedy}"
-        self._resource.log_error(message)  # The text of a failure is cut off if the names are long.
+        self._resource.log_error(message)  # Also logged, because a long failure text is truncated.
         return ClusterError("data-unusable", message)
 
     def protect_later_commits(self) -> None:
@@ -215,8 +215,8 @@ class Upstream:
     def base_backup(self, *, discard: bool = False) -> None:
         """Replace the data by a base backup. A failed backup is logged. Raises ClusterError(``data-unusable``).
 
-        ``discard`` means that an administrator has given up the present data. They are removed once the new ones are
-        complete.
+        ``discard`` means that an administrator has allowed the present data to be discarded (property Discard). The old
+        directory is removed once the backup is complete.
         """
         layout, new = self._layout, self._layout.directory / "new"
         if not discard:

@@ -14,8 +14,8 @@ PAGE_HEADER_BYTES: Final = (24, 40)
 class WalFloor:
     """The highest end of a WAL record that every in-sync node has flushed.
 
-    A flush position can lie inside a record, which a restarted server does not count. Insert positions lie between
-    records, so the floor is the newest sample of these that all nodes have passed.
+    A flush position can lie inside a record, and a restarted server ignores that incomplete record. Insert positions
+    always lie between records, so the floor is the newest sampled insert position that all nodes have flushed.
     """
 
     def __init__(self) -> None:
@@ -24,8 +24,9 @@ class WalFloor:
         self._samples: deque[int] = deque()
 
     def update(self, *, inserted: int, flushed: int, confirmed: Mapping[str, int], replicas: Collection[str]) -> None:
-        """Update the floor from the positions of the primary and its replicas. ``replicas`` are or may become
-        in sync.
+        """Update the floor from the WAL positions of the primary and its replicas.
+
+        ``replicas`` names those that are in sync or may become so.
         """
         if inserted % PAGE_BYTES in PAGE_HEADER_BYTES:
             inserted -= inserted % PAGE_BYTES  # The previous record ended with its page.

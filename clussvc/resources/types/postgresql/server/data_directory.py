@@ -125,7 +125,7 @@ def check(directory: Path, user: str) -> None:
 
 
 def processes_in(directory: Path) -> list[int]:
-    """Return the processes of all servers that run on that data directory."""
+    """Return the pids of all PostgreSQL processes that run on this data directory."""
     found, here = [], directory.stat()
     for pid in sorted(int(name) for name in os.listdir("/proc") if name.isdecimal()):
         with contextlib.suppress(OSError):
@@ -137,7 +137,9 @@ def processes_in(directory: Path) -> list[int]:
 
 
 def refuse_second_server(directory: Path) -> None:
-    """Raise ClusterError(``already-running``) if a server on this machine uses the directory. No other node can."""
+    """Raise ClusterError(``already-running``) if a server on this machine uses the directory. Other nodes cannot access
+    it.
+    """
     for pid in processes_in(directory):
         with contextlib.suppress(OSError):
             unit = re.search(r"([^/\n]+\.service)$", Path(f"/proc/{pid}/cgroup").read_text(), re.MULTILINE)
@@ -150,8 +152,8 @@ def refuse_second_server(directory: Path) -> None:
 
 
 def remove_stale_locks(directory: Path) -> None:
-    """Remove the lock files of a killed server. They would block a start once another process of its user reuses the
-    id.
+    """Remove the lock files of a killed server. They would block a start if another process of that user reused the
+    pid.
     """
     for path in (directory / "postmaster.pid", *directory.glob(".s.PGSQL.*")):
         path.unlink(missing_ok=True)

@@ -23,7 +23,9 @@ POSITIONS: Final = """
 select pg_current_wal_flush_lsn(), pg_current_wal_insert_lsn() - pg_current_wal_flush_lsn() > 40,
        (select setting from pg_settings where name = 'wal_writer_delay')
 """
-"""The insert position of an idle server can be ahead by the header of a page, which has at most 40 bytes."""
+"""Query for the flush position, whether WAL is pending, and the WAL writer's delay. On an idle server the insert
+position can be ahead by a page header, which has at most 40 bytes.
+"""
 
 
 class WriteProbe:

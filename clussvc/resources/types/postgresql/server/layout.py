@@ -203,8 +203,8 @@ class ReplicaLayout:
         return int((self.data / "postmaster.pid").read_text().split("\n")[0])
 
     def mark_stopped(self, server: int) -> None:
-        """Mark the coming exit of this server as intended. On a full disk the mark is lost, and the exit counts as a
-        failure.
+        """Record that the next exit of this server is intended. If the disk is full that fails, and the exit counts as
+        a failure.
         """
         with suppress(OSError):
             self.write("stopped", str(server))
@@ -215,8 +215,7 @@ class ReplicaLayout:
         return path.exists() and path.read_text() == str(server)
 
     def kill_primary(self, server: int, started: int | None) -> None:
-        """Kill the server with that process id and start time, and all its backends, which could keep writing without
-        it.
+        """Kill the server with this pid and start time, and all its backends, which could otherwise keep writing.
 
         Raises ClusterError(``still-running``).
         """

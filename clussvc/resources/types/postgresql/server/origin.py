@@ -32,7 +32,7 @@ class Origin(Enum):
     ADOPTED = "adopted"
     """The cluster promoted it or found it to be an earlier state of the primary. It may only be rewound."""
     FOREIGN = "foreign"
-    """It was put there outside the cluster. It is not connected to the primary before it has been compared with it."""
+    """Installed outside the cluster. It must be compared with the primary before it may replicate from it."""
     RESTORE = "restore"
     """A backup that is being restored. It keeps its recovery target and never replicates from a primary."""
 
@@ -96,9 +96,9 @@ def may_replace(layout: ReplicaLayout) -> bool:
 
 
 def discard_code(layout: ReplicaLayout, what: str = "data") -> str:
-    """Return the value of the property Discard that gives up ``what`` in this directory, and in no later one.
+    """Return the value of the property Discard that allows ``what`` ("data" or "unlogged") to be discarded.
 
-    It is empty for a directory whose origin has not been recorded.
+    The value is valid only for the current data directory, and is empty if its origin has not been recorded.
     """
     if _recorded(layout) is None:
         return ""
@@ -124,7 +124,9 @@ def _recorded(layout: ReplicaLayout) -> Origin | None:
 
 
 def _of_earlier_release(layout: ReplicaLayout) -> Origin | None:
-    """Return the origin of data that release 0.2.0 managed. It left no mark on a primary but its connection string."""
+    """Return the origin of data that release 0.2.0 managed. A primary of that release is recognised by
+    primary_conninfo.
+    """
     if (layout.directory / RECORD).exists():
         return None
     if _label(layout.data) and not (layout.directory / "rewinding").exists():

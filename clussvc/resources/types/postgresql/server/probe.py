@@ -12,7 +12,8 @@ from clussvc.resources.types.postgresql.server.data_directory import processes_i
 def find_server(directory: Path) -> str | Activity:
     """Return the result of the probe. The cluster never stops or adopts such a server."""
     pids = processes_in(directory) if directory.is_dir() else []
-    # Backends overwrite their environment with their title, so only the postmaster is sure to show the cluster's mark.
+    # Backends overwrite their environment with their process title, so only the postmaster reliably has the variable
+    # that marks a resource's processes.
     if pids and all(is_foreign(pid) or not Path(f"/proc/{pid}").exists() for pid in pids):
         return Activity(text=f"a PostgreSQL server runs on {directory} (process {pids[0]})")
     return ""

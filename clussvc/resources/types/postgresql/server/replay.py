@@ -14,7 +14,9 @@ from clussvc.resources.types.postgresql.server.timelines import Lineage, lineage
 
 POLL_EVERY_MS: Final = 20
 STALLED_S: Final = 30.0
-"""A replay without progress for this long counts as ended. A slow restore_command hides the wait for more WAL."""
+"""A replay without progress for this long counts as ended, because a slow restore_command hides the wait
+event for WAL.
+"""
 WAITS_FOR_MORE: Final = frozenset({"RecoveryRetrieveRetryInterval", "RecoveryWalStream", "RecoveryWalAll"})
 REPLAY: Final = """
 select system_identifier, greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0'::pg_lsn,

@@ -36,7 +36,10 @@ class Lineage:
         return position.offset <= self.ancestors.get(position.timeline, -1)
 
     def continues(self, other: Lineage) -> bool:
-        """Return whether ``other`` is an earlier state of this WAL. Unrelated promotions can choose the same number."""
+        """Return whether ``other`` is an earlier state of this WAL.
+
+        The ancestors are compared too, because unrelated promotions can choose the same timeline number.
+        """
         shared = {timeline: offset for timeline, offset in self.ancestors.items() if timeline < other.end.timeline}
         return self.contains(other.end) and shared == other.ancestors
 
@@ -73,7 +76,8 @@ def newest_timeline(data: Path) -> int:
 def lineage_at(data: Path, system: str, offset: int, segment_bytes: int) -> Lineage:
     """Return the lineage of a standby whose WAL ends at ``offset``.
 
-    A standby also fetches the history of timelines that it cannot follow, so its segment files decide.
+    The timeline is taken from the WAL segment files, because a standby also fetches the history files of timelines that
+    it cannot follow.
     """
     high, low = divmod(offset - 1, 1 << 32)
     segments = (data / "pg_wal").glob(f"{'[0-9A-F]' * 8}{high:08X}{low // segment_bytes:08X}")
@@ -85,10 +89,10 @@ def lineage_at(data: Path, system: str, offset: int, segment_bytes: int) -> Line
 
 
 def fill_gaps(data: Path, wanted: int, write: Callable[[str, str], None]) -> list[int]:
-    """Give every number below ``wanted`` a history file, so that the next promotion takes ``wanted``.
+    """Give every timeline number below ``wanted`` a history file, so that the next promotion takes ``wanted``.
 
-    A base backup has only the newest history file; those of its ancestors are its prefixes. ``write`` takes the name
-    and text of a file. Returns the numbers above the newest real timeline, which the promotion skips.
+    A base backup has only the newest history file; the history of each ancestor is a prefix of that file. ``write``
+    takes the name and text of a file. Returns the numbers above the newest real timeline, which the promotion skips.
     """
     newest = newest_timeline(data)
     text = read_history(data, newest)
