@@ -12,20 +12,20 @@ from tests.simulation.faults.targeted_plans import focused
 from tests.simulation.mutations.base import Mutation, broken_by
 
 
-def _promotable_before_caught_up(leader, agreed, asked, seen):
-    return next_step(leader, agreed, asked, replace(seen, complete=seen.streaming))
+def _promotable_before_caught_up(primary, agreed, proposed, view):
+    return next_step(primary, agreed, proposed, replace(view, caught_up=view.streaming))
 
 
-def _promotable_before_required(leader, agreed, asked, seen):
-    new = (seen.streaming & seen.caught_up) - agreed
-    return SetPromotable(nodes=agreed | new) if new else next_step(leader, agreed, asked, seen)
+def _promotable_before_required(primary, agreed, proposed, view):
+    new = (view.streaming & view.caught_up) - agreed
+    return SetPromotable(nodes=agreed | new) if new else next_step(primary, agreed, proposed, view)
 
 
-def _unrequired_while_promotable(leader, agreed, asked, seen):
+def _unrequired_while_promotable(primary, agreed, proposed, view):
     return (
-        SetRequired(replicas=seen.required - seen.lost)
-        if seen.required & seen.lost
-        else next_step(leader, agreed, asked, seen)
+        SetRequired(replicas=view.required - view.lost)
+        if view.required & view.lost
+        else next_step(primary, agreed, proposed, view)
     )
 
 
