@@ -18,29 +18,34 @@ FAST = ("unit", "scenarios", "docs", "packets", "test_lint.py", "test_layers.py"
 COMPUTING = {"simulation": "simulation"} | dict.fromkeys((*FAST, "fuzz"), "unit")
 """Tests that never wait, with their xdist group. Each group occupies one worker and uses the spare processor time."""
 COMPUTING_NICENESS = 8
-LONGEST_FIRST = ("releases", "guides", "torture", "cluster", "systemd", "adapters")
+LONGEST_FIRST = ("releases", "torture", "cluster", "systemd", "adapters")
 SERVERS = ("adapters/resources/types/", "cluster/resources/", "guides/", "releases/test_services_under_load.py")
 """Tests that start third-party servers."""
 ROOT_ONLY = ("cluster", "releases", "guides", "systemd")
-SHARED_CLUSTER = "shared-cluster"
 
 
 def _suite(item: pytest.Item) -> str:
     return item.path.relative_to(TESTS).parts[0]
 
 
-def _group(item: pytest.Item) -> str:
+def _uses_shared_cluster(item: pytest.Item) -> bool:
+    return "shared_cluster" in getattr(item, "fixturenames", ())
+
+
+def _group(item: pytest.Item, sharing: set[Path]) -> str:
+    """Return the xdist group. The files of one directory that use the shared cluster form one group."""
     if _suite(item) in COMPUTING:
         return COMPUTING[_suite(item)]
-    if "formed" in getattr(item, "fixturenames", ()) and not hasattr(item.module, "formed"):
-        return SHARED_CLUSTER
-    return ".".join(item.path.relative_to(TESTS).with_suffix("").parts)
+    parts = item.path.relative_to(TESTS).with_suffix("").parts
+    return ".".join((*parts[:-1], "shared") if item.path in sharing else parts)
 
 
-def _rank(item: pytest.Item) -> int:
+def _rank(item: pytest.Item, sharing: set[Path]) -> int:
     if _suite(item) in COMPUTING:
+        return -3
+    if item.path.name == "test_guides.py":
         return -2
-    if _group(item) == SHARED_CLUSTER:
+    if item.path in sharing:
         return -1
     return LONGEST_FIRST.index(_suite(item)) if _suite(item) in LONGEST_FIRST else len(LONGEST_FIRST)
 
@@ -48,6 +53,7 @@ def _rank(item: pytest.Item) -> int:
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Add markers and groups, and start the longest groups first so that all workers finish together."""
+    sharing = {item.path for item in items if _uses_shared_cluster(item)}
     for item in items:
         if _suite(item) not in FAST:
             item.add_marker(pytest.mark.slow)
@@ -55,9 +61,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.root)
         if item.path.relative_to(TESTS).as_posix().startswith(SERVERS):
             item.add_marker(pytest.mark.servers)
-        if not item.get_closest_marker("xdist_group"):
-            item.add_marker(pytest.mark.xdist_group(_group(item)))
-    items.sort(key=_rank)
+        item.add_marker(pytest.mark.xdist_group(_group(item, sharing)))
+    items.sort(key=lambda item: _rank(item, sharing))
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -465,7 +465,7 @@ class NodeCore:
     def _inactive_reason(self) -> str:
         held, needed = self._quorum.votes_held(self._context.now_ms), self._quorum.votes_needed
         if held >= needed:
-            return "it is not admitted yet"
+            return "it has not been admitted yet"
         if self._quorum.disk is not None:
             return "it neither owns the quorum disk nor reaches its owner"
         return f"it has {held} of {needed} votes needed"

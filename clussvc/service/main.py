@@ -295,7 +295,7 @@ def _run(options: argparse.Namespace) -> int:
                 raise
             except Exception:
                 # The main loop hit a broken invariant. Whatever could be stopped cleanly has been stopped.
-                log.critical("service.dies", because="the loop ended with an exception", exc_info=True)
+                log.critical("service.dies", because="the main loop raised an exception", exc_info=True)
                 return BROKEN_INVARIANT
             log.info("service.stopped", because=node.evicted_because or reason)
         finally:

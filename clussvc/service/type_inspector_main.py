@@ -14,9 +14,10 @@ import sys
 import time
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
-from clussvc import codec
+import msgspec
+
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import ResourceProbe
@@ -27,31 +28,44 @@ from clussvc.resources.types.catalogue import TypeCatalogue, package_declaration
 from clussvc.resources.types.config_check import ConfigCheck, has_checker, run_check
 from clussvc.service.priority import reset_priority
 
+T = TypeVar("T")
+
 BACKGROUND_NICE: Final = 5
 """Nice value of a background inspector, which gives it a third of a normal CPU share. With less, a busy machine replies
 too late, and a late reply means "not ready".
 """
 
 
+def _from_json(cls: type[T], value: object) -> T:
+    """Do what ``codec.from_plain`` does. Importing the codec loads all updates, which would double the start-up
+    time.
+    """
+    return msgspec.convert(value, cls, strict=True, str_keys=True)
+
+
+def _to_json(value: object) -> Any:
+    return msgspec.to_builtins(value, str_keys=True, enc_hook=dict)
+
+
 def answer(question: dict[str, Any]) -> dict[str, Any]:
     """Answer one request from the service."""
     if question["ask"] == "declarations":
         declared, problems = package_declarations()
-        return {"declared": [codec.to_plain(each) for each in declared], "troubles": dict(problems)}
+        return {"declared": [_to_json(each) for each in declared], "troubles": dict(problems)}
     if question["ask"] == "ready":
         return {"problems": _unready(question["resources"], question["limit_s"])}
     if question["ask"] == "probe":
-        found_active = run_probes(codec.from_plain(list[ResourceProbe], question["probes"]), question["node"])
-        return {"active": codec.to_plain(found_active)}
+        found_active = run_probes(_from_json(list[ResourceProbe], question["probes"]), question["node"])
+        return {"active": _to_json(found_active)}
     if question["ask"] == "drill":
         return {"found": [_validate(*each) for each in question["resources"]]}
-    values: Mapping[str, PropertyValue] = codec.from_plain(dict[str, PropertyValue], question["values"])
+    values: Mapping[str, PropertyValue] = _from_json(dict[str, PropertyValue], question["values"])
     try:
         found = TypeCatalogue().find(question["type"])
         if question["ask"] == "has checker":
             return {"has": has_checker(found, values)}
         if question["ask"] == "check config":
-            return {"problems": run_check(found, codec.from_plain(ConfigCheck, question["check"]))}
+            return {"problems": run_check(found, _from_json(ConfigCheck, question["check"]))}
     except ClusterError as error:
         return {"error": [error.code, error.message]}
     return {"problems": call_check(found, values)}
@@ -65,7 +79,7 @@ def _unready(resources: list[tuple[str, Any]], limit_s: float) -> list[tuple[str
     for name, plain in resources:
         if name not in slow:
             began_s = time.monotonic()
-            result = _ready(catalogue, name, codec.from_plain(dict[str, PropertyValue], plain), limit_s)
+            result = _ready(catalogue, name, _from_json(dict[str, PropertyValue], plain), limit_s)
             if time.monotonic() - began_s >= limit_s:
                 slow[name] = result
         found.append(slow.get(name) or result)
@@ -87,7 +101,7 @@ def _validate(name: str, plain: Any, runs: bool) -> tuple[tuple[str, ...], str]:
         of_type = TypeCatalogue().find(name)
     except ClusterError as error:
         return (error.message,), ""
-    values = complete_private(of_type.info, codec.from_plain(dict[str, PropertyValue], plain))
+    values = complete_private(of_type.info, _from_json(dict[str, PropertyValue], plain))
     if wrong := () if runs else missing_values(of_type.info, values) or call_check(of_type, values):
         return wrong, ""
     result = call_ready(of_type, values)

@@ -232,7 +232,7 @@ def _listed(file: NodeConfig, config: Config, names: tuple[str, ...]) -> tuple[N
         raise ClusterError(
             "force-refused",
             f"{file.node} is not on the list, so it must stay stopped until one of {', '.join(names)} is up again"
-            " without the switch",
+            " without /forcequorum",
         )
     return listed
 
@@ -394,7 +394,7 @@ class ForceQuorumNegotiation:
         server_tls, client_tls = member_contexts(keys)
 
         async def nobody_joins(request: bytes) -> bytes:
-            return b'{"error": "this node waits for a forced start", "code": "no-quorum"}'
+            return b'{"error": "this node is waiting to force quorum", "code": "no-quorum"}'
 
         return StreamTransport(
             node_id=file.node_id,

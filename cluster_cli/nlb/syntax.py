@@ -454,7 +454,7 @@ def split_colon(token: str) -> tuple[str, str]:
 
 def usage() -> str:
     """Return the help text."""
-    lines = ["The syntax of this command is:", "", "NLB COMMAND [words] [/option[:argument] ...]", "", "Commands:"]
+    lines = ["The syntax of this command is:", "", "NLB COMMAND [arguments] [/option[:argument] ...]", "", "Commands:"]
     for spec in _COMMANDS:
         also = f" ({', '.join(spec.aliases)})" if spec.aliases else ""
         lines.append(f"  {f'{spec.name}{also} {spec.args_usage}'.rstrip()}")

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
@@ -54,11 +54,48 @@ def three_nodes(directory: Path) -> Iterator[Cluster]:
         yield cluster
 
 
-@pytest.fixture(scope="package")
-def formed() -> Iterator[Cluster]:
-    """The shared cluster."""
-    with short_directory() as name, three_nodes(Path(name)) as made:
-        yield made
+class SharedCluster:
+    """A cluster that is formed on first use and kept for the consecutive test files of one xdist group."""
+
+    def __init__(self) -> None:
+        self._stack = ExitStack()
+        self._cluster: Cluster | None = None
+
+    def get(self) -> Cluster:
+        if self._cluster is None:
+            directory = Path(self._stack.enter_context(short_directory()))
+            self._cluster = self._stack.enter_context(three_nodes(directory))
+        return self._cluster
+
+    def close(self) -> None:
+        self._cluster = None
+        self._stack.close()
+
+
+_SHARED = SharedCluster()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> Iterator[None]:
+    """Remove the shared cluster after the last test of its group, because even an idle one takes processor time."""
+    try:
+        return (yield)
+    finally:
+        if nextitem is None or nextitem.get_closest_marker("xdist_group") != item.get_closest_marker("xdist_group"):
+            _SHARED.close()
+
+
+@pytest.fixture(scope="session")
+def shared_cluster() -> Iterator[SharedCluster]:
+    """The holder of the shared cluster. ``tests/parallel.py`` groups the files that use this fixture."""
+    yield _SHARED
+    _SHARED.close()
+
+
+@pytest.fixture(scope="module")
+def formed(shared_cluster: SharedCluster) -> Cluster:
+    """The shared cluster. A module that needs its own overrides this fixture."""
+    return shared_cluster.get()
 
 
 @pytest.fixture

@@ -137,7 +137,7 @@ class Run:
         for number in range(1, self._plan.clients + 2):
             common: dict[str, Any] = {
                 "sockets": self._sockets,
-                "chance": random.Random(self._rng.random()),
+                "rng": random.Random(self._rng.random()),
                 "numbers": numbers,
                 "stop": self._stop,
                 "run": run,

@@ -105,7 +105,7 @@ class UpkeepHandler(ConsoleAccess):
 
     @query(Role.ADMINISTRATOR)
     def rotate_keys(self, dry: bool = False, why: str = "") -> Plain:
-        """Rotate the keys on all ``nodes``, or complete an ``unfinished`` rotation. The ``valid_names`` certificates
+        """Rotate the keys on all ``nodes``, or complete an ``unfinished`` rotation. The ``kept`` certificates
         stay valid.
         """
         self.reason = self.checked_reason(why)

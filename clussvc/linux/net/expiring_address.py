@@ -104,7 +104,7 @@ def find_interface(address: IPv4Address | IPv6Address, interface: str, typed: in
             "no-interface",
             f"no network interface of this node has an address in the subnet of {address}:"
             " give the node an address there, or run the group on nodes that have one. Name the interface in the"
-            " property Network only if that subnet is on its segment and no node lives in it",
+            " property Network only if that subnet is on its segment and no node has an address in it",
         )
     if choice is None:
         choice = InterfaceChoice(link=named[0], prefix=typed, in_subnet=False)
@@ -135,5 +135,5 @@ def check_peers_stay_reachable(
                 "prefix-covers-node",
                 f"{address}/{choice.prefix} on {choice.link.name} would cut this node off from {name} ({peer}), because"
                 f" this node is not in the subnet {subnet}. Run the group on nodes in that subnet, or choose an address"
-                " in a subnet that no node lives in",
+                " in a subnet in which no node has an address",
             )

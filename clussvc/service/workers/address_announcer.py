@@ -131,7 +131,7 @@ def handle_announcement(
     """Validate a peer's announcement and pass it to the core. Returns the reason for a refusal, or nothing."""
     member = config.nodes.get(node) if config is not None else None
     if config is None or member is None:
-        return b"the node that was told has not read the log yet"
+        return b"the receiving node does not know this node yet"
     try:
         question = json.loads(message)
         addresses = tuple(str(ipaddress.ip_address(each)) for each in question["addresses"])

@@ -27,7 +27,7 @@ ADMIN_CERTIFICATE = ObjectSpec(
             name="folder",
             argument=Argument.REQUIRED,
             modifier=True,
-            argument_help=":FOLDER",
+            argument_help=":DIRECTORY",
             help="The output directory; ~/.config/clussvc/CLUSTER by default, - for standard output.",
         ).of("create", harmless=True),
         HELP,

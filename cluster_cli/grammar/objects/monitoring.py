@@ -23,7 +23,7 @@ LOG = ObjectSpec(
             help="Write a support bundle with logs, events, configuration and findings, without secrets.",
             read_only=True,
         ),
-        modifier("copy", "[:FOLDER]", "With /gen: the output directory; the current one by default.").of(
+        modifier("copy", "[:DIRECTORY]", "With /gen: the output directory; the current one by default.").of(
             "generate", harmless=True
         ),
         modifier("span", ":MINUTES", "Only this many minutes back.").of("list", "generate", "support", harmless=True),

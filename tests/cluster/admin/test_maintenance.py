@@ -89,7 +89,7 @@ def test_key_rotation_disturbs_no_node_or_resource(cluster):
     assert "node.down" not in second.log.read_text()[known:]
 
     first.kill_service()
-    eventually(lambda: "service of NODE1 ended" in second.log.read_text()[known:], "the last will is accepted")
+    eventually(lambda: "service on NODE1 exited" in second.log.read_text()[known:], "the last will is accepted")
     refused = run_cli(second.socket, ["/rotatekeys", "/whatif"])
     assert "5037" in refused.stderr and "NODE1: it " in refused.stderr
 

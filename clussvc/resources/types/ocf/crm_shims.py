@@ -22,7 +22,7 @@ command=${0##*/} folder=${0%/*} asked="${0##*/} $*"
 node=$OCF_RESKEY_CRM_meta_on_node
 unanswered() {
     printf '%s\n' "$asked" >"$folder/unanswered"
-    echo "$command: nobody can answer here: $asked" >&2
+    echo "$command: this query needs Pacemaker: $asked" >&2
     exit 1
 }
 lower() { printf '%s' "$1" | tr '[:upper:]' '[:lower:]'; }

@@ -145,7 +145,7 @@ class Publisher:
     def _send(self, zones: Zones, update: UpdateMessage) -> Rcode:
         """Send an update if this node is still the owner. Its prerequisites were then all read during its ownership."""
         if not self._is_owner():
-            raise ClusterError(NOT_OWNER, f"this node no longer has {self._wanted.full_name}")
+            raise ClusterError(NOT_OWNER, f"this node no longer owns {self._wanted.full_name}")
         return zones.send(update)
 
     def _withdraw(self, zones: Zones) -> tuple[str, ...]:

@@ -73,7 +73,7 @@ def settings_problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
     for each in listed(values.get("Settings")):
         name, sign, _ = each.partition("=")
         if not (sign and re.fullmatch(r"[\w.]+", name.strip()) and each.isprintable()):
-            yield f"Settings has {each!r}; each is NAME=VALUE, in quotes if it has a comma"
+            yield f"Settings has {each!r}; write each entry as NAME=VALUE, in quotes if it contains a comma"
         elif name.strip().lower() in RESERVED:
             yield f"Settings has {name.strip()}, which the cluster sets itself"
 

@@ -213,7 +213,7 @@ def test_a_late_update_of_a_former_owner_is_refused(
     if late == "withdrawal":
         former.withdraw()
     else:
-        with pytest.raises(ClusterError, match="no longer has"):
+        with pytest.raises(ClusterError, match="no longer owns"):
             former.publish()
     assert ["10.77.0.10"] == server.query("fs1.corp.test")
 
