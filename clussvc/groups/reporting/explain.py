@@ -36,7 +36,8 @@ class Candidate:
     node: str
     able: bool
     """Whether the node owns the group or could take it now."""
-    text: str
+    words: str
+    """The assessment as a sentence. The field name is a public JSON key."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -99,22 +100,22 @@ def _candidates(config: Config, group: Group, resources: list[Resource], hosting
         preference = _preference(group, node)
         if node == group.owned:
             lost = f"; {avoided[node]}" if node in avoided else ""
-            yield Candidate(node=name, able=True, text=f"{name} owns it{preference}{lost}")
+            yield Candidate(node=name, able=True, words=f"{name} owns it{preference}{lost}")
             continue
         reason = obstacle(config, group, node, resources=resources, hosting=hosting)
         if reason is not None:
-            yield Candidate(node=name, able=False, text=f"{reason}{preference}")
+            yield Candidate(node=name, able=False, words=f"{reason}{preference}")
             continue
         other = hosting.anti_affinity_conflict(group, node)
         if node in avoided:
             yield Candidate(
-                node=name, able=True, text=f"{name} can take it as a last resort: {avoided[node]}{preference}"
+                node=name, able=True, words=f"{name} can take it as a last resort: {avoided[node]}{preference}"
             )
         elif other is not None:
             apart = f"{name} can take it, but hosts {config.groups[other].name} (anti-affinity)"
-            yield Candidate(node=name, able=True, text=f"{apart}{preference}")
+            yield Candidate(node=name, able=True, words=f"{apart}{preference}")
         else:
-            yield Candidate(node=name, able=True, text=f"{name} can take it{preference}")
+            yield Candidate(node=name, able=True, words=f"{name} can take it{preference}")
 
 
 def _preference(group: Group, node: NodeId) -> str:
@@ -256,13 +257,13 @@ def _explain_parallel(
         reason = rejection(config, resources, node)
         if node in instance_by_node:
             candidates.append(
-                Candidate(node=name, able=True, text=f"{name} has {instance_by_node[node].name}{preference}")
+                Candidate(node=name, able=True, words=f"{name} has {instance_by_node[node].name}{preference}")
             )
         elif reason is not None:
-            candidates.append(Candidate(node=name, able=False, text=f"{reason}{preference}"))
+            candidates.append(Candidate(node=name, able=False, words=f"{reason}{preference}"))
         else:
             spare.append(name)
-            candidates.append(Candidate(node=name, able=True, text=f"{name} can take an instance{preference}"))
+            candidates.append(Candidate(node=name, able=True, words=f"{name} can take an instance{preference}"))
     return Explanation(
         group=group.name,
         owner=_instances(config, group, instances),

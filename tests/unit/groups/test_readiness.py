@@ -30,7 +30,7 @@ def test_unready_node_is_the_last_choice():
     owners, answer = owner_after(doubting(HEALTHY, N2, N3), N1)
     assert owners == {"SQL": "NODE3"}, "a group that may not start is better off than one that nobody has"
     assert answer.doubts == ("SQL: NODE3 is not ready for APP: there is no program sqld.",)
-    result = [each.text for each in explain_group(doubting(HEALTHY, N3), SQL, now_ms=NOW_MS).candidates]
+    result = [each.words for each in explain_group(doubting(HEALTHY, N3), SQL, now_ms=NOW_MS).candidates]
     assert any("NODE3 can take it as a last resort: NODE3 is not ready for APP" in words for words in result), result
 
 

@@ -36,7 +36,7 @@ def test_owned_group_shows_owner_candidates_next_owner_and_policies() -> None:
 
     assert answer.owner == "NODE3 owns SQL."
     assert answer.because == "It was put there."
-    assert [(each.node, each.able, each.text) for each in answer.candidates] == [
+    assert [(each.node, each.able, each.words) for each in answer.candidates] == [
         ("NODE3", True, "NODE3 owns it (preferred owner 1 of 2)"),
         ("NODE4", False, "NODE4 is paused (preferred owner 2 of 2)"),
         ("NODE1", True, "NODE1 can take it, but hosts ERP (anti-affinity)"),
@@ -194,7 +194,7 @@ def test_parallel_group_shows_instances_spare_nodes_and_failover_counts() -> Non
 
     assert answer.owner == "WEB runs in 2 instances: WEB#1 on NODE1, WEB#2 on NODE3."
     assert answer.because == "One instance per node: 4 possible owners, at most 2 (MaxInstances)."
-    assert [(each.able, each.text) for each in answer.candidates] == [
+    assert [(each.able, each.words) for each in answer.candidates] == [
         (True, "NODE1 has WEB#1"),
         (True, "NODE2 can take an instance"),
         (True, "NODE3 has WEB#2"),
@@ -213,7 +213,7 @@ def test_instance_is_explained_like_a_group() -> None:
     config = parallel(1, 3, anti_affinity=("web",))
     answer = explain_group(config, config.instances_of(WEB)[0].id, now_ms=NOW_MS)
 
-    assert (False, "NODE3 already has WEB#2") in [(each.able, each.text) for each in answer.candidates]
+    assert (False, "NODE3 already has WEB#2") in [(each.able, each.words) for each in answer.candidates]
     assert answer.next == (
         "If a resource exhausts its restarts, the group fails over to NODE2: NODE2 is the only other node that "
         "can take it; NODE3 already has WEB#2; NODE4 is paused."
