@@ -1,1 +1,1 @@
-"""Benchmarks. They measure and report, and have no pass or fail thresholds."""
+"""Measurements; nothing here is asserted."""

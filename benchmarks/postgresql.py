@@ -1,14 +1,15 @@
-"""PostgreSQL failover on a shared disk. Run ``python -m benchmarks.postgresql [--rounds 20]``.
+"""PostgreSQL on a shared disk loses its machine again and again: ``python -m benchmarks.postgresql [--rounds 20]``.
 
-Each contender gets three lab machines and the same address, disk (ext4 on a loop device) and database, which is passed
-from one contender to the next. ``pgbench`` loads it with four clients. Another client commits a hundred numbers a
-second and records which were acknowledged. The owner is unplugged and all its processes are killed, at a random phase
-of all timers. The outage is the longest gap between two acknowledgements. Afterwards the database must contain every
-acknowledged number and at least as many transactions as pgbench counted.
+Each contender has the same three machines made of namespaces, the same disk (an ext4 file system on a loop device), the
+same address, and on the disk the same database, which goes from one contender to the next. ``pgbench`` keeps it busy
+with four clients, and one more client commits a number a hundred times a second and notes which were acknowledged. The
+owner's cable is pulled and everything on it killed, at a random phase of all timers; the outage is the longest time
+between two acknowledged numbers. Then every number that was acknowledged, and as many transactions as pgbench counted,
+must be in the database.
 
-Pacemaker uses its stock resource agents (Filesystem, IPaddr2, pgsql), without fencing because the machines have no
-fence device. Needs root and the Debian packages postgresql, pacemaker, corosync, resource-agents, kmod and
-pacemaker-cli-utils. Contenders that are not installed are skipped.
+Pacemaker runs the resource agents that come with it (Filesystem, IPaddr2, pgsql), without fencing, as these machines
+have no devices. Needs root, and the Debian packages postgresql, pacemaker, corosync, resource-agents, kmod and
+pacemaker-cli-utils; who is not installed is skipped.
 """
 
 from __future__ import annotations
@@ -31,24 +32,24 @@ from typing import Any, Final
 from benchmarks.machine import machine
 from benchmarks.peers.contender import NETMASK_BITS
 from benchmarks.peers.pacemaker import Pacemaker
-from cluster_cli.lab.cluster import Cluster
-from cluster_cli.lab.lab import VIP, Lab, Node, eventually
-from tests.lab.commit_client import PROGRAMS, CommitClient, PgbenchLoad, allow_client, run_query
+from laboratory.commits import PROGRAMS, Commits, Load, ask, let_in
+from laboratory.formation import Cluster
+from laboratory.lab import VIP, Lab, Node, eventually
 
 RESULTS: Final = Path(__file__).with_name("results")
 MOUNT: Final = "/run/SQL"
 DATA: Final = f"{MOUNT}/data"
 DISK_BYTES: Final = 2 << 30
 SCALE: Final = 10
-"""pgbench scale factor: a million accounts, 150 MB."""
-SETTLE_TIMEOUT_S: Final = 180.0
+"""A million accounts, 150 MB."""
+SETTLE_LIMIT_S: Final = 180.0
 PHASE_S: Final = 2.0
 NUMBERS_PER_ROUND: Final = 1_000_000
 AS_POSTGRES: Final = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--init-groups", "--")
 
 
 class OurService:
-    """clussvc with the group from the postgresql template."""
+    """The group that the template makes."""
 
     def __init__(self, lab: Lab, profile: str, disk: str) -> None:
         self.name = f"clussvc {profile}"
@@ -63,16 +64,13 @@ class OurService:
         self._cluster.command("group", "SQL", "/online:NODE1", "/wait:60")
 
     def ready(self) -> bool:
-        """Return whether every node reports that it is an active member, and the group is online."""
-        return (
-            all(node.up and self._cluster.is_active_member(node) for node in self._lab.nodes)
-            and self.active() is not None
-        )
+        """Every node up, by the word of each."""
+        return all(node.up and self._cluster.takes_part(node) for node in self._lab.nodes) and self.active() is not None
 
     def active(self) -> Node | None:
-        """Return the owner of the group if it is online."""
+        """The owner of the group, if it is online."""
         for node in self._lab.nodes:
-            if node.up and self._cluster.is_active_member(node):
+            if node.up and self._cluster.takes_part(node):
                 group = self._cluster.group("SQL", on=node)
                 return self._lab.named(group.node) if group is not None and group.state == "Online" else None
         return None
@@ -82,18 +80,18 @@ class OurService:
         node.start_service()
 
     def after(self, node: Node) -> None:
-        """Clear the failure counts."""
+        """As if it had never failed."""
         self._cluster.command("group", "SQL", "/clearfailures", on=node)
 
     def end(self) -> None:
-        """Stop the group, to release the disk."""
+        """Let go of the disk."""
         owner = self.active()
         if owner is not None:
             self._cluster.command("group", "SQL", "/offline", "/wait:60", on=owner)
 
 
 class WithPacemaker(Pacemaker):
-    """Pacemaker with a group of Filesystem, IPaddr2 and pgsql."""
+    """A group of Filesystem, IPaddr2 and pgsql."""
 
     served = "sql"
 
@@ -128,12 +126,12 @@ class WithPacemaker(Pacemaker):
         )
 
     def restart(self, node: Node) -> None:
-        """Create the mount point, and start the daemons."""
+        """The mount point as well."""
         node.run("mkdir", "-p", MOUNT)
         super().restart(node)
 
     def end(self) -> None:
-        """Stop the group, to release the disk."""
+        """Let go of the disk."""
         node = self._lab[1]
         node.run("crm_resource", "--meta", "-r", "g", "-p", "target-role", "-v", "Stopped")
         eventually(
@@ -153,16 +151,16 @@ CONTENDERS: Final[dict[str, Callable[[Lab, str], Any]]] = {
 
 
 @contextlib.contextmanager
-def shared_disk(directory: Path) -> Iterator[str]:
-    """Yield a loop device that contains a new database."""
-    image = directory / "disk.img"
+def shared_disk(folder: Path) -> Iterator[str]:
+    """The device with a new database on it."""
+    image = folder / "disk.img"
     with image.open("wb") as file:
         file.truncate(DISK_BYTES)
     subprocess.run(["mkfs.ext4", "-q", "-F", image], check=True)
-    args = ["losetup", "--find", "--show", "--direct-io=on", str(image)]
-    device = subprocess.run(args, check=True, capture_output=True, text=True).stdout.strip()
+    words = ["losetup", "--find", "--show", "--direct-io=on", str(image)]
+    device = subprocess.run(words, check=True, capture_output=True, text=True).stdout.strip()
     try:
-        with Lab(directory=directory / "making", nodes=1) as lab:
+        with Lab(folder=folder / "making", nodes=1) as lab:
             make_database(lab[1], device)
         yield device
     finally:
@@ -170,11 +168,11 @@ def shared_disk(directory: Path) -> Iterator[str]:
 
 
 def make_database(node: Node, device: str) -> None:
-    """Create a database that has the pgbench tables and accepts the client."""
+    """With the tables of pgbench, and open to the client."""
 
-    def must(*args: str) -> None:
-        completed = node.run(*args, timeout_s=240)
-        assert not completed.returncode, f"{' '.join(args)}: {completed.stdout}{completed.stderr}"
+    def must(*words: str) -> None:
+        done = node.run(*words, timeout_s=240)
+        assert not done.returncode, f"{' '.join(words)}: {done.stdout}{done.stderr}"
 
     must("mkdir", "-p", MOUNT)
     must("mount", device, MOUNT)
@@ -182,38 +180,38 @@ def make_database(node: Node, device: str) -> None:
     must(*AS_POSTGRES, f"{PROGRAMS}/initdb", "--locale=C.UTF-8", "--auth=trust", "-D", DATA)
     control = (*AS_POSTGRES, f"{PROGRAMS}/pg_ctl", "-w", "-D", DATA)
     must(*control, "-o", f"-k {DATA} -h ''", "-l", f"{DATA}/first.log", "start")
-    allow_client(node, DATA)
+    let_in(node, DATA)
     must(*AS_POSTGRES, f"{PROGRAMS}/pgbench", "-q", "-i", "-s", str(SCALE), "-h", DATA)
     must(*control, "stop")
     must("umount", MOUNT)
 
 
 def one_round(lab: Lab, contender: Any, first: int, chance: random.Random) -> dict[str, Any]:
-    """Crash the owner once, bring it back, and return the results."""
-    eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_TIMEOUT_S)
+    """Kill the owner once, and bring it back; the figures."""
+    eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_LIMIT_S)
     owner = contender.active()
-    client = CommitClient(lab, VIP, first=first)
+    client = Commits(lab, VIP, first=first)
     try:
-        client.wait_for(100, since_s=time.monotonic(), timeout_s=SETTLE_TIMEOUT_S)
+        client.wait_for(100, since_s=time.monotonic(), timeout_s=SETTLE_LIMIT_S)
         time.sleep(chance.uniform(0, PHASE_S))
         load, fault_s = os.getloadavg()[0], time.monotonic()
         owner.crash()
-        client.wait_for(100, since_s=fault_s + 0.1, timeout_s=SETTLE_TIMEOUT_S)
+        client.wait_for(100, since_s=fault_s + 0.1, timeout_s=SETTLE_LIMIT_S)
         outage_s = client.outage_s(since_s=fault_s)
     finally:
-        client.stop()
-    eventually(lambda: contender.active() is not None, "the database has an owner", timeout_s=SETTLE_TIMEOUT_S)
-    successor = contender.active()
-    lost = client.lost(successor, DATA)
+        client.end()
+    eventually(lambda: contender.active() is not None, "the database has an owner", timeout_s=SETTLE_LIMIT_S)
+    heir = contender.active()
+    lost = client.lost(heir, DATA)
     owner.boot()
     contender.restart(owner)
-    eventually(contender.ready, f"{contender.name} has recovered", timeout_s=SETTLE_TIMEOUT_S)
-    contender.after(successor)
+    eventually(contender.ready, f"{contender.name} is whole again", timeout_s=SETTLE_LIMIT_S)
+    contender.after(heir)
     return {
         "contender": contender.name,
         "outage_s": round(outage_s, 3),
         "from": owner.name,
-        "to": successor.name,
+        "to": heir.name,
         "acknowledged": len(client.acknowledged()),
         "lost": len(lost),
         "load": round(load, 1),
@@ -221,28 +219,30 @@ def one_round(lab: Lab, contender: Any, first: int, chance: random.Random) -> di
 
 
 def measure(
-    tag: str, disk: str, directory: Path, rounds: int, start: int, chance: random.Random
+    tag: str, disk: str, folder: Path, rounds: int, start: int, chance: random.Random
 ) -> Iterator[dict[str, Any]]:
-    """Run all rounds of one contender."""
-    with Lab(directory=directory) as lab:
+    """All rounds of one contender."""
+    with Lab(folder=folder) as lab:
         contender = CONTENDERS[tag](lab, disk)
         contender.begin()
-        eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_TIMEOUT_S)
-        before = int(run_query(contender.active(), DATA, "select count(*) from pgbench_history"))
-        busy = PgbenchLoad(lab, VIP)
+        eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_LIMIT_S)
+        before = int(ask(contender.active(), DATA, "select count(*) from pgbench_history"))
+        busy = Load(lab, VIP)
         try:
             for number in range(rounds):
                 yield {"tag": tag, **one_round(lab, contender, (start + number) * NUMBERS_PER_ROUND, chance)}
         finally:
-            busy.stop()
-        stored = int(run_query(contender.active(), DATA, "select count(*) from pgbench_history")) - before
-        assert busy.counted() <= stored, f"pgbench counted {busy.counted()} transactions, but only {stored} are stored"
-        print(f"{contender.name}: pgbench counted {busy.counted()} transactions, and {stored} are stored", flush=True)
+            busy.end()
+        stored = int(ask(contender.active(), DATA, "select count(*) from pgbench_history")) - before
+        assert busy.counted() <= stored, f"pgbench has counted {busy.counted()} transactions, and {stored} are there"
+        print(
+            f"{contender.name}: pgbench has counted {busy.counted()} transactions, and {stored} are there", flush=True
+        )
         contender.end()
 
 
 def table(found: list[dict[str, Any]]) -> str:
-    """Return a Markdown table with one row per contender."""
+    """A line for each contender."""
     lines = [
         "| contender | n | min s | median s | max s | commits acknowledged | lost |",
         "|---|---|---|---|---|---|---|",
@@ -257,31 +257,29 @@ def table(found: list[dict[str, Any]]) -> str:
 
 
 def main() -> int:
-    """Run the benchmark, print the results and save them."""
-    parser = argparse.ArgumentParser(
-        prog="postgresql", description="Measure the outage and the lost commits of a PostgreSQL failover."
-    )
+    """Measure, print, write."""
+    parser = argparse.ArgumentParser(prog="postgresql", description="How long a database is away, and what it loses.")
     parser.add_argument("--rounds", type=int, default=20)
     parser.add_argument("--contenders", type=lambda text: text.split(","), default=["clussvc-lan", "pacemaker-default"])
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--add", type=Path, help="append to this file of earlier results")
+    parser.add_argument("--add", type=Path, help="a file of earlier results, to which these are added")
     arguments = parser.parse_args()
     if unknown := [tag for tag in arguments.contenders if tag not in CONTENDERS]:
         parser.error(f"unknown contender {', '.join(unknown)}; there are {', '.join(CONTENDERS)}")
-    rng, found = random.Random(arguments.seed), []
+    chance, found = random.Random(arguments.seed), []
     with tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name:
-        directory = Path(name)
-        with shared_disk(directory) as disk:
+        folder = Path(name)
+        with shared_disk(folder) as disk:
             for place, tag in enumerate(arguments.contenders):
                 if tag.startswith("pacemaker") and not shutil.which("pacemakerd"):
                     print(f"{tag} is skipped: install pacemaker corosync resource-agents pacemaker-cli-utils kmod")
                     continue
                 start = 1 + place * arguments.rounds
-                for row in measure(tag, disk, directory / tag, arguments.rounds, start, rng):
-                    found.append(row)
+                for done in measure(tag, disk, folder / tag, arguments.rounds, start, chance):
+                    found.append(done)
                     print(
-                        f"{row['contender']:<40} {row['outage_s']:7.3f} s  {row['from']} -> {row['to']}"
-                        f"  {row['lost']} of {row['acknowledged']} lost, load {row['load']}",
+                        f"{done['contender']:<40} {done['outage_s']:7.3f} s  {done['from']} -> {done['to']}"
+                        f"  {done['lost']} of {done['acknowledged']} lost, load {done['load']}",
                         flush=True,
                     )
     path = arguments.add or RESULTS / f"postgresql-{time.strftime('%Y%m%dT%H%M%S')}.json"
@@ -290,7 +288,7 @@ def main() -> int:
     print(f"\n{table(found)}")
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps({"machine": machine(), "rounds": found}, indent=2) + "\n")
-    print(f"\nResults saved to {path}")
+    print(f"\nEvery round: {path}")
     return 1 if any(one["lost"] for one in found) else 0
 
 

@@ -1,1 +1,0 @@
-"""The user interfaces: the commands ``cluster`` and ``nlb``, and the web console."""

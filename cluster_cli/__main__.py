@@ -1,18 +1,18 @@
-"""Entry point of the ``cluster`` command. Imports take most of a command's run time, so it imports little."""
+"""The start of the program ``cluster``. Loading is nearly all the time of a command, so it loads little."""
 
 import gc
 import sys
 
 LOADING_OBJECTS = 50_000
-"""Garbage collection threshold. It exceeds the number of objects that the imports create, none of which is garbage."""
+"""More than loading makes, of which nothing is garbage."""
 
 
 def start() -> None:
-    """Run the command line. click is loaded only if an argument starts with a dash."""
+    """Run the command line. click has nothing to do with one in which no word begins with a dash."""
     gc.set_threshold(LOADING_OBJECTS)
-    args = tuple(sys.argv[1:])
+    words = tuple(sys.argv[1:])
     try:
-        if any(arg.startswith("-") for arg in args):
+        if any(word.startswith("-") for word in words):
             from cluster_cli.main import main
 
             main()
@@ -20,9 +20,9 @@ def start() -> None:
             from cluster_cli import execution, streams
 
             streams.prepare()
-            sys.exit(execution.execute(args, json=False))
+            sys.exit(execution.execute(words, json=False))
     finally:
-        gc.freeze()  # The final garbage collection would take a tenth of a short command's run time.
+        gc.freeze()  # Searching everything for garbage at the end takes a tenth of a short command.
 
 
 if __name__ == "__main__":

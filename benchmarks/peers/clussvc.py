@@ -1,24 +1,26 @@
-"""clussvc as a contender, managing either an address and a web server or only the address."""
+"""This cluster service as a contender, with a web server that it starts, or with the address alone."""
 
 from __future__ import annotations
 
 import subprocess
 
-from benchmarks.peers.contender import NETMASK_BITS, WEB_SERVER, server_command, server_of
+from benchmarks.peers.contender import NETMASK_BITS, WEB_SERVER, server_of, server_words
 from clussvc import __version__
-from clussvc.quorum.disk.layout import DISK_BYTES_MIN
-from cluster_cli.lab.cluster import Cluster
-from cluster_cli.lab.lab import VIP, Lab, Node, environment
-from tests.lab.iscsi_target import IscsiTarget
+from clussvc.quorum_disk.layout import DISK_BYTES_MIN
+from laboratory.formation import Cluster
+from laboratory.lab import VIP, Lab, Node, environment
+from laboratory.storage import Storage
 
 GROUP = "WEB"
 
 
 class Clussvc:
-    """One group with an IP Address and a Generic Script, under a timing profile.
+    """An IP Address and a Generic Script in one group, with a timing profile.
 
-    With ``disk``, the quorum is an iSCSI disk with reservations on an additional machine. With ``alone``, the group
-    contains only the address, and the server always runs on every machine, as it does with keepalived.
+    With ``disk`` the quorum is an iSCSI disk with reservations, on a machine beside the others.
+
+    With the address ``alone`` the group is just that, and the server runs on every machine all the time, as it does
+    beside keepalived.
     """
 
     phase_s = 1.0
@@ -28,7 +30,7 @@ class Clussvc:
         self.name = f"clussvc {profile}{', address alone' if alone else ''}"
         self.name += f", {len(lab.nodes)} nodes with a quorum disk" if disk else ""
         self._disk = disk
-        self._storage: IscsiTarget | None = None
+        self._storage: Storage | None = None
         faults = {"crash", "cut", "mute", "daemon", "move", "leader"}
         self.faults = frozenset(faults if alone else faults | {"server"})
         self._lab = lab
@@ -41,8 +43,8 @@ class Clussvc:
         """Form the cluster and bring the group online."""
         cluster = self._cluster
         if self._disk:
-            self._storage = IscsiTarget(self._lab, size_bytes=2 * DISK_BYTES_MIN)
-        cluster.form(self._profile, quorum=self._storage.url if self._storage else "majority")
+            self._storage = Storage(self._lab, size_bytes=2 * DISK_BYTES_MIN)
+        cluster.form(self._profile, quorum=self._storage.place if self._storage else "majority")
         cluster.command("group", GROUP, "/create")
         private = (f"Address={VIP}", f"SubnetMask={NETMASK_BITS}")
         cluster.command("res", "IP", "/create", f"/group:{GROUP}", "/type:IP Address", "/priv", *private)
@@ -58,7 +60,7 @@ class Clussvc:
     def _serve(self, node: Node) -> None:
         self._servers.append(
             subprocess.Popen(
-                node.enter(*server_command(GROUP)),
+                node.enter(*server_words(GROUP)),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
@@ -68,24 +70,24 @@ class Clussvc:
         )
 
     def ready(self) -> bool:
-        """Return whether every node reports that it is an active member, and the group is online."""
+        """Every node up, by the word of each."""
         nodes = self._lab.nodes
         if self._alone and not all(node.up and server_of(node) for node in nodes):
             return False
-        if not all(node.up and node.service() is not None and self._cluster.is_active_member(node) for node in nodes):
+        if not all(node.up and node.service() is not None and self._cluster.takes_part(node) for node in nodes):
             return False
         return set(self._cluster.node_states(nodes[0]).values()) == {"Up"} and self.active() is not None
 
     def active(self) -> Node | None:
-        """Return the owner of the group if it is online."""
+        """The owner of the group, if it is online."""
         for node in self._lab.nodes:
-            if node.up and self._cluster.is_active_member(node):
+            if node.up and self._cluster.takes_part(node):
                 group = self._cluster.group(GROUP, on=node)
                 return self._lab.named(group.node) if group is not None and group.state == "Online" else None
         return None
 
     def leader(self) -> Node | None:
-        """Return the coordinator."""
+        """The node that leads the log."""
         for node in self._lab.nodes:
             if node.up and (name := self._cluster.coordinator(node)):
                 return self._lab.named(name)
@@ -98,23 +100,23 @@ class Clussvc:
         node.start_service()
 
     def kill_daemon(self, node: Node) -> None:
-        """Kill only the service. Its monitors keep running."""
+        """Kill the service; its monitors live."""
         node.kill_service()
 
     def move(self, source: Node, target: Node) -> None:
-        """Move the group with the administrator's command."""
+        """The command of an administrator."""
         self._cluster.command("group", GROUP, f"/moveto:{target.name}", "/wait:60", on=source)
 
     def after(self, node: Node) -> None:
-        """Restart a killed service, as systemd would."""
+        """A service that was killed is started again, as systemd would."""
         if node.up and node.service() is None:
             node.start_service()
 
     def end(self) -> None:
-        """Stop the iSCSI target."""
+        """The machine with the disk ends."""
         if self._storage is not None:
             self._storage.close()
 
     def version(self) -> str:
-        """Return the version that ``cluster /version`` prints."""
+        """As ``cluster /version`` says."""
         return f"clussvc {__version__}"

@@ -1,9 +1,7 @@
-"""Web console sessions and unused sign-in links of one node, and their expiry and revocation.
+"""The console sessions and unused console links of one node, and what ends them.
 
-The console process keeps the browsers' tokens. The service keeps this table and looks the session up for every request,
-so ending a session here takes effect at once.
-
-Session expiry (the session timeout) is therefore decided here.
+The console process keeps the tokens that browsers hold. The service keeps this table, and looks a session up for each
+request, so that ending one here takes effect at once.
 """
 
 from __future__ import annotations
@@ -20,13 +18,12 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.admin.roles import LINK_S, SESSION_S, Caller, caller_by_uid
-from clussvc.global_update.updates import RevokeCertificate
-from clussvc.linux.syscalls import boottime_s
+from clussvc.global_update.update import RevokeCertificate
 from clussvc.model.config import Config
 
 SESSIONS_MAX: Final = 1_000
-PER_USER_MAX: Final = 100
-"""Limit of sessions and links per user. Exceeding it ends that user's oldest one, never another user's."""
+OF_ONE_MAX: Final = 100
+"""Sessions and links of one name; a further one ends the oldest of that name, and nobody else's."""
 SHADOW: Final = Path("/etc/shadow")
 LINK: Final = "unused link"
 
@@ -38,23 +35,23 @@ class ConsoleSession:
     id: str
     caller: Caller
     method: str
-    """How the user signed in: ``link``, ``password`` or ``certificate``. LINK marks a link that is still unused."""
+    """``link``, ``password``, ``certificate``, or LINK."""
     began_ms: int
-    """When it began, by the wall clock. Used only in listings."""
-    expires_s: float
-    """When it expires, in seconds since boot."""
+    """Time of day, for listings."""
+    ends_s: float
+    """Time since boot."""
     account: object
-    """The state of the local account at sign-in; see :func:`account_state`."""
+    """The state of the local account at the beginning; see :func:`account_state`."""
 
-    def as_row(self) -> dict[str, Any]:
-        """Return the session as a row of a listing."""
+    def listed(self) -> dict[str, Any]:
+        """The session as a listing shows it."""
         role = self.caller.role.word if self.caller.role else ""
         shown = {"id": self.id, "who": self.caller.who, "role": role, "address": self.caller.address}
         return {**shown, "method": self.method, "began_ms": self.began_ms}
 
 
 class ConsoleSessions:
-    """The session table. Thread-safe."""
+    """All methods may be called from any thread."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -62,42 +59,40 @@ class ConsoleSessions:
         self._config: Config | None = None
 
     def begin(self, caller: Caller, method: str) -> ConsoleSession:
-        """Add a session, or a link if the method is LINK."""
+        """Add a session, or with the method LINK a link."""
         session = ConsoleSession(
             id=secrets.token_hex(6),
             caller=replace(caller, local=False, certificate=""),
             method=method,
             began_ms=time.time_ns() // 1_000_000,
-            expires_s=boottime_s() + (LINK_S if method == LINK else SESSION_S),
+            ends_s=_now_s() + (LINK_S if method == LINK else SESSION_S),
             account=None if caller.key else account_state(caller.who),
         )
         with self._lock:
-            self._known = {key: each for key, each in self._known.items() if boottime_s() < each.expires_s}
+            self._known = {key: each for key, each in self._known.items() if _now_s() < each.ends_s}
             own = [key for key, each in self._known.items() if each.caller.who == caller.who]
-            if len(own) >= PER_USER_MAX or len(self._known) >= SESSIONS_MAX:
+            if len(own) >= OF_ONE_MAX or len(self._known) >= SESSIONS_MAX:
                 del self._known[next(iter(own or self._known))]
             self._known[session.id] = session
         return session
 
     def find(self, session_id: str) -> ConsoleSession | None:
-        """Return the session or link, unless it has ended or its account has changed since sign-in."""
+        """The session or link, unless it has ended or its account has changed since it began."""
         session = self._known.get(session_id)
         if session is None:
             return None
-        if boottime_s() < session.expires_s and (
-            session.caller.key or account_state(session.caller.who) == session.account
-        ):
+        if _now_s() < session.ends_s and (session.caller.key or account_state(session.caller.who) == session.account):
             return session
         self.end(session_id)
         return None
 
     def caller_of(self, session_id: str) -> Caller | None:
-        """Return the user of a session; None if it has ended or is only a link."""
+        """Whose session it is; None if it has ended, or is only a link."""
         session = self.find(session_id)
         return session.caller if session is not None and session.method != LINK else None
 
     def all(self) -> list[ConsoleSession]:
-        """Return the live sessions and links, oldest first."""
+        """Those that have not ended, oldest first."""
         return [found for key in [*self._known] if (found := self.find(key))]
 
     def end(self, session_id: str) -> ConsoleSession | None:
@@ -110,24 +105,22 @@ class ConsoleSessions:
         with self._lock:
             self._known = {key: each for key, each in self._known.items() if not links and each.method == LINK}
 
-    def answer(self, request: Mapping[str, Any]) -> dict[str, Any]:
-        """Answer another node's query: list all sessions, or end and list those whose id or user is ``end``."""
+    def answer(self, question: Mapping[str, Any]) -> dict[str, Any]:
+        """Answer an inquiry: list all sessions, or end and list those whose id or name is ``end``."""
         found = self.all()
-        if wanted := str(request.get("end", "")).casefold():
+        if wanted := str(question.get("end", "")).casefold():
             found = [each for each in found if wanted in (each.id, each.caller.who.casefold()) and self.end(each.id)]
-        return {"sessions": [each.as_row() for each in found]}
+        return {"sessions": [each.listed() for each in found]}
 
-    def on_config(self, config: Config, update: object = None) -> None:
-        """End the sessions that a key rotation or a revocation invalidates.
+    def follow(self, config: Config, update: object = None) -> None:
+        """End what a key rotation or a revocation ends. ``update`` is the accepted update that led to ``config``.
 
-        ``update`` is the accepted update that led to ``config``. For sessions that were opened with a certificate, the
-        certificate is checked on every request.
+        Sessions that rest on a certificate are judged by that certificate for each request.
         """
         before, self._config = self._config or config, config
         if config.key_exchanges != before.key_exchanges:
             self.end_all()
-        # Check both the update and the configuration: revoking a name a second time leaves the configuration unchanged,
-        # and a configuration that arrives as a snapshot comes without updates.
+        # The second revocation of a name changes no configuration, and a snapshot comes without its updates.
         names = {update.name} if isinstance(update, RevokeCertificate) and not update.key else set()
         if config.certificates is not before.certificates:
             names |= {each.name for each in {*config.certificates} - {*before.certificates} if not each.key}
@@ -138,9 +131,7 @@ class ConsoleSessions:
 
 
 def account_state(name: str) -> object:
-    """Return a value that changes when a local account is removed, locked or expired, or its password or role
-    changes.
-    """
+    """A value that changes when a local account is removed, locked, expired, or gets another password or role."""
     try:
         account = pwd.getpwnam(name)
     except KeyError:
@@ -150,3 +141,7 @@ def account_state(name: str) -> object:
         prefix = f"{name}:".encode(errors="surrogateescape")
         shadow = next((line for line in SHADOW.read_bytes().splitlines() if line.startswith(prefix)), b"")
     return account.pw_uid, caller_by_uid(account.pw_uid, account.pw_gid).role, hashlib.sha256(shadow).digest()
+
+
+def _now_s() -> float:
+    return time.clock_gettime(time.CLOCK_BOOTTIME)

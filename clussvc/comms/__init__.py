@@ -1,1 +1,1 @@
-"""Node-to-node communication: TCP with mutual TLS, authenticated heartbeats, and the certificates and keys for both."""
+"""Communication: streams over mutual TLS, authenticated heartbeats, and the certificates behind both."""

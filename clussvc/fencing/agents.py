@@ -1,18 +1,15 @@
-"""Fence agents (STONITH): programs from the fence-agents collection that power off a machine.
+"""Fence agents: programs that switch a machine off, as the fence-agents collection makes them.
 
-In their interface (ClusterLabs/fence-agents, ``doc/FenceAgentAPI.md``), parameters arrive on standard input as one
-``name=value`` per line. ``on``, ``off``, ``reboot`` and ``monitor`` exit with 0 on success. ``status`` exits with 0 if
-the machine is on and 2 if it is off. ``metadata`` prints XML. ``validate-all`` checks the parameters without contacting
-a device.
+The interface (ClusterLabs/fence-agents, ``doc/FenceAgentAPI.md``): parameters come on the standard input, one
+``name=value`` in a line; the exit status of ``on``, ``off``, ``reboot`` and ``monitor`` is 0 when it was done; that of
+``status`` is 0 for a machine that is on and 2 for one that is off; ``metadata`` prints XML; ``validate-all`` looks at
+the parameters alone and asks no device.
 
-The metadata identifies three special kinds of agent:
+Three kinds of agents differ from the rest, which their metadata tell:
 
-* Some can only reset (``reboot``) and not power off. That also stops all resources.
-* Some have no ``status``, so their result cannot be verified.
-* Some leave the machine running and cut off its disks or network (*fabric fencing*; their ``on`` is automatic).
-
-Power fencing reaches a machine through its BMC (IPMI, Redfish, iLO, iDRAC), a switched PDU or its hypervisor. Each has
-its own fencing agent, such as ``fence_ipmilan``, which can power off or power cycle the machine.
+* some cannot switch off but only reset (``reboot``), which ends what runs as well;
+* some have no ``status``, so their word has to be believed;
+* some leave the machine running and take its disks or its network away (*fabric fencing*: their ``on`` is automatic).
 """
 
 from __future__ import annotations
@@ -32,7 +29,7 @@ __all__ = [
     "OUTPUT_BYTES_MAX",
     "AgentMetadata",
     "AgentRun",
-    "check_device",
+    "ask_monitor",
     "find_agent",
     "is_off",
     "read_metadata",
@@ -43,79 +40,71 @@ __all__ = [
 ]
 
 STATUS_PAUSE_S: Final = 0.2
-"""Pause between two checks of whether the machine is off yet."""
+"""Pause between two questions whether a machine is off yet."""
 OFF: Final = 2
 """The exit status of ``status`` for a machine that is off."""
 _IGNORED: Final = "Ignoring option"
-_INFER_OFF_FROM_SILENCE: Final = ("fence_crosslink", "fence_evacuate")
-"""Agents that infer from silence that a machine is off, which their metadata does not reveal."""
+_SUPPOSING: Final = ("fence_crosslink", "fence_evacuate")
+"""Agents that conclude from silence that a machine is off, which their metadata do not tell."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentMetadata:
-    """The metadata of a fence agent."""
+    """What an agent says of itself."""
 
     description: str
     parameters: frozenset[str]
-    """All accepted parameter names, including deprecated ones."""
+    """Every name that it takes, old ones included."""
     required: frozenset[str]
-    """The required parameters, by their current names."""
+    """By their present names."""
     actions: frozenset[str]
     former: Mapping[str, str] = field(default_factory=dict)
-    """The current name of each deprecated parameter."""
+    """Old names of parameters, each with the present one."""
     leaves_running: bool = False
-    """Whether the agent only isolates the machine, or infers from silence that it is off."""
+    """It does not end the machine, but cuts it off, or concludes from silence that it is off."""
 
     @property
     def machine_parameter(self) -> str:
-        """The parameter that selects the machine on the device, if the agent needs one.
-
-        As in Pacemaker, its value defaults to the node's name.
-        """
+        """The parameter that says which of the machines at the device is meant, if the agent cannot do without; it is
+        the node's name unless something else is given, as with Pacemaker."""
         if "port_as_ip" in self.parameters:
-            # The device controls one machine, and the parameter is an alias for its address.
+            # Its device has one machine; the parameter is another word for the device's address.
             return ""
         if "plug" in self.parameters:
             return "plug"
-        # An optional "port" may be a TCP port instead.
+        # Where it is not required, it may as well be the port of a connection.
         return "port" if "port" in self.required else ""
 
 
 def read_metadata(agent: str, *, timeout_ms: int = 10_000) -> AgentMetadata:
-    """Query an agent for its parameters and actions.
+    """Ask an agent for its parameters and actions.
 
-    Raises ClusterError like :func:`run_agent`, and ``agent-failed`` if the output is not valid metadata.
+    Raises ClusterError as :func:`run_agent`, and ``agent-failed`` when what it prints are no metadata.
     """
     run = run_agent(agent, {"action": "metadata"}, timeout_ms=timeout_ms)
     if run.status != 0:
-        raise ClusterError("agent-failed", f"fence agent {agent} failed to print its metadata ({run.detail})")
-    if run.truncated:
+        raise ClusterError("agent-failed", f"fence agent {agent} does not tell its parameters ({run.detail})")
+    if run.cut:
         raise ClusterError(
-            "agent-failed", f"fence agent {agent} prints more than {OUTPUT_BYTES_MAX // 1024} KiB of metadata"
+            "agent-failed", f"fence agent {agent} prints more than {OUTPUT_BYTES_MAX // 1024} KiB for its metadata"
         )
     if not run.output.strip():
-        raise ClusterError("agent-failed", f"fence agent {agent} prints no metadata")
+        raise ClusterError("agent-failed", f"fence agent {agent} prints nothing for its metadata")
     if "<!ENTITY" in run.output or "<!DOCTYPE" in run.output:
-        # Nested entities could exhaust the memory.
+        # Entities that contain each other could fill the memory.
         raise ClusterError(
-            "agent-failed",
-            f"fence agent {agent} prints metadata with a document type declaration, which is not supported",
+            "agent-failed", f"fence agent {agent} prints metadata with a document type; that is not read"
         )
     try:
         root = ElementTree.fromstring(run.output)  # noqa: S314 -- no document type, bounded, and root's own program
     except ElementTree.ParseError as error:
-        raise ClusterError(
-            "agent-failed", f"fence agent {agent} prints metadata that is not valid XML ({error})"
-        ) from error
-    return _parse_metadata(root, agent)
+        raise ClusterError("agent-failed", f"fence agent {agent} prints no metadata in XML ({error})") from error
+    return _understood(root, agent)
 
 
-def _parse_metadata(root: ElementTree.Element, agent: str) -> AgentMetadata:
-    """Parse an agent's metadata.
-
-    A ``deprecated`` parameter has the same ``required`` flag as the one that ``obsoletes`` it, but the agent needs only
-    one of the two.
-    """
+def _understood(root: ElementTree.Element, agent: str) -> AgentMetadata:
+    """An old name (``deprecated``) has the same ``required`` as the new one, which says what it replaces
+    (``obsoletes``); the agent wants one of the two."""
     parameters = {name: each for each in root.findall("./parameters/parameter") if (name := each.get("name", ""))}
     former = {was: name for name, each in parameters.items() if (was := each.get("obsoletes", "")) in parameters}
     old = {name for name, each in parameters.items() if each.get("deprecated") == "1"}
@@ -129,19 +118,19 @@ def _parse_metadata(root: ElementTree.Element, agent: str) -> AgentMetadata:
         ),
         actions=frozenset(actions),
         former=former,
-        leaves_running=cuts_off or agent.rpartition("/")[2] in _INFER_OFF_FROM_SILENCE,
+        leaves_running=cuts_off or agent.rpartition("/")[2] in _SUPPOSING,
     )
 
 
 def validate(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> str:
-    """Return the agent's objection to these parameters, or an empty string. No device is contacted.
+    """What an agent has against these parameters, by its own words; empty if nothing. No device is asked.
 
-    Raises ClusterError like :func:`run_agent`.
+    Raises ClusterError as :func:`run_agent`.
     """
     run = run_agent(agent, {**parameters, "action": "validate-all"}, timeout_ms=timeout_ms)
     if run.status != 0:
-        return run.error_text or run.detail
-    # The agent skips an unparsable option with only a warning, and would be without it later.
+        return run.complaint or run.detail
+    # What it cannot read it passes over with a warning, and would miss later.
     return next((line[line.index(_IGNORED) :].strip() for line in run.errors.splitlines() if _IGNORED in line), "")
 
 
@@ -153,11 +142,11 @@ def switch_off(
     verify: bool,
     guard: Callable[[], None] = lambda: None,
 ) -> None:
-    """Power off a machine. With ``verify``, wait until the agent's ``status`` confirms it.
+    """Have a machine switched off, and with ``verify`` make sure that the agent's own status says so afterwards.
 
-    ``parameters`` are the device's; the action is added here. ``guard`` is called just before each power action, and
-    can prevent it by raising. Raises ClusterError like :func:`run_agent`, and ``fence-failed`` if the agent fails or
-    the machine is not off in time.
+    ``parameters`` are those of the device; the action is added here. Raises ClusterError as :func:`run_agent`, and
+    ``fence-failed`` when the agent says no or the machine is not off in time. ``guard`` is called immediately before
+    each action that switches, and raises to prevent it.
     """
     end_s = time.monotonic() + timeout_ms / 1000
     guard()
@@ -166,7 +155,7 @@ def switch_off(
         guard()
         run = run_agent(agent, {**parameters, "action": "reboot"}, timeout_ms=timeout_ms)
     if run.status != 0:
-        raise ClusterError("fence-failed", f"fence agent {agent} could not power off the node ({run.detail})")
+        raise ClusterError("fence-failed", f"fence agent {agent} could not switch it off ({run.detail})")
     while verify:
         run = run_agent(agent, {**parameters, "action": "status"}, timeout_ms=timeout_ms)
         if run.status == OFF:
@@ -174,15 +163,13 @@ def switch_off(
         if time.monotonic() + STATUS_PAUSE_S >= end_s:
             raise ClusterError(
                 "fence-failed",
-                f"fence agent {agent} reported success, but its status does not show the node as off ({run.detail})",
+                f"fence agent {agent} said that it switched it off, but its status does not say so ({run.detail})",
             )
         time.sleep(STATUS_PAUSE_S)
 
 
 def _only_resets(agent: str) -> bool:
-    """Return whether the agent supports only ``reboot``. Checked after a failure, so that normal fencing is not
-    delayed.
-    """
+    """Whether it has refused to switch off because it cannot; asked after a failure, so that no other fencing waits."""
     try:
         actions = read_metadata(agent).actions
     except ClusterError:
@@ -191,26 +178,26 @@ def _only_resets(agent: str) -> bool:
 
 
 def switch_on(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> None:
-    """Power on a machine. Raises ClusterError like :func:`switch_off`."""
+    """Have a machine switched on. Raises ClusterError as :func:`switch_off`."""
     run = run_agent(agent, {**parameters, "action": "on"}, timeout_ms=timeout_ms)
     if run.status != 0:
-        raise ClusterError("fence-failed", f"fence agent {agent} could not power the node on again ({run.detail})")
+        raise ClusterError("fence-failed", f"fence agent {agent} could not switch it on again ({run.detail})")
 
 
-def check_device(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> None:
-    """Check that a device responds (action ``monitor``), without switching anything. Raises like :func:`switch_off`."""
+def ask_monitor(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> None:
+    """See whether a device answers (action ``monitor``); nothing is switched. Raises ClusterError as above."""
     run = run_agent(agent, {**parameters, "action": "monitor"}, timeout_ms=timeout_ms)
-    # A device that controls one machine may reply with that machine's state.
+    # A device with one machine may answer by that machine's state.
     if run.status not in (0, OFF):
         raise ClusterError("fence-failed", f"fence agent {agent} cannot reach its device ({run.detail})")
 
 
 def is_off(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> bool:
-    """Return whether the agent's ``status`` reports the machine as off. Raises like :func:`switch_off`."""
+    """Whether the machine is off by the agent's ``status``; nothing is switched. Raises ClusterError as above."""
     run = run_agent(agent, {**parameters, "action": "status"}, timeout_ms=timeout_ms)
     if run.status not in (0, OFF):
         raise ClusterError(
             "fence-failed",
-            f"fence agent {agent} reaches its device, but cannot determine the power state ({run.detail})",
+            f"fence agent {agent} reaches its device, but cannot tell the machine's state ({run.detail})",
         )
     return run.status == OFF

@@ -1,1 +1,1 @@
-"""Global updates: every configuration change as a typed value, and the one function that applies it."""
+"""Global update: every change as a typed value, and the one function that applies it."""

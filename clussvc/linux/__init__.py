@@ -1,1 +1,1 @@
-"""Linux interfaces that several adapters share: files, processes, networking and storage."""
+"""Pieces of the system that several adapters need, each asked in one place."""

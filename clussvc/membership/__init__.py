@@ -1,1 +1,1 @@
-"""Cluster membership: heartbeats, leases, failure detection, admission and fencing decisions."""
+"""Membership: who hears whom, whose lease runs, who is declared down."""

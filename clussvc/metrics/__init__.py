@@ -1,1 +1,1 @@
-"""Prometheus metrics and HTTP health checks for load balancers."""
+"""What a monitoring system and a load balancer ask a node over HTTP."""

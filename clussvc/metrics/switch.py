@@ -1,6 +1,6 @@
-"""Starts and stops the metrics server on every node when ``cluster /priv MetricsPort=9345`` changes.
+"""Serves metrics while the cluster wants it: ``cluster /priv MetricsPort=9345``, on every node, at once.
 
-Without the property there is no thread or socket, and the library is not imported.
+Without the property there is neither thread nor socket, and the library is not loaded.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 PROPERTY = "MetricsPort"
-"""The private cluster property. If it is 0 or unset, metrics are off."""
+"""The private property of the cluster; 0 or nothing: off."""
 
 
 class MetricsSwitch:
-    """Keeps the metrics server in line with the property."""
+    """Follows the property."""
 
     def __init__(self, access: ClusterAccess, host: str) -> None:
         self._access = access
@@ -31,24 +31,24 @@ class MetricsSwitch:
         self._wanted: object = None
         self._lock = threading.Lock()
         self._server: MetricsServer | None = None
-        self.problem = ""
-        """Why metrics are not served although they are enabled."""
+        self.trouble = ""
+        """Why there are no metrics though they are wanted."""
 
-    def on_config(self, config: Config) -> None:
-        """Handle a new configuration without blocking."""
+    def follow(self, config: Config) -> None:
+        """There is a configuration. Returns at once."""
         wanted = next((value for name, value in config.private.items() if name.casefold() == PROPERTY.casefold()), None)
         if wanted != self._wanted:
             self._wanted = wanted
             threading.Thread(target=self._change, name="metrics-switch", daemon=True).start()
 
     def stop(self) -> None:
-        """Stop the metrics server."""
+        """Serve nothing any more."""
         self._wanted = None
         self._change()
 
     @property
     def port(self) -> int | None:
-        """The port on which metrics are served, or None."""
+        """Where metrics are served; None: nowhere."""
         return self._server.port if self._server is not None else None
 
     def _change(self) -> None:
@@ -56,14 +56,14 @@ class MetricsSwitch:
             if self._server is not None:
                 self._server.stop()
                 self._server = None
-            self.problem = ""
+            self.trouble = ""
             try:
                 port = _port(self._wanted)
                 if port:
                     self._server = self._serve(port)
                     log.info("metrics.served at %s:%s", self._host, port)
             except ClusterError as error:
-                self.problem = error.message
+                self.trouble = error.message
                 log.warning("metrics.refused: %s", error.message)
 
     def _serve(self, port: int) -> MetricsServer:

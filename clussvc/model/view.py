@@ -1,4 +1,4 @@
-"""A node's current local state, which is not in the replicated configuration. Status commands show it."""
+"""What one node knows at this moment besides the replicated configuration; shown by status commands."""
 
 from __future__ import annotations
 
@@ -11,31 +11,31 @@ from clussvc.model.states import NodePhase
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PeerView:
-    """This node's view of a peer."""
+    """What this node knows of another one."""
 
     silent_ms: int | None
-    """The time since its last heartbeat arrived; None if none has arrived since this service started."""
+    """Since its last heartbeat arrived here; None: never heard in this life."""
     lease_ms: int
-    """The remaining time of the lease that it granted to this node; 0 if there is none."""
-    problem: str = ""
-    """A sentence on why the peer cannot act or is unreachable, as far as this node can tell."""
+    """For how long its lease for this node still runs; 0: not at all."""
+    trouble: str = ""
+    """What keeps it from acting, or from being heard, as far as this node sees, in a sentence."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class NodeUptime:
-    """The uptime and failure count of an up node, as this node observed them."""
+class Trial:
+    """How a node that is up has fared, as this one saw it."""
 
     up_ms: int
-    """How long the node has been up."""
+    """For how long it has been up."""
     losses: int = 0
-    """How often it has failed, not counting clean stops, since it was last considered stable."""
+    """How often it was lost, without having been stopped, since it was well last."""
     newcomer: bool = False
-    """The node has never been up before."""
+    """It was never up before."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LocalResourceView:
-    """The restart count and last failure of a resource, which only its owner knows."""
+    """What the owner knows of a resource beyond its state."""
 
     restarts_in_period: int
     last_failure: str = ""
@@ -43,27 +43,25 @@ class LocalResourceView:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LiveView:
-    """A snapshot of one node's local state. It is cheap to create and is never replicated."""
+    """A snapshot of one node; cheap to make, never shared with the log."""
 
     node: NodeId
     phase: NodePhase
     incarnation: int
     holds_quorum: bool
     quorum_lease_ms: int
-    """How long this node may continue to act if it receives no more heartbeats."""
+    """For how long this node may act if it hears nothing more."""
     votes_held: int
     votes_needed: int
     coordinator: NodeId | None
     index: int
     peers: Mapping[NodeId, PeerView] = field(default_factory=dict)
     resources: Mapping[ResourceId, LocalResourceView] = field(default_factory=dict)
-    witness_problem: str | None = None
-    """Why this node cannot reach the witness. Empty if it can; None if there is no witness or it was not
-    checked yet.
-    """
-    disk_problem: str | None = None
-    """Like ``witness_problem``, for the quorum disk."""
-    trials: Mapping[NodeId, NodeUptime] = field(default_factory=dict)
-    """The uptime of each up node."""
+    witness_trouble: str | None = None
+    """Why this node does not reach the witness; empty: it does; None: nobody has looked yet, or there is none."""
+    disk_trouble: str | None = None
+    """The same for the quorum disk."""
+    trials: Mapping[NodeId, Trial] = field(default_factory=dict)
+    """Of the nodes that are up."""
     note: str = ""
-    """A sentence on why the node is not a member; empty if it is."""
+    """Why the node is not a member, in a sentence, if it is not."""

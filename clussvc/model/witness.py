@@ -9,18 +9,17 @@ WITNESS_PATH_LENGTH_MAX = 1_024
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Witness:
-    """The location of the witness, and the ``voters_version`` for which it may break a tie."""
+    """Where the witness is, and for which version of the voters it may decide."""
 
     path: str = ""
-    """A directory on a share, with the same path on every node; empty if there is no witness."""
+    """A folder on a share, under the same name on every node; empty: there is no witness."""
     token: str = ""
-    """The name (16 hexadecimal digits) of the subdirectory that was created for this witness. It prevents mistaking
-    something else for the witness, such as an empty mount point.
-    """
+    """Names the folder in there that was made for this choice of a witness, 16 hexadecimal digits, so that nothing
+    else is taken for it, such as the empty folder on which a share was to be mounted."""
     opened: int = 0
-    """The last ``voters_version`` for which the replicated log allowed the witness to decide."""
+    """The version of the voters for which the log has last allowed a decision."""
 
     @property
-    def configured(self) -> bool:
-        """Whether the cluster has a witness."""
+    def chosen(self) -> bool:
+        """Whether there is one."""
         return bool(self.path)

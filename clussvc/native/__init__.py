@@ -1,6 +1,8 @@
-"""C extension: journal checksums, a heartbeat thread that never waits for the interpreter, and the NLB packet filter.
+"""The compiled extension: checksums of the journal, heartbeats in a thread that never waits for the interpreter, the
+packet filter of load balancing.
 
-There is no Python fallback. The extension is part of the build, and without it the product would only appear to work.
+There is no fall-back in Python: the extension is part of the build, and a product without it would only look as if it
+worked.
 """
 
 from __future__ import annotations
@@ -12,7 +14,7 @@ if TYPE_CHECKING:
     from clussvc.native._native import NlbFlowTuple as NlbFlowTuple
 
 INTERFACE = 2
-"""The interface version of the extension that matches this source."""
+"""Of the extension that belongs to this source."""
 
 try:
     from clussvc.native import _native
@@ -35,8 +37,8 @@ except ImportError as error:
 
 if getattr(_native, "INTERFACE", 1) != INTERFACE:
     raise ImportError(
-        f"the compiled extension {_native.__file__} is from another release of clussvc; rebuild it with script/demo, "
-        "or with 'pip install .' in the clone"
+        f"the compiled extension {_native.__file__} belongs to another release of clussvc; build it anew: run"
+        " script/demo, or 'pip install .' in the clone"
     )
 
 __all__ = [

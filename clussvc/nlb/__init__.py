@@ -1,3 +1,1 @@
-"""Network Load Balancing (NLB): every host receives all traffic and computes the same assignment of clients
-to hosts.
-"""
+"""Network Load Balancing: which host of a cluster takes which client, decided alike on every host."""

@@ -1,9 +1,8 @@
-"""NLB control commands (start, stop, drainstop, suspend, enable, disable, drain) and the desired state they set.
+"""What administrators want of each host of a load-balanced cluster, and what their commands change in it.
 
-The desired state is part of the replicated configuration, one string per entry in the property ``HostStates``. It
-therefore survives a restart, reaches a host that was down when it returns, and is the same on every node. A host
-without an entry is in the state that its parameters give (``state=`` in ``HostParameters``, usually started), and
-handles every rule::
+Wishes are part of the replicated configuration (one string for each in the property ``HostStates``), so they outlive a
+restart, reach a host that is down when it returns, and are the same whoever is asked. A host that is not named is in
+the state that its parameters give (``state=`` of ``HostParameters``, usually started), and handles every rule::
 
     NODE1 stop
     NODE2 drainstop
@@ -11,10 +10,8 @@ handles every rule::
     NODE1 drain "All 80-80 TCP"
     NODE2 disable "192.0.2.10 443-443 TCP"
 
-A command is a pure function from one desired state to the next, and returns a Microsoft NLB status code for each host.
-A *suspended* host is stopped and refuses every command except ``resume`` and ``query``. ``resume`` leaves it stopped.
-
-``drainstop`` and ``drain`` start connection draining: the host keeps its open connections and accepts no new ones.
+A command is a pure function from wishes to wishes, with one status of the original for each host. A host that is
+*suspended* is stopped and refuses everything but ``resume`` and ``query``; ``resume`` leaves it stopped.
 """
 
 from __future__ import annotations
@@ -25,52 +22,52 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, unique
 from typing import TypeVar
 
-from clussvc.nlb.config.port_rule import PortRule, RuleScope
+from clussvc.nlb.port_rule import PortRule, RuleScope
 
 
 @unique
 class ControlStatus(Enum):
-    """The result of a command on one host, as a Microsoft NLB status code."""
+    """What became of a command on one host: the published codes."""
 
     OK = 1000
     ALREADY = 1001
-    """The host was already in that state."""
+    """It was in that state."""
     DRAIN_STOP = 1002
-    """The command succeeded and interrupted a drainstop."""
+    """Done; a drainstop that was under way has been ended."""
     BAD_PARAMS = 1003
     NOT_FOUND = 1004
     """No rule contains the port."""
     STOPPED = 1005
-    """The host is stopped, so the command does not apply."""
+    """The host is stopped, so the command has no meaning."""
     CONVERGING = 1006
     CONVERGED = 1007
     DEFAULT = 1008
     DRAINING = 1009
-    """The host is in a drainstop, so it accepts no rule commands."""
+    """The host drains in order to stop, so its rules cannot be commanded."""
     SUSPENDED = 1013
     """The host refuses control commands."""
 
     @property
     def good(self) -> bool:
-        """Whether the host is now in the requested state."""
+        """Whether the host is now as it was wanted."""
         return self in (ControlStatus.OK, ControlStatus.ALREADY, ControlStatus.DRAIN_STOP)
 
 
 @unique
-class HostAdminState(Enum):
-    """The desired state of a host. The values are the keywords of ``HostStates``."""
+class HostWish(Enum):
+    """How a host is to be as a whole; the words are those of ``HostStates``."""
 
     STARTED = "start"
     STOPPED = "stop"
     DRAINING = "drainstop"
     """Finish the open connections, then stop, and stay stopped."""
     SUSPENDED = "suspend"
-    """Stopped, and refusing commands."""
+    """Stopped, and deaf to commands."""
 
 
 @unique
-class RuleAdminState(Enum):
-    """The desired state of a port rule on a host."""
+class RuleWish(Enum):
+    """How a host is to handle a rule."""
 
     ENABLED = "enable"
     DISABLED = "disable"
@@ -82,116 +79,112 @@ RULE_COMMANDS = ("enable", "disable", "drain")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class AdminState:
-    """The desired state of one host and its port rules."""
+class Wishes:
+    """What is wanted of one host."""
 
-    host: HostAdminState = HostAdminState.STARTED
-    rules: Mapping[str, RuleAdminState] = field(default_factory=dict)
-    """Rule states by rule title. Enabled rules are left out."""
+    host: HostWish = HostWish.STARTED
+    rules: Mapping[str, RuleWish] = field(default_factory=dict)
+    """By the title of the rule; those that are enabled are left out."""
 
-    def of(self, rule: PortRule) -> RuleAdminState:
-        """Return the desired state of one rule."""
-        return self.rules.get(rule.title, RuleAdminState.ENABLED)
-
-
-HOST_STATES_LINES_MAX = 32 * 34
-"""Maximum number of ``HostStates`` lines: one for each host and each of its rules, with spare room for names that no
-longer exist.
-"""
+    def of(self, rule: PortRule) -> RuleWish:
+        """What is wanted of one rule."""
+        return self.rules.get(rule.title, RuleWish.ENABLED)
 
 
-def parse_admin_states(texts: Iterable[str]) -> tuple[dict[str, AdminState], tuple[str, ...]]:
-    """Parse ``HostStates``. Return the desired states by node name (case preserved), and all problems found."""
-    admin_states: dict[str, AdminState] = {}
+WISHES_LINES_MAX = 32 * 34
+"""One for each host and each of its rules, and as many again for names that are gone."""
+
+
+def parse_wishes(texts: Iterable[str]) -> tuple[dict[str, Wishes], tuple[str, ...]]:
+    """The wishes by the name of the node (its case kept), and all that is wrong with the texts."""
+    wishes: dict[str, Wishes] = {}
     problems = []
     for number, text in enumerate(texts):
-        if number >= HOST_STATES_LINES_MAX:
-            problems.append(f"There are more than {HOST_STATES_LINES_MAX} lines in HostStates; remove some.")
+        if number >= WISHES_LINES_MAX:
+            problems.append(f"There are more than {WISHES_LINES_MAX} lines in HostStates; remove some.")
             break
         try:
-            fields = shlex.split(text)
+            words = shlex.split(text)
         except ValueError:
-            fields = []
-        host = _parse_keyword(HostAdminState, fields[1]) if len(fields) == 2 else None
-        rule = _parse_keyword(RuleAdminState, fields[1]) if len(fields) == 3 else None
+            words = []
+        host = _word(HostWish, words[1]) if len(words) == 2 else None
+        rule = _word(RuleWish, words[1]) if len(words) == 3 else None
         if host is None and rule is None:
             problems.append(
                 f"{text!r} is not the state of a host; write 'NODE {{start|stop|drainstop|suspend}}' or"
                 " 'NODE {enable|disable|drain} \"RULE\"', such as 'NODE1 drain \"All 80-80 TCP\"'."
             )
             continue
-        former = admin_states.get(fields[0], AdminState())
+        former = wishes.get(words[0], Wishes())
         if host is not None:
-            admin_states[fields[0]] = replace(former, host=host)
+            wishes[words[0]] = replace(former, host=host)
         elif rule is not None:
-            admin_states[fields[0]] = replace(former, rules=_with(former.rules, fields[2], rule))
-    return admin_states, tuple(problems)
+            wishes[words[0]] = replace(former, rules=_with(former.rules, words[2], rule))
+    return wishes, tuple(problems)
 
 
-def format_admin_states(wishes: Mapping[str, AdminState]) -> tuple[str, ...]:
-    """Format desired states as ``HostStates`` strings, in a fixed order. This is the inverse of
-    :func:`parse_admin_states`.
-    """
+def wishes_texts(wishes: Mapping[str, Wishes]) -> tuple[str, ...]:
+    """The strings that mean these wishes, in a fixed order; :func:`parse_wishes` understands them."""
     lines = []
     for node in sorted(wishes):
         name = shlex.quote(node)
         lines.append(f"{name} {wishes[node].host.value}")
-        lines += [f"{name} {state.value} {shlex.quote(title)}" for title, state in sorted(wishes[node].rules.items())]
+        lines += [f"{name} {wish.value} {shlex.quote(title)}" for title, wish in sorted(wishes[node].rules.items())]
     return tuple(lines)
 
 
-def command_host(wishes: AdminState, command: str) -> tuple[AdminState, ControlStatus]:
-    """Apply one of HOST_COMMANDS to the desired state of one host."""
+def command_host(wishes: Wishes, command: str) -> tuple[Wishes, ControlStatus]:
+    """What one of HOST_COMMANDS makes of the wishes for one host."""
     now = wishes.host
     match command:
         case "resume":
-            if now is not HostAdminState.SUSPENDED:
+            if now is not HostWish.SUSPENDED:
                 return wishes, ControlStatus.ALREADY
-            return replace(wishes, host=HostAdminState.STOPPED), ControlStatus.OK
+            return replace(wishes, host=HostWish.STOPPED), ControlStatus.OK
         case "suspend":
-            if now is HostAdminState.SUSPENDED:
+            if now is HostWish.SUSPENDED:
                 return wishes, ControlStatus.ALREADY
-            status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostAdminState.SUSPENDED), status
-    if now is HostAdminState.SUSPENDED:
+            ended = ControlStatus.DRAIN_STOP if now is HostWish.DRAINING else ControlStatus.OK
+            return replace(wishes, host=HostWish.SUSPENDED), ended
+    if now is HostWish.SUSPENDED:
         return wishes, ControlStatus.SUSPENDED
     match command:
         case "start":
-            if now is HostAdminState.STARTED:
+            if now is HostWish.STARTED:
                 return wishes, ControlStatus.ALREADY
-            status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostAdminState.STARTED), status
+            ended = ControlStatus.DRAIN_STOP if now is HostWish.DRAINING else ControlStatus.OK
+            return replace(wishes, host=HostWish.STARTED), ended
         case "stop":
-            if now is HostAdminState.STOPPED:
+            if now is HostWish.STOPPED:
                 return wishes, ControlStatus.ALREADY
-            status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostAdminState.STOPPED), status
+            ended = ControlStatus.DRAIN_STOP if now is HostWish.DRAINING else ControlStatus.OK
+            return replace(wishes, host=HostWish.STOPPED), ended
         case "drainstop":
-            if now is HostAdminState.STOPPED:
+            if now is HostWish.STOPPED:
                 return wishes, ControlStatus.STOPPED
-            if now is HostAdminState.DRAINING:
+            if now is HostWish.DRAINING:
                 return wishes, ControlStatus.ALREADY
-            return replace(wishes, host=HostAdminState.DRAINING), ControlStatus.OK
+            return replace(wishes, host=HostWish.DRAINING), ControlStatus.OK
     raise AssertionError(f"{command} is not a command for a host")
 
 
 def command_rules(
-    wishes: AdminState, command: str, rules: Sequence[PortRule], scope: RuleScope
-) -> tuple[AdminState, ControlStatus]:
-    """Apply one of RULE_COMMANDS to the desired state of one host. Each matching rule is changed as a whole."""
+    wishes: Wishes, command: str, rules: Sequence[PortRule], scope: RuleScope
+) -> tuple[Wishes, ControlStatus]:
+    """What one of RULE_COMMANDS makes of the wishes for one host; each rule that is meant is commanded as a whole."""
     match wishes.host:
-        case HostAdminState.SUSPENDED:
+        case HostWish.SUSPENDED:
             return wishes, ControlStatus.SUSPENDED
-        case HostAdminState.STOPPED:
+        case HostWish.STOPPED:
             return wishes, ControlStatus.STOPPED
-        case HostAdminState.DRAINING:
+        case HostWish.DRAINING:
             return wishes, ControlStatus.DRAINING
-        case HostAdminState.STARTED:
+        case HostWish.STARTED:
             pass
-    meant = [rule for rule in rules if scope.matches(rule)]
+    meant = [rule for rule in rules if scope.means(rule)]
     if not meant:
         return wishes, ControlStatus.NOT_FOUND
-    wanted = RuleAdminState(command)
+    wanted = RuleWish(command)
     if all(wishes.of(rule) is wanted for rule in meant):
         return wishes, ControlStatus.ALREADY
     changed = wishes.rules
@@ -200,22 +193,13 @@ def command_rules(
     return replace(wishes, rules=changed), ControlStatus.OK
 
 
-_State = TypeVar("_State", HostAdminState, RuleAdminState)
+_Wish = TypeVar("_Wish", HostWish, RuleWish)
 
 
-def _with(rules: Mapping[str, RuleAdminState], title: str, state: RuleAdminState) -> dict[str, RuleAdminState]:
+def _with(rules: Mapping[str, RuleWish], title: str, wish: RuleWish) -> dict[str, RuleWish]:
     others = {known: its for known, its in rules.items() if known != title}
-    return others if state is RuleAdminState.ENABLED else others | {title: state}
+    return others if wish is RuleWish.ENABLED else others | {title: wish}
 
 
-def _parse_keyword(kind: type[_State], text: str) -> _State | None:
-    return next((state for state in kind if state.value == text.lower()), None)
-
-
-# Names from earlier releases, kept for programs that import them.
-HostWish = HostAdminState
-RuleWish = RuleAdminState
-Wishes = AdminState
-WISHES_LINES_MAX = HOST_STATES_LINES_MAX
-parse_wishes = parse_admin_states
-wishes_texts = format_admin_states
+def _word(kind: type[_Wish], text: str) -> _Wish | None:
+    return next((wish for wish in kind if wish.value == text.lower()), None)

@@ -1,1 +1,1 @@
-"""Quorum rules, which prevent split brain: majority, witness, quorum disk, quorum changes and force quorum."""
+"""Quorum: who may continue."""

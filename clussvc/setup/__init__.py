@@ -1,3 +1,1 @@
-"""Node setup: creating, joining, recovering and leaving a cluster; the configuration file, quorum choice and force
-quorum.
-"""
+"""How a machine becomes a node, comes back as the same one, and ceases to be one: node file, quorum, forced starts."""

@@ -1,4 +1,4 @@
-"""The result of translating a Pacemaker configuration, as changes for the cluster and as text for the user."""
+"""What is to be made of a configuration of Pacemaker: for the cluster as changes, for people as lines."""
 
 from __future__ import annotations
 
@@ -6,65 +6,65 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from clussvc.model.security.secrets import MASK, looks_secret, masked_text
-from cluster_cli.pacemaker.cib import INFINITY, add_scores
+from clussvc.model.secrets import MASK, looks_secret, masked_text
+from cluster_cli.pacemaker.cib import INFINITY, added
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
-class ImportedResource:
-    """A resource to create."""
+class Part:
+    """One resource."""
 
     name: str
     type: str
     private: dict[str, str]
     common: dict[str, str] = field(default_factory=dict)
-    needs: list[ImportedResource] = field(default_factory=list)
+    needs: list[Part] = field(default_factory=list)
     stickiness: int = 0
 
-    def depends_on(self, other: ImportedResource) -> bool:
-        """Return whether this resource is ``other``, or depends on it directly or indirectly."""
-        visited, waiting = set(), [self]
+    def rests_on(self, other: Part) -> bool:
+        """Whether it is that one, or needs it by way of whatever others."""
+        seen, waiting = set(), [self]
         while waiting:
-            visited.add(resource := waiting.pop())
-            waiting += [each for each in resource.needs if each not in visited]
-        return other in visited
+            seen.add(part := waiting.pop())
+            waiting += [each for each in part.needs if each not in seen]
+        return other in seen
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
-class ImportedGroup:
-    """A group to create, with its resources in order."""
+class Home:
+    """One group, with its resources in their order."""
 
     name: str
-    resources: list[ImportedResource]
+    parts: list[Part]
     instances: int | None = None
-    """The number of nodes that run it at once: 0 for all, None for an ordinary group."""
+    """On how many nodes it runs at once; 0: on all. None: it is an ordinary group."""
     scores: dict[str, int] = field(default_factory=dict)
-    """The location score of each node."""
+    """How much it wants each node."""
     classes: list[str] = field(default_factory=list)
-    """Its anti-affinity classes."""
+    """It keeps away from other groups of these."""
 
-    def add_score(self, node: str, score: int) -> None:
-        """Add to a node's location score."""
-        self.scores[node] = add_scores(self.scores.get(node, 0), score)
+    def want(self, node: str, score: int) -> None:
+        """Besides what it wants already."""
+        self.scores[node] = added(self.scores.get(node, 0), score)
 
     @property
     def preferred(self) -> list[str]:
-        """The preferred owners, most preferred first."""
+        """Best first."""
         return sorted((node for node, score in self.scores.items() if score > 0), key=lambda node: -self.scores[node])
 
     @property
     def banned(self) -> list[str]:
-        """The nodes on which it must not run."""
+        """Where it must not run."""
         return [node for node, score in self.scores.items() if score == -INFINITY]
 
     @property
     def common(self) -> dict[str, str]:
-        """The group's properties. Pacemaker fails back if a node's score advantage exceeds the stickiness."""
+        """Its properties. Pacemaker moves a group to a node that it wants more than it sticks to the present one."""
         found: dict[str, str] = {}
         if self.instances is not None:
             found |= {"GroupType": "parallel", "MaxInstances": str(self.instances)}
         best, second, *_ = (*(self.scores[node] for node in self.preferred), 0, 0)
-        if self.preferred and best - second > sum(resource.stickiness for resource in self.resources):
+        if self.preferred and best - second > sum(part.stickiness for part in self.parts):
             found["AutoFailbackType"] = "1"
         if self.classes:
             found["AntiAffinityClassNames"] = ",".join(self.classes)
@@ -73,7 +73,7 @@ class ImportedGroup:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Stonith:
-    """A Pacemaker fence device, which may serve several nodes."""
+    """A fence device of Pacemaker, which may serve several nodes."""
 
     name: str
     agent: str
@@ -81,83 +81,83 @@ class Stonith:
 
 
 @dataclass(slots=True, kw_only=True)
-class ImportPlan:
-    """The translated groups and fencing, and messages about what was not translated."""
+class Plan:
+    """What it means here, and sentences on what it does not."""
 
-    groups: list[ImportedGroup] = field(default_factory=list)
-    resources_by_id: dict[str, list[ImportedResource]] = field(default_factory=dict)
-    """The resources that each Pacemaker id became. For a group, all its resources in order."""
-    primaries: dict[str, ImportedResource] = field(default_factory=dict)
-    """The Leadership resource that each clone's promoted role became."""
+    homes: list[Home] = field(default_factory=list)
+    spans: dict[str, list[Part]] = field(default_factory=dict)
+    """What each name of Pacemaker's has become: of a group all its resources, in their order."""
+    leaders: dict[str, Part] = field(default_factory=dict)
+    """What the promoted role of a clone has become."""
     fences: set[str] = field(default_factory=set)
-    """The ids of fence devices, whose location constraints are ignored."""
+    """Names of fence devices, which have no place of their own here."""
     stonith: dict[str, Stonith] = field(default_factory=dict)
     fence_notes: list[str] = field(default_factory=list)
     fence_commands: list[str] = field(default_factory=list)
     """Commands that set up the same fencing; the administrator runs them."""
-    untranslated: list[str] = field(default_factory=list)
+    left_out: list[str] = field(default_factory=list)
 
-    def group_of(self, resource: ImportedResource) -> ImportedGroup:
-        """Return the group that currently contains the resource."""
-        return next(group for group in self.groups if resource in group.resources)
+    def home_of(self, part: Part) -> Home:
+        """At present."""
+        return next(home for home in self.homes if part in home.parts)
 
     def changes(self) -> Iterator[Sequence[Any]]:
-        """Yield the changes to request. Everything is created offline, and replicas before their Leadership."""
-        for group in sorted(self.groups, key=lambda each: each.instances is None):
-            yield "Group", "create", group.name, None
-            if group.common:
-                yield "Group", "set_properties", group.name, _assigned(group.common), []
-            for resource in group.resources:
-                values = (_assigned(resource.common), _assigned(resource.private))
-                yield "Resource", "create", resource.name, resource.type, group.name, False, *values
-            for resource in group.resources:
-                yield from (("Resource", "add_dependency", resource.name, each.name) for each in resource.needs)
-                yield from (("Resource", "remove_owner", resource.name, node) for node in group.banned)
-            if group.preferred:
-                yield "Group", "set_owners", group.name, group.preferred
+        """What to ask the cluster for; everything is made offline. Copies stand before their Leadership."""
+        for home in sorted(self.homes, key=lambda each: each.instances is None):
+            yield "Group", "create", home.name, None
+            if home.common:
+                yield "Group", "set_properties", home.name, _assigned(home.common), []
+            for part in home.parts:
+                said = (_assigned(part.common), _assigned(part.private))
+                yield "Resource", "create", part.name, part.type, home.name, False, *said
+            for part in home.parts:
+                yield from (("Resource", "add_dependency", part.name, each.name) for each in part.needs)
+                yield from (("Resource", "remove_owner", part.name, node) for node in home.banned)
+            if home.preferred:
+                yield "Group", "set_owners", home.name, home.preferred
 
     def lines(self) -> Iterator[str]:
-        """Yield a description of what would be created."""
-        for group in self.groups:
-            placements = (("preferably on", group.preferred), ("never on", group.banned))
-            values = [f"{how} {' '.join(nodes)}" for how, nodes in placements if nodes]
-            yield ", ".join([f"Group {group.name}", *values, *filter(None, [_shown(group.common)])])
-            for resource in group.resources:
-                needs = f" (after {', '.join(each.name for each in resource.needs)})" if resource.needs else ""
-                yield f"  {resource.name}: {resource.type} {_shown(resource.private | resource.common)}{needs}"
-        if self.untranslated:
-            yield from ("", "Not translated:", *(f"  {sentence}" for sentence in self.untranslated))
+        """What would be made, for people."""
+        for home in self.homes:
+            places = (("preferably on", home.preferred), ("never on", home.banned))
+            said = [f"{how} {' '.join(nodes)}" for how, nodes in places if nodes]
+            yield ", ".join([f"Group {home.name}", *said, *filter(None, [_shown(home.common)])])
+            for part in home.parts:
+                needs = f" (after {', '.join(each.name for each in part.needs)})" if part.needs else ""
+                yield f"  {part.name}: {part.type} {_shown(part.private | part.common)}{needs}"
+        if self.left_out:
+            yield from ("", "Not translated:", *(f"  {sentence}" for sentence in self.left_out))
 
     def fencing_lines(self) -> Iterator[str]:
-        """Yield the notes and commands for fencing."""
+        """What the fencing of the configuration means here, for people."""
         yield from ("", "Fencing:", *(f"  {line}" for line in self.fence_notes))
         if self.fence_commands:
             yield "  The import does not set up fencing. Run this once Pacemaker is stopped (replace any SECRET):"
             yield from (f"    {command}" for command in self.fence_commands)
 
     def data(self) -> dict[str, Any]:
-        """Return the plan for JSON output."""
+        """The same for programs."""
         groups = [
             {
-                "name": group.name,
-                "common": group.common,
-                "preferred_owners": group.preferred,
-                "never_on": group.banned,
-                "resources": [*map(_plain, group.resources)],
+                "name": home.name,
+                "common": home.common,
+                "preferred_owners": home.preferred,
+                "never_on": home.banned,
+                "resources": [*map(_plain, home.parts)],
             }
-            for group in self.groups
+            for home in self.homes
         ]
         fencing = {"note": " ".join(self.fence_notes), "commands": self.fence_commands}
-        return {"groups": groups, "not_translated": self.untranslated, "fencing": fencing}
+        return {"groups": groups, "not_translated": self.left_out, "fencing": fencing}
 
 
-def _plain(resource: ImportedResource) -> dict[str, Any]:
-    needs = [each.name for each in resource.needs]
+def _plain(part: Part) -> dict[str, Any]:
+    needs = [each.name for each in part.needs]
     return {
-        "name": resource.name,
-        "type": resource.type,
-        "private": _without_secrets(resource.private),
-        "common": resource.common,
+        "name": part.name,
+        "type": part.type,
+        "private": _without_secrets(part.private),
+        "common": part.common,
         "needs": needs,
     }
 
@@ -173,7 +173,7 @@ def _shown(values: dict[str, str]) -> str:
 
 
 def _assigned(values: dict[str, str]) -> list[dict[str, Any]]:
-    """Convert properties to the wire format of the API."""
+    """Properties as the service takes them."""
     return [
         {"name": name, "text": text, "parts": text.split(",") if name == "AntiAffinityClassNames" else [text]}
         | {"format": None}

@@ -1,4 +1,4 @@
-"""Failover on three real nodes: forming, crashes, rejoining and planned moves."""
+"""Three nodes on three machines: forming, crashes, returns, planned moves."""
 
 from __future__ import annotations
 
@@ -8,63 +8,63 @@ from collections.abc import Iterator
 
 import pytest
 
-from cluster_cli.lab.cluster import GROUP, WEB_RESOURCES, Cluster
-from cluster_cli.lab.lab import Probe, eventually
-from cluster_cli.lab.probe import longest_gap
+from laboratory.formation import GROUP, WEB_RESOURCES, Cluster
+from laboratory.lab import Probe, eventually
+from laboratory.probe import longest_gap
 
 ALL_ONLINE = dict.fromkeys(WEB_RESOURCES, "Online")
 
 
 @pytest.fixture
 def probe(cluster: Cluster) -> Iterator[Probe]:
-    """A running probe that has received responses from NODE1."""
+    """A client that has been answered by NODE1 and asks on."""
     made = cluster.lab.probe()
-    start_s = time.monotonic()
-    made.wait_answered(since_s=start_s)
+    begun_s = time.monotonic()
+    made.wait_answered(since_s=begun_s)
     yield made
-    made.stop()
+    made.end()
 
 
 def test_tokens_form_a_cluster_of_three(cluster: Cluster) -> None:
-    """Every node reports the whole cluster, and the group runs only where it was brought online."""
+    """Every node knows all of it, and the group is where it was brought online."""
     for node in cluster.lab.nodes:
-        status = cluster.query("cluster", on=node)
+        status = cluster.ask("cluster", on=node)
         assert (3, 3, 2) == (status["nodes"], status["votes_held"], status["votes_needed"])
         assert ALL_ONLINE == cluster.resource_states(on=node)
-    assert cluster.group_footprint(cluster.lab[1])
-    assert [] == cluster.group_footprint(cluster.lab[2]) + cluster.group_footprint(cluster.lab[3])
+    assert cluster.traces(cluster.lab[1])
+    assert [] == cluster.traces(cluster.lab[2]) + cluster.traces(cluster.lab[3])
 
 
 def test_a_token_works_once(cluster: Cluster) -> None:
-    """A join with a used token is refused, and writes nothing."""
-    other = cluster.lab[3].directory / "other"
-    completed = cluster.lab[3].run(
+    """Another machine that comes with a used token is refused, and nothing of it is written."""
+    other = cluster.lab[3].folder / "other"
+    done = cluster.lab[3].run(
         *(sys.executable, "-m", "clussvc.service.main", "join", cluster.used_tokens[0], "--node", "NODE9"),
         *("--address", cluster.lab[3].address, "--config", str(other / "node.toml"), "--data", str(other / "data")),
         *("--socket", str(other / "admin.sock")),
     )
 
-    assert completed.returncode == 1
-    assert "token" in completed.stderr
+    assert done.returncode == 1
+    assert "token" in done.stderr
     assert not (other / "node.toml").exists()
     assert "NODE9" not in cluster.node_states(cluster.lab[1])
 
 
 def test_a_second_cluster_is_refused_on_a_member(cluster: Cluster) -> None:
-    """The error names the cluster that the machine belongs to."""
+    """The message names the cluster that the machine is in."""
     node = cluster.lab[2]
-    completed = node.run(
+    done = node.run(
         *(sys.executable, "-m", "clussvc.service.main", "create", "--cluster", "OTHER", "--node", node.name),
         *("--address", node.address, "--config", str(node.config), "--data", str(node.data)),
         *("--socket", str(node.socket)),
     )
 
-    assert completed.returncode == 1
-    assert "DEMO" in completed.stderr
+    assert done.returncode == 1
+    assert "DEMO" in done.stderr
 
 
 def test_the_owner_crashes_and_returns(cluster: Cluster, probe: Probe) -> None:
-    """The next preferred owner takes over. The old owner rejoins, and the group fails back to it."""
+    """The next preferred owner takes over; the old one rejoins, and the group fails back to it."""
     first, second, _ = cluster.lab.nodes
     fault_s = time.monotonic()
     first.crash()
@@ -84,11 +84,11 @@ def test_the_owner_crashes_and_returns(cluster: Cluster, probe: Probe) -> None:
     cluster.wait_all_up()
     cluster.wait_group(first.name, on=second)
     probe.wait_answered(since_s=return_s)
-    assert [] == cluster.group_footprint(second)
+    assert [] == cluster.traces(second)
 
 
 def test_the_coordinator_crashes(cluster: Cluster, probe: Probe) -> None:
-    """Another node becomes the coordinator, and a group on another node is not affected."""
+    """Another node leads; a group that was elsewhere never notices."""
     watcher = cluster.lab[1]
     eventually(lambda: cluster.coordinator(on=watcher), "there is a coordinator")
     leader = cluster.lab.named(cluster.coordinator(on=watcher) or "")
@@ -108,37 +108,37 @@ def test_the_coordinator_crashes(cluster: Cluster, probe: Probe) -> None:
 
 
 def test_a_planned_move(cluster: Cluster, probe: Probe) -> None:
-    """The group ends up on the named node and leaves nothing on the old one."""
+    """It ends on the node that was named, and nothing stays behind."""
     first, _, third = cluster.lab.nodes
     command_s = time.monotonic()
     shown = cluster.command("group", GROUP, f"/moveto:{third.name}", "/wait:60")
 
     assert third.name in shown and "Online" in shown
-    assert [] == cluster.group_footprint(first)
+    assert [] == cluster.traces(first)
     probe.wait_answered(since_s=command_s)
     assert probe.attempts()[-1].node == third.name
 
 
-def test_a_node_is_stopped_cleanly(cluster: Cluster, probe: Probe) -> None:
-    """Its group is handed over before the service exits, without a heartbeat timeout."""
+def test_a_node_is_stopped_in_order(cluster: Cluster, probe: Probe) -> None:
+    """Its group is handed over before its service ends; nobody had to declare it down."""
     first, second, _ = cluster.lab.nodes
     stop_s = time.monotonic()
     cluster.command("node", first.name, "/stop", "/wait:60", on=second)
-    first.wait_service_exit()
+    first.wait_service_ended()
 
     cluster.wait_group(second.name, on=second)
     assert cluster.node_states(second)[first.name] == "Down"
-    assert [] == cluster.group_footprint(first)
+    assert [] == cluster.traces(first)
     assert [] == first.monitors()
     probe.wait_answered(since_s=stop_s)
-    assert "received no heartbeat" not in cluster.command("events", "/limit:6", on=second)
+    assert "heard nothing" not in cluster.command("events", "/limit:6", on=second)
 
     first.start_service()
     cluster.wait_group(first.name, on=second)
 
 
-def test_failover_skips_a_paused_node(cluster: Cluster) -> None:
-    """A paused node takes no additional groups."""
+def test_a_paused_node_is_passed_over(cluster: Cluster) -> None:
+    """It keeps what it has and takes nothing more."""
     first, second, third = cluster.lab.nodes
     cluster.command("node", second.name, "/pause")
     try:
@@ -161,11 +161,11 @@ def test_failover_skips_a_paused_node(cluster: Cluster) -> None:
     ],
 )
 def test_bad_input_changes_nothing(cluster: Cluster, words: tuple[str, ...], named: str) -> None:
-    """The error names the bad value, and the configuration is unchanged."""
-    before = cluster.query("group", GROUP, "/prop", on=cluster.lab[1])
-    completed = cluster.lab[1].cluster(*words)
+    """The message names what is wrong; the group runs on where it is."""
+    before = cluster.ask("group", GROUP, "/prop", on=cluster.lab[1])
+    done = cluster.lab[1].cluster(*words)
 
-    assert completed.returncode != 0
-    assert named in completed.stdout + completed.stderr
-    assert before == cluster.query("group", GROUP, "/prop", on=cluster.lab[1])
+    assert done.returncode != 0
+    assert named in done.stdout + done.stderr
+    assert before == cluster.ask("group", GROUP, "/prop", on=cluster.lab[1])
     assert set(WEB_RESOURCES) == set(cluster.resource_states(on=cluster.lab[1]))

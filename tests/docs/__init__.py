@@ -1,1 +1,0 @@
-"""Documentation tests: links, example commands, reference tables, wording and the site build."""

@@ -1,4 +1,4 @@
-"""Builders for every kind of Ethernet frame that the packet filter handles."""
+"""Ethernet frames of every kind that the packet filter knows, made from words."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ FIN, SYN, RST, ACK = 1, 2, 4, 16
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Packet:
-    """One frame. Both addresses are strings of the same family."""
+    """One frame. Addresses are texts; both have the same family."""
 
     source: str = "198.51.100.7"
     target: str = "192.0.2.10"
@@ -26,28 +26,28 @@ class Packet:
     source_port: int = 40_000
     target_port: int = 80
     flags: int = SYN
-    """The TCP flags."""
+    """Of TCP."""
     body: bytes = b""
-    """The bytes after the TCP or UDP header, or after the IP header for other protocols."""
+    """Behind the transport header; of other protocols than TCP and UDP everything behind IP."""
     mac: bytes = CLUSTER_MAC
     fragment: int = 0
-    """The fragment offset in units of eight bytes. A later fragment contains only ``body``."""
+    """Where the fragment begins, in units of eight bytes. A later one has only ``body``."""
     more: bool = False
     identification: int = 1
     headers: tuple[int, ...] = ()
-    """IPv6 extension headers (0, 43 or 60), each eight bytes long."""
+    """Extension headers of IPv6 before the transport header (0, 43, 60, each of eight bytes)."""
     options: int = 0
-    """The length of the IPv4 options, in units of four bytes."""
+    """Options of IPv4, in units of four bytes."""
 
     def frame(self) -> bytes:
-        """Return the encoded frame."""
+        """The frame."""
         source, target = ip_address(self.source), ip_address(self.target)
         transport = self.body if self.fragment else self._transport()
         packet = self._ipv4(source, target, transport) if target.version == 4 else self._ipv6(source, target, transport)
         return self.mac + CLIENT_MAC + packet
 
     def but(self, **changes: object) -> Packet:
-        """Return a copy with these changes."""
+        """Another one with these differences."""
         return replace(self, **changes)  # type: ignore[arg-type]
 
     def _transport(self) -> bytes:
@@ -86,7 +86,7 @@ class Packet:
 
 
 def quoting(packet: Packet, *, source: str = "203.0.113.1", target: str = "192.0.2.10") -> Packet:
-    """Return an ICMP error that quotes a packet sent by the cluster."""
+    """An ICMP error about that packet, which the cluster sent."""
     inner = packet.frame()[14:]
     if ip_address(target).version == 4:
         return Packet(source=source, target=target, protocol=ICMP, body=b"\x03\x04" + bytes(6) + inner[:28])
@@ -94,5 +94,5 @@ def quoting(packet: Packet, *, source: str = "203.0.113.1", target: str = "192.0
 
 
 def ike(*, opens: bool) -> bytes:
-    """Return the start of an IKE message."""
+    """The beginning of an IKE message."""
     return b"initiate" + (bytes(8) if opens else b"response") + bytes(12)

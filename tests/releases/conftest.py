@@ -1,14 +1,14 @@
-"""Lab fixtures and markers for the release tests, shared with the cluster tests."""
+"""What the tests of whole machines need is needed here, too."""
 
 from pathlib import Path
 
 import pytest
 
-from tests.cluster.conftest import directory, mark_machines
+from tests.cluster.conftest import folder, mark_machines
 
-__all__ = ["directory"]
+__all__ = ["folder"]
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark all tests in this directory as needing namespaces."""
+    """Everything here makes namespaces."""
     mark_machines(items, Path(__file__).parent)

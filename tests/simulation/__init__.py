@@ -1,1 +1,1 @@
-"""Deterministic simulation of whole clusters: real NodeCores on a virtual clock."""
+"""A whole cluster of real NodeCores on a virtual clock."""

@@ -1,1 +1,1 @@
-"""Tests with a real systemd: the Generic Service type, and the product's own unit file."""
+"""On a real systemd: what Generic Service does with units, and what the unit of the product does."""

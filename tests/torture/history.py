@@ -1,8 +1,8 @@
-"""Operation history: what each client did and its outcome, in memory and as JSON lines.
+"""What clients did and what they were told: one operation each, in memory and as lines of JSON.
 
-All times are nanoseconds of the host's monotonic clock, which all lab machines share. An operation takes effect, if at
-all, at one moment between its start and its end. An operation with an unknown outcome has no end: it may take effect at
-any later time, or never.
+All times are nanoseconds of one monotonic clock, that of the machine whose kernel everything shares. An operation took
+effect, if at all, at one moment between its beginning and its end; one whose outcome nobody knows has no end and may
+take effect at any later time, or never.
 """
 
 from __future__ import annotations
@@ -17,58 +17,58 @@ from typing import Any
 
 @unique
 class Kind(Enum):
-    """The kinds of operations."""
+    """What a client can do with a register."""
 
     READ = "read"
-    """A consistent read, which reflects every change that was acknowledged before it."""
+    """Read it, freshly: with everything that anybody was told of before."""
     WRITE = "write"
-    """An unconditional write."""
+    """Set it, whatever it holds."""
     SWAP = "compare-and-set"
-    """A write that succeeds only if the register holds the expected value."""
+    """Set it, if it holds what is expected."""
     APPEND = "append"
     """A compare-and-set that adds an entry to the end of a list."""
     MOVE = "move a group"
-    """An administrator's command. It is counted but not checked."""
+    """An administrator's command beside the registers; it is counted and not checked."""
 
 
 @unique
 class Outcome(Enum):
-    """The outcome as the client saw it."""
+    """What the client was told."""
 
     ACKNOWLEDGED = "acknowledged"
     DIFFERENT = "refused"
-    """The register did not hold the expected value, or the cluster refused the move."""
+    """The register did not hold what was expected. Of a move: the cluster said no."""
     FAILED = "failed"
-    """The operation certainly had no effect: no node was reachable, or none had quorum."""
+    """Certainly nothing was done: no node could be reached, or none that held quorum."""
     UNKNOWN = "unknown"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Operation:
-    """One operation on one register. A ``value`` of None means that the register does not exist."""
+    """One operation on one register. ``value`` None: the register does not exist."""
 
     number: int
-    """A number that is unique in the history."""
+    """Unique in the history."""
     client: int
     kind: Kind
     key: str
     outcome: Outcome
     begun_ns: int
     ended_ns: int
-    """For an unknown outcome, the time at which the client gave up. The operation itself has no end."""
+    """Of an unknown outcome: when the client gave up; the operation itself has no end."""
     value: str | None = None
-    """The value that was read or was to be written. Written values are unique in the history."""
+    """What was read, or was to be written; written values are unique in the history."""
     expected: str | None = None
     entry: str = ""
-    """For an append, the added entry."""
+    """Of an append: what was added."""
     attempts: int = 1
-    """The number of attempts, all with the same request id."""
+    """How often it was sent, all under one request id."""
     told: str = ""
-    """The last error or refusal code received."""
+    """The last code that was not an acknowledgement."""
 
 
 def write_history(path: Path, operations: Iterable[Operation]) -> None:
-    """Write one JSON line for each operation."""
+    """One line for each operation."""
     with path.open("w") as lines:
         for operation in operations:
             plain = asdict(operation) | {"kind": operation.kind.value, "outcome": operation.outcome.value}
@@ -76,7 +76,7 @@ def write_history(path: Path, operations: Iterable[Operation]) -> None:
 
 
 def read_history(path: Path) -> Iterator[Operation]:
-    """Read a history that write_history wrote, to check it again."""
+    """The inverse of write_history, to check a history again."""
     with path.open() as lines:
         for line in lines:
             plain: dict[str, Any] = json.loads(line)

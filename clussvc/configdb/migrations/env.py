@@ -1,4 +1,4 @@
-"""The Alembic environment that runs the migrations. The runner supplies the connection."""
+"""What Alembic runs to apply the steps; the connection comes from the runner."""
 
 from __future__ import annotations
 

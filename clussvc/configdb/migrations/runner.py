@@ -1,7 +1,4 @@
-"""Runs the migrations with Alembic inside the caller's transaction, so an interrupted migration leaves no trace.
-
-Each database migration (schema migration) raises the schema version by one revision.
-"""
+"""Runs the steps with Alembic, inside the caller's transaction: a step that is interrupted leaves no trace."""
 
 from __future__ import annotations
 
@@ -17,17 +14,17 @@ _HERE: Final = Path(__file__).parent
 
 
 def knows(revision: str) -> bool:
-    """Return whether this release can migrate from that revision."""
+    """Whether this release has a way from that revision to the newest one."""
     return any(script.revision == revision for script in ScriptDirectory(_HERE).walk_revisions())
 
 
 def newest() -> str | None:
-    """Return the newest revision."""
+    """The revision that the steps lead to."""
     return ScriptDirectory(_HERE).get_current_head()
 
 
 def upgrade(connection: Connection, revision: str = "head") -> None:
-    """Migrate to that revision, by default the newest. The caller begins and commits the transaction."""
+    """Bring the tables to that revision, by default the newest. The caller has begun a transaction and commits it."""
     config = AlembicConfig()
     # The percent sign is special in Alembic's settings.
     config.set_main_option("script_location", str(_HERE).replace("%", "%%"))

@@ -1,11 +1,12 @@
 /*
- * Loader for the kernel filter: creates the BPF maps, loads the program of program.h, and attaches it to an interface.
+ * The filter in the kernel: maps, the program of program.h loaded into them, and its link to an interface.
  *
- * It calls the bpf system call directly. XDP links need Linux 5.9, and the coarse clock 5.11.
+ * Spoken directly to the bpf system call. What the kernel's interface asks for here is old enough: links to XDP are of
+ * Linux 5.9, the coarse clock of 5.11.
  *
- * A table is replaced by putting a new map into the map of maps, so every packet sees either the whole old table or the
- * whole new one. The call returns when no processor uses the old table any more. The link lives as long as its
- * descriptor, so the filter is detached when the process exits.
+ * A table is replaced by a new map in the map of maps, so every packet meets either the old table or the new one, whole;
+ * the call returns when no processor uses the old one any more. The link lives as long as its descriptor: with the
+ * process that holds it, the filter is gone.
  */
 
 #define _GNU_SOURCE
@@ -41,9 +42,9 @@ typedef struct {
     int maps[MAP_COUNT];
     int program, link, table;
     unsigned processors;
-    struct nlb_set *sets[NLB_FLOW_TABLES]; /* Mapped from the kernel. */
+    struct nlb_set *sets[NLB_FLOW_TABLES]; /* The kernel's own memory. */
     uint32_t set_counts[NLB_FLOW_TABLES];
-    PyObject *loaded; /* The NlbTable whose keys hash the flows. */
+    PyObject *loaded; /* The NlbTable by which the flows are named. */
 } Program;
 
 static int
@@ -58,7 +59,7 @@ address_of(const void *pointer)
     return (uint64_t)(uintptr_t)pointer;
 }
 
-/* Raise an OSError with the current errno and the operation that failed. */
+/* The name and what failed; the errno is kept. */
 static PyObject *
 refuse(const char *what)
 {
@@ -120,7 +121,7 @@ close_fd(int *fd)
     *fd = -1;
 }
 
-/* Return the number of values in a per-CPU map. The list of CPUs, such as "0-3" or "0-1,4-7", ends with the highest. */
+/* How many processors a per-processor map has values for: "0-3" or "0-1,4-7" ends with the last one. */
 static unsigned
 possible_processors(void)
 {
@@ -139,7 +140,7 @@ possible_processors(void)
     return (unsigned)strtoul(last, NULL, 10) + 1;
 }
 
-/* Patch the map descriptors into the program and load it. If it is refused, `log` holds the verifier's output. */
+/* The program with the descriptors of its maps in it, given to the kernel. The log is there if it refuses. */
 static int
 load_program(const int maps[MAP_COUNT], uint32_t flags, char *log)
 {
@@ -176,7 +177,7 @@ load_program(const int maps[MAP_COUNT], uint32_t flags, char *log)
     return program;
 }
 
-/* Load the program, with multi-buffer frames enabled where supported (Linux 5.18). Headers are in the first buffer. */
+/* Frames in several buffers are let through the program where the kernel knows how (5.18); headers are in the first. */
 static int
 load_program_or_say(const int maps[MAP_COUNT])
 {
@@ -192,12 +193,12 @@ load_program_or_say(const int maps[MAP_COUNT])
         number = errno;
         if (program < 0) {
             size_t length = strlen(log), from = length > 1500 ? length - 1500 : 0;
-            PyErr_Format(PyExc_OSError, "the kernel refuses the filter's program: %s; verifier output: %s",
+            PyErr_Format(PyExc_OSError, "the kernel refuses the filter's program: %s; its verifier says: %s",
                          strerror(number), log + from);
         }
     } else {
         errno = number;
-        refuse("cannot load the filter program");
+        refuse("the kernel does not load the filter's program");
     }
     free(log);
     return program;
@@ -244,7 +245,7 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
     if (!PyArg_ParseTupleAndKeywords(args, kwargs, "I|O", names, &open_sets, &sharing))
         return -1;
     if (self->program >= 0) {
-        PyErr_SetString(PyExc_ValueError, "the program is already loaded");
+        PyErr_SetString(PyExc_ValueError, "the program is loaded already");
         return -1;
     }
     if (sharing != Py_None &&
@@ -254,7 +255,7 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
     }
     if (open_sets < 1 || open_sets > NLB_OPEN_SETS_MAX ||
         (sharing != Py_None && ((Program *)sharing)->set_counts[NLB_FLOWS_OPEN] != open_sets)) {
-        PyErr_SetString(PyExc_ValueError, "open_sets must be in 1..131072, and equal that of the shared program");
+        PyErr_SetString(PyExc_ValueError, "open_sets must be in 1..131072, and those of what is shared");
         return -1;
     }
 #if __BYTE_ORDER__ != __ORDER_LITTLE_ENDIAN__
@@ -291,7 +292,7 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
         else
             self->sets[which] = sets;
     }
-    /* Start with a table of zeros. It has no addresses, so every frame passes. */
+    /* Until the first real one there is a table of zeros: no address is known, so everything passes. */
     uint32_t zero = 0;
     const uint64_t forever = UINT64_MAX;
     bool failed = template < 0 || update_map(maps[MAP_TABLES], &zero, &template) < 0 ||
@@ -300,7 +301,7 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
         failed |= maps[which] < 0;
     self->table = template;
     if (failed) {
-        refuse("cannot create the BPF maps");
+        refuse("the kernel makes no maps for the filter");
         program_close_all(self);
         return -1;
     }
@@ -345,7 +346,7 @@ program_load(PyObject *object, PyObject *value)
         result = update_map(self->maps[MAP_TABLES], &zero, &made);
     Py_END_ALLOW_THREADS
     if (result < 0) {
-        refuse("cannot load the new filter table");
+        refuse("the kernel does not take the filter's new table");
         close_fd(&made);
         return NULL;
     }
@@ -367,7 +368,7 @@ program_keep_until(PyObject *object, PyObject *args)
     uint32_t zero = 0;
     uint64_t until = ticks;
     if (update_map(self->maps[MAP_UNTIL], &zero, &until) < 0)
-        return refuse("cannot set the deadman timer");
+        return refuse("the kernel does not take the filter's deadman");
     Py_RETURN_NONE;
 }
 
@@ -380,7 +381,7 @@ program_attach(PyObject *object, PyObject *args)
     if (!PyArg_ParseTuple(args, "Ip", &interface, &native) || !is_open(self))
         return NULL;
     if (self->link >= 0) {
-        PyErr_SetString(PyExc_ValueError, "the program is already attached");
+        PyErr_SetString(PyExc_ValueError, "the program is attached already");
         return NULL;
     }
     union bpf_attr attributes;
@@ -391,7 +392,7 @@ program_attach(PyObject *object, PyObject *args)
     attributes.link_create.flags = native ? XDP_NATIVE : XDP_GENERIC;
     self->link = bpf(BPF_LINK_CREATE, &attributes);
     if (self->link < 0)
-        return refuse("cannot attach the filter");
+        return refuse("the kernel does not attach the filter");
     Py_RETURN_NONE;
 }
 
@@ -411,7 +412,7 @@ program_close(PyObject *object, PyObject *unused)
     Py_RETURN_NONE;
 }
 
-/* Return the interface index, or 0 if the filter is not attached or the interface is gone. */
+/* 0: not attached, or the interface is gone. */
 static PyObject *
 program_interface(PyObject *object, PyObject *unused)
 {
@@ -426,7 +427,7 @@ program_interface(PyObject *object, PyObject *unused)
         attributes.info.info_len = sizeof info;
         attributes.info.info = address_of(&info);
         if (bpf(BPF_OBJ_GET_INFO_BY_FD, &attributes) < 0)
-            return refuse("cannot query the BPF link");
+            return refuse("the kernel does not tell of the filter's link");
     }
     return PyLong_FromUnsignedLong(self->link < 0 ? 0 : info.xdp.ifindex);
 }
@@ -442,7 +443,7 @@ program_info(int program)
     attributes.info.info_len = sizeof info;
     attributes.info.info = address_of(&info);
     if (bpf(BPF_OBJ_GET_INFO_BY_FD, &attributes) < 0)
-        return refuse("cannot query the BPF program");
+        return refuse("the kernel does not tell of a program");
     info.name[sizeof info.name - 1] = '\0';
     return Py_BuildValue("Isb", info.id, info.name, (unsigned char)(info.jited_prog_len != 0));
 }
@@ -466,19 +467,19 @@ program_name_of(PyObject *object, PyObject *args)
     attributes.prog_id = id;
     int program = bpf(BPF_PROG_GET_FD_BY_ID, &attributes);
     if (program < 0)
-        return refuse("cannot query the BPF program");
+        return refuse("the kernel does not tell of a program");
     PyObject *result = program_info(program);
     close_fd(&program);
     return result;
 }
 
-/* Return a tuple of `count` counters, starting at byte `begin` of the per-CPU data, each summed over all CPUs. */
+/* A tuple of sums over all processors of so many numbers that begin at that byte of a processor's memory. */
 static PyObject *
 sums(Program *self, size_t begin, uint32_t count)
 {
     if (!is_open(self))
         return NULL;
-    /* The kernel rounds each per-CPU value up to a multiple of eight bytes, which this struct already is. */
+    /* The kernel rounds each processor's value up to eight bytes, which it is anyway. */
     struct nlb_cpu *values = calloc(self->processors, sizeof *values);
     if (values == NULL)
         return PyErr_NoMemory();
@@ -518,7 +519,7 @@ program_rule_counters(PyObject *object, PyObject *unused)
 
 /* --- flows in the kernel ------------------------------------------------------------------------------------------ */
 
-/* Flows are read and removed in place while the program runs; see core/nlb_sets.h. */
+/* They are looked at and forgotten where they lie, while the program goes on: see core/nlb_sets.h. */
 
 static const struct nlb_table *
 loaded_table(const Program *self)
@@ -529,7 +530,7 @@ loaded_table(const Program *self)
 static uint32_t
 places(const Program *self, uint32_t which)
 {
-    return self->loaded == NULL ? 0 : self->set_counts[which] * NLB_WAYS; /* No flows exist before the first table. */
+    return self->loaded == NULL ? 0 : self->set_counts[which] * NLB_WAYS; /* Nothing is noted before the first table. */
 }
 
 static bool
@@ -587,7 +588,7 @@ program_count(PyObject *object, PyObject *args)
     return result;
 }
 
-/* Parse a flow key from the arguments, and return the table that hashes it, or NULL with an exception set. */
+/* The flow that Python names, and the table by which it is named; NULL with an exception. */
 static const struct nlb_table *
 read_flow(Program *self, PyObject *args, struct nlb_key *key)
 {
@@ -599,7 +600,7 @@ read_flow(Program *self, PyObject *args, struct nlb_key *key)
     return nlb_table_of(value);
 }
 
-/* Return (which, state, seen_ticks) for one flow, or None. */
+/* What is known of one flow: (which, state, seen_ticks), or None. */
 static PyObject *
 program_flow(PyObject *object, PyObject *args)
 {
@@ -617,7 +618,7 @@ program_flow(PyObject *object, PyObject *args)
     Py_RETURN_NONE;
 }
 
-/* Remove an open flow, and return whether it existed. An opening flow is kept: its client has just reconnected. */
+/* Whether an open flow was there to be forgotten. One that is opening stays: its client has just begun anew. */
 static PyObject *
 program_forget(PyObject *object, PyObject *args)
 {
@@ -639,7 +640,7 @@ program_forget_flows(PyObject *object, PyObject *unused)
     Program *self = (Program *)object;
     if (!is_open(self))
         return NULL;
-    /* Do not write to empty entries, so that unused pages take no memory. */
+    /* What is empty already is left alone, so that it costs no memory before it is used. */
     for (uint32_t which = 0; which < NLB_FLOW_TABLES; which++)
         for (uint32_t place = 0; place < self->set_counts[which] * NLB_WAYS; place++) {
             volatile uint64_t *noted = &self->sets[which][place / NLB_WAYS].noted[place % NLB_WAYS];
@@ -676,16 +677,14 @@ program_test_run(PyObject *object, PyObject *args)
     Py_END_ALLOW_THREADS
     PyBuffer_Release(&frame);
     if (result < 0)
-        return refuse("cannot test-run the filter");
+        return refuse("the kernel does not run the filter for a test");
     uint32_t length = attributes.test.data_size_out < sizeof out ? attributes.test.data_size_out : sizeof out;
     return Py_BuildValue("IIy#", attributes.test.retval, attributes.test.duration, (const char *)out,
                          (Py_ssize_t)length);
 }
 
-/*
- * The kernel's tick count (jiffies) can be read only by a BPF program. This one writes it to the start of a frame. It
- * is loaded once per process, because auditing logs every load and unload.
- */
+/* There is no other way to read the kernel's count of ticks than a program that returns it: this one writes it where a
+ * frame begins. It is loaded once for the process, since auditing notes each program that is loaded and unloaded. */
 static int ticks_program = -1;
 
 static int
@@ -737,10 +736,10 @@ program_ticks(PyObject *object, PyObject *unused)
 }
 
 static PyMethodDef program_methods[] = {
-    {"load", program_load, METH_O, "load(table): replace the table; afterwards no packet sees the old one."},
+    {"load", program_load, METH_O, "load(table): replace the table; afterwards no packet meets the old one."},
     {"attach", program_attach, METH_VARARGS, "attach(interface's index, native)"},
     {"detach", program_detach, METH_NOARGS, "detach(): harmless when not attached."},
-    {"close", program_close, METH_NOARGS, "close(): detach, and free all kernel objects."},
+    {"close", program_close, METH_NOARGS, "close(): detach, and give everything back."},
     {"interface", program_interface, METH_NOARGS, "interface() -> index it is attached to; 0: none."},
     {"identity", program_identity, METH_NOARGS, "identity() -> (id, name, compiled to machine code) in the kernel."},
     {"identity_of", program_name_of, METH_VARARGS | METH_STATIC,

@@ -1,36 +1,35 @@
-"""Protocol between the service and the process of a quorum type, over a socket pair.
+"""What the service and the process of a quorum type say to each other, on a socket pair.
 
-Each frame (:mod:`clussvc.framing`) holds one MessagePack object tagged with its message type. Each side accepts only
-the messages that the other may send. Anything else, or a frame above ``FRAME_BYTES_MAX``, is a protocol error. Nothing
-is unpickled. Each request gets one reply with the same number before the next request is sent. ``Lost`` and
-``LogRequest`` may arrive at any time.
+A frame is four bytes of length (big endian) and one msgpack object with the name of its class. Each side takes the
+classes of the other one alone; anything else, and a frame above ``FRAME_BYTES_MAX``, is a broken protocol. Nothing is
+ever unpickled. Every question is answered once, with its number, before the next one is asked; ``Lost`` and ``Said``
+may come at any time.
 """
 
 from __future__ import annotations
 
 import re
+import struct
 from dataclasses import dataclass
 from typing import Final
 from urllib.parse import unquote
 
 import msgspec
 
-from clussvc import framing
 from clussvc.model.errors import ClusterError
 
 FRAME_BYTES_MAX: Final = 1 << 20
 TRANSFER_BYTES_MAX: Final = 256 * 1024
-"""Longer reads and writes are split into several requests."""
+"""Longer reads and writes are asked for in pieces."""
 TEXT_MAX: Final = 500
+LENGTH: Final = struct.Struct(">I")
 
-_URL = re.compile(r"(?P<type>[A-Za-z][A-Za-z0-9-]*)://(?P<argument>[^?]*)(\?(?P<more>.*))?")
+_PLACE = re.compile(r"(?P<type>[A-Za-z][A-Za-z0-9-]*)://(?P<argument>[^?]*)(\?(?P<more>.*))?")
 
 
 class Arbitrate(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
-    """Request to win the quorum, which is released again after ``silence_ms`` without a request.
-
-    ``properties`` are the unparsed values from the URL. The empty name stands for the type's first property.
-    """
+    """Win the quorum. ``properties`` are as they were written; an empty name is the first property of the type. It is
+    lost again when nothing is asked for ``silence_ms``: who does not renew is no owner."""
 
     number: int
     type: str
@@ -55,13 +54,13 @@ class WriteAt(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
 
 
 class Release(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
-    """Request to release the quorum. It does nothing if this node does not have it."""
+    """Let another node have the quorum; harmless if this one has not."""
 
     number: int
 
 
 class Done(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
-    """Reply on success, with the data that was read or the size of the storage."""
+    """It was done: what was read, or how large the storage is."""
 
     number: int
     data: bytes = b""
@@ -69,7 +68,7 @@ class Done(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
 
 
 class Failed(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
-    """Reply on failure. ``code`` is one of the error codes of QuorumDevice."""
+    """It was not done; ``code`` is one of QuorumDevice."""
 
     number: int
     code: str
@@ -77,48 +76,48 @@ class Failed(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
 
 
 class Lost(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
-    """Notification that this node has lost the quorum."""
+    """This node has the quorum no more."""
 
     because: str
 
 
-class LogRequest(msgspec.Struct, frozen=True, tag="Said", tag_field="message"):
-    """A line from the type for the service log."""
+class Said(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
+    """Text of the type for the log."""
 
     level: str
     text: str
 
 
-TypeRequest = Arbitrate | ReadAt | WriteAt | Release
-TypeReply = Done | Failed
-REQUEST_DECODER: Final = msgspec.msgpack.Decoder(TypeRequest)
-REPLY_DECODER: Final = msgspec.msgpack.Decoder(Done | Failed | Lost | LogRequest)
+Question = Arbitrate | ReadAt | WriteAt | Release
+Answer = Done | Failed
+QUESTIONS: Final = msgspec.msgpack.Decoder(Question)
+ANSWERS: Final = msgspec.msgpack.Decoder(Done | Failed | Lost | Said)
 _ENCODER: Final = msgspec.msgpack.Encoder()
 
 
-def frame(message: TypeRequest | TypeReply | Lost | LogRequest) -> bytes:
-    """Encode a message as a frame."""
+def frame(message: Question | Answer | Lost | Said) -> bytes:
+    """The message with its length."""
     body = _ENCODER.encode(message)
     assert len(body) <= FRAME_BYTES_MAX, len(body)
-    return framing.frame(body)
+    return LENGTH.pack(len(body)) + body
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class TypeUrl:
-    """A parsed quorum type URL: ``TYPE://ARGUMENT?Property=value&Property=value``."""
+class TypePlace:
+    """A quorum of somebody else's type, as it is written: ``TYPE://ARGUMENT?Property=value&Property=value``."""
 
     type: str
-    """The type's name, with hyphens for spaces."""
+    """The name of the type; a hyphen where it has a blank."""
     properties: dict[str, str]
-    """The properties. The argument is stored under the empty name."""
+    """The argument under an empty name."""
 
 
-def parse_url(url: str) -> TypeUrl | None:
-    """Parse a quorum type URL with percent-encoding. Return None if the text is not such a URL.
+def parse_place(place: str) -> TypePlace | None:
+    """None for what is no such place. ``%20`` and the like are what they stand for in addresses of the web.
 
-    Raises ClusterError(``device-unsuitable``) if its properties are malformed.
+    Raises ClusterError(``device-unsuitable``) when it is one, but written wrongly.
     """
-    found = _URL.fullmatch(url)
+    found = _PLACE.fullmatch(place)
     if found is None or found["type"].casefold() == "iscsi":
         return None
     properties = {"": unquote(found["argument"])} if found["argument"] else {}
@@ -126,9 +125,8 @@ def parse_url(url: str) -> TypeUrl | None:
         name, equals, value = part.partition("=")
         if part and (not equals or not name or unquote(name) in properties):
             raise ClusterError(
-                "device-unsuitable",
-                f"{url!r} is malformed; give each property once, as in TYPE://ARGUMENT?Name=value&Name=value",
+                "device-unsuitable", f"{place!r}: write each property once, as in TYPE://ARGUMENT?Name=value&Name=value"
             )
         if part:
             properties[unquote(name)] = unquote(value)
-    return TypeUrl(type=found["type"], properties=properties)
+    return TypePlace(type=found["type"], properties=properties)

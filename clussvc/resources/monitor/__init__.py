@@ -1,1 +1,0 @@
-"""The resource monitor: the separate process that runs resource types and health checks, and its client."""

@@ -1,4 +1,4 @@
-"""Rate limits for the warnings and events of one resource, each of which becomes an entry in the Raft log."""
+"""Limits the warnings and events of one resource, since each of them becomes an entry of the Raft log."""
 
 from __future__ import annotations
 
@@ -7,17 +7,10 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
-from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitor_messages import (
-    NOTICE_LENGTH_MAX,
-    WARNINGS_MAX,
-    EventReported,
-    LogLevel,
-    ResourceNotice,
-    WarningChanged,
-)
-from clussvc.resources.sdk.property_bag import plain_text
+from clussvc.model.monitoring import NOTICE_LENGTH_MAX, WARNINGS_MAX, EventReported, LogLevel, Notice, WarningChanged
+from clussvc.resources.monitor.kernel import monotonic_ms
+from clussvc.resources.monitor.property_bag import plain_text
 
 KEY_LENGTH_MAX: Final = 100
 EVENTS_PER_PERIOD: Final = 10
@@ -26,13 +19,13 @@ REWORD_PAUSE_MS: Final = 30_000
 """The text of a raised warning is updated at most this often."""
 
 
-class NoticeLimiter:
+class Notices:
     """The warnings that one resource has raised in its current run. Thread-safe."""
 
     def __init__(
         self,
         resource: ResourceId,
-        report: Callable[[ResourceNotice], None],
+        report: Callable[[Notice], None],
         log: Callable[[LogLevel, str], None],
         clock: Callable[[], int] = monotonic_ms,
     ) -> None:
@@ -66,7 +59,7 @@ class NoticeLimiter:
                 self._report(WarningChanged(resource=self._resource, key=_key(key), text=""))
 
     def report_event(self, text: str, *, error: bool) -> None:
-        """Log the text, and report it for the event history unless the rate limit is exceeded."""
+        """Log the text, and report it for the event history unless there were too many recently."""
         self._log(LogLevel.ERROR if error else LogLevel.WARNING, plain_text(text))
         now_ms = self._clock()
         with self._lock:

@@ -1,1 +1,0 @@
-"""Resource types (resource agents): the type API, the catalogue, and one package for each subject."""

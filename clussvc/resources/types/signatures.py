@@ -1,8 +1,7 @@
-"""Signatures of the optional entry points of types and scripts.
+"""Which functions are entry points. The first seven are known by their names alone.
 
-The seven basic entry points (open, online, offline, terminate, looks_alive, is_alive, close) are recognised by name
-alone. An existing script or type may have a helper with the same name as an optional entry point. Optional entry points
-are therefore recognised only if their parameters have the documented names, in the documented order.
+A script or a type may have a function of its own that is called like an entry point which came later. So those count
+only when their parameters bear the names that are documented, in their order.
 """
 
 from __future__ import annotations
@@ -12,12 +11,12 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 VALUES: Final = "values"
-"""The parameter of ``check`` and ``ready``, which run without a resource."""
+"""The parameter of the questions that concern no running resource: ``check`` and ``ready``."""
 
 CHECK_CONFIG: Final = (VALUES, "trial")
 """The parameters of ``check_config``."""
 
-OPTIONAL_METHODS: Final[Mapping[str, tuple[str, ...]]] = {
+LATER: Final[Mapping[str, tuple[str, ...]]] = {
     "reload": ("changed",),
     "prepare_offline": (),
     "promote": (),
@@ -26,19 +25,19 @@ OPTIONAL_METHODS: Final[Mapping[str, tuple[str, ...]]] = {
     "fitness": (),
     "find_running": (),
 }
-"""The optional methods of types, with their parameters."""
+"""Methods of types and their parameters."""
 
-OPTIONAL_FUNCTIONS: Final[Mapping[str, tuple[str, ...]]] = {
-    **{name: ("resource", *parameters) for name, parameters in OPTIONAL_METHODS.items()},
+LATER_FUNCTIONS: Final[Mapping[str, tuple[str, ...]]] = {
+    **{name: ("resource", *parameters) for name, parameters in LATER.items()},
     "check": (VALUES,),
     "ready": (VALUES,),
     "check_config": CHECK_CONFIG,
 }
-"""The optional functions of scripts, with their parameters."""
+"""Functions of scripts."""
 
 
-def has_parameters(function: Callable[..., Any], *parameters: str) -> bool:
-    """Return whether the function has exactly these parameters."""
+def takes(function: Callable[..., Any], *parameters: str) -> bool:
+    """Whether the function has exactly these parameters."""
     try:
         return tuple(inspect.signature(function).parameters) == parameters
     except (TypeError, ValueError):

@@ -1,4 +1,4 @@
-"""Robustness of the administration server against bad clients, retries of changes, and the event stream."""
+"""What the listeners survive, and what they answer to those who speak badly."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from clussvc.admin.client import ATTEMPTS_MAX, ClusterClient, CommandRefused, co
 from clussvc.admin.server import AdminServer
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER_ID
 from clussvc.model.errors import ClusterError
-from tests.adapters.admin.conftest import AdminFixture
+from tests.adapters.admin.conftest import Place
 from tests.cli.fake_access import FakeAccess
 from tests.waiting import wait_until
 
@@ -37,18 +37,18 @@ def message(
     flags: int = 0,
     size: int | None = None,
 ) -> bytes:
-    """Build a Pyro5 message, optionally with wrong header fields."""
+    """A Pyro message, as right or wrong as asked for."""
     stated = len(payload) if size is None else size
     return struct.pack(HEADER, b"PYRO", 502, kind, serializer, flags, 1, stated, 0, bytes(16), 0, 0x4DC5) + payload
 
 
 def call(object_: str, method: str, *args: object) -> bytes:
-    """Build the body of a call."""
+    """The content of a call."""
     return json.dumps({"object": object_, "method": method, "params": args, "kwargs": {}}).encode()
 
 
 @pytest.fixture
-def raw(place: AdminFixture) -> Iterator[socket.socket]:
+def raw(place: Place) -> Iterator[socket.socket]:
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
         connection.settimeout(20)
         connection.connect(place.socket)
@@ -56,13 +56,13 @@ def raw(place: AdminFixture) -> Iterator[socket.socket]:
 
 
 def read_answer(connection: socket.socket) -> tuple[int, bytes]:
-    """Read the flags and body of the next message. The body is empty if the server closed the connection."""
+    """Flags and content of the next message; empty content if the server closed."""
     header = b""
     while len(header) < 40:
         try:
             chunk = connection.recv(40 - len(header))
         except ConnectionResetError:
-            chunk = b""  # Also a close: the server left data unread.
+            chunk = b""  # Closed as well: there was something that the server did not care to read.
         if not chunk:
             return 0, b""
         header += chunk
@@ -74,8 +74,8 @@ def read_answer(connection: socket.socket) -> tuple[int, bytes]:
     return flags, content
 
 
-def test_idle_tls_clients_do_not_block_others(place: AdminFixture, remote: Remote) -> None:
-    """The next client is served at once, while the idle ones are still connected."""
+def test_an_idle_tls_client_holds_nobody_up(place: Place, remote: Remote) -> None:
+    """Clients that connect and say nothing: the next one is served at once, and the silent ones are still there."""
     assert place.server.tcp_port is not None
     idle = [socket.create_connection(("127.0.0.1", place.server.tcp_port)) for _ in range(8)]
     try:
@@ -90,7 +90,8 @@ def test_idle_tls_clients_do_not_block_others(place: AdminFixture, remote: Remot
             silent.close()
 
 
-def test_a_stalled_handshake_times_out(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_client_that_stops_in_its_handshake_is_let_go(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Its thread and its place are free again."""
     monkeypatch.setattr(admin_server, "HANDSHAKE_S", 0.3)
     assert place.server.tcp_port is not None
     with socket.create_connection(("127.0.0.1", place.server.tcp_port), timeout=20) as silent:
@@ -98,17 +99,19 @@ def test_a_stalled_handshake_times_out(place: AdminFixture, monkeypatch: pytest.
     wait_until(lambda: 1 == place.server.statistics()["admin_tcp_failed_handshakes"])
 
 
-def test_plain_text_on_the_tls_port_gets_no_answer(place: AdminFixture) -> None:
+def test_plain_text_on_the_tls_port(place: Place) -> None:
+    """Nothing is served without TLS."""
     assert place.server.tcp_port is not None
     with socket.create_connection(("127.0.0.1", place.server.tcp_port), timeout=20) as plain:
         plain.sendall(message(call("Cluster", "status")))
         assert b"" == read_answer(plain)[1]
 
 
-def test_a_client_without_a_certificate_gets_no_answer(place: AdminFixture) -> None:
+def test_no_certificate_on_the_tls_port(place: Place) -> None:
+    """A client without a certificate gets no answer."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
-    context.load_verify_locations(cafile=place.directory / "node-1" / "ca.pem")
+    context.load_verify_locations(cafile=place.folder / "node-1" / "ca.pem")
 
     def ask() -> bytes:
         assert place.server.tcp_port is not None
@@ -122,21 +125,20 @@ def test_a_client_without_a_certificate_gets_no_answer(place: AdminFixture) -> N
                 raise ConnectionError("closed without an answer")
             return answer
 
-    # With TLS 1.3 the client sees the refusal when it writes or when it reads, whichever comes first.
+    # With TLS 1.3 the client learns of it while it writes or when it reads, whichever comes first.
     with pytest.raises((ssl.SSLError, ConnectionError)):
         ask()
 
 
-def test_the_unix_socket_and_the_tls_port_work_side_by_side(
-    place: AdminFixture, local: ClusterClient, remote: Remote
-) -> None:
+def test_both_listeners_at_once(place: Place, local: ClusterClient, remote: Remote) -> None:
+    """Plain on the Unix socket and TLS on the port, in one process, side by side."""
     far = remote(place.administrator("operator"))
 
     assert local.call("Node", "status") == far.call("Node", "status")
 
 
-def test_a_message_that_is_too_large_is_not_read(place: AdminFixture, raw: socket.socket) -> None:
-    """Its header alone closes the connection, and other clients are unaffected."""
+def test_a_message_that_is_too_large_is_not_read(place: Place, raw: socket.socket) -> None:
+    """Its header is enough to end the conversation; the others go on."""
     raw.sendall(message(b"", size=MESSAGE_BYTES_MAX + 1))
 
     assert (0, b"") == read_answer(raw)
@@ -145,8 +147,9 @@ def test_a_message_that_is_too_large_is_not_read(place: AdminFixture, raw: socke
         assert client.call("Cluster", "status")
 
 
-def test_the_client_refuses_a_command_that_is_too_large(place: AdminFixture, local: ClusterClient, monkeypatch) -> None:
-    monkeypatch.setattr("clussvc.admin.chunking.TRANSFER_BYTES_MAX", MESSAGE_BYTES_MAX)
+def test_a_command_that_is_too_large_is_named(place: Place, local: ClusterClient, monkeypatch) -> None:
+    """The client says so before it sends, and nothing changes."""
+    monkeypatch.setattr("clussvc.admin.pieces.TRANSFER_BYTES_MAX", MESSAGE_BYTES_MAX)
     before = place.access.config()
     with pytest.raises(ClusterError, match="too large") as problem:
         local.change("Group", "create", "x" * MESSAGE_BYTES_MAX)
@@ -155,26 +158,28 @@ def test_the_client_refuses_a_command_that_is_too_large(place: AdminFixture, loc
 
 
 @pytest.mark.parametrize("serializer", [1, 2, 4, 9])
-def test_only_json_is_decoded(place: AdminFixture, raw: socket.socket, serializer: int) -> None:
+def test_only_json_is_decoded(place: Place, raw: socket.socket, serializer: int) -> None:
+    """Serpent, marshal, msgpack, unknown: the connection ends unread."""
     raw.sendall(message(b"\x00" * 50, serializer=serializer))
 
     assert (0, b"") == read_answer(raw)
 
 
 @pytest.mark.parametrize("flags", [1 << 1, 1 << 2, 1 << 3, 1 << 5])
-def test_no_compression_and_no_one_way_calls(place: AdminFixture, raw: socket.socket, flags: int) -> None:
-    """Both could use resources without limit."""
+def test_no_compression_and_no_one_way_calls(place: Place, raw: socket.socket, flags: int) -> None:
+    """What could grow without bound is refused."""
     raw.sendall(message(call("Cluster", "status"), flags=flags))
 
     assert (0, b"") == read_answer(raw)
 
 
 @pytest.mark.parametrize(
-    "garbage",
+    "rubbish",
     [b"GET / HTTP/1.1\r\n\r\n" * 4, b"\x00" * 64, b"PYRO" + b"\xff" * 60],
 )
-def test_garbage_closes_only_its_own_connection(place: AdminFixture, raw: socket.socket, garbage: bytes) -> None:
-    raw.sendall(garbage)
+def test_rubbish_ends_the_connection(place: Place, raw: socket.socket, rubbish: bytes) -> None:
+    """And only that connection."""
+    raw.sendall(rubbish)
 
     assert (0, b"") == read_answer(raw)
     with connect(socket_path=place.socket) as client:
@@ -197,7 +202,8 @@ def test_garbage_closes_only_its_own_connection(place: AdminFixture, raw: socket
         json.dumps({"object": "Cluster"}).encode(),
     ],
 )
-def test_invalid_requests_get_an_error_without_internals(raw: socket.socket, content: bytes) -> None:
+def test_senseless_requests_get_an_error_without_internals(raw: socket.socket, content: bytes) -> None:
+    """Neither names of files nor of modules or variables leave the service."""
     raw.sendall(message(content))
 
     flags, answer = read_answer(raw)
@@ -205,7 +211,7 @@ def test_invalid_requests_get_an_error_without_internals(raw: socket.socket, con
     assert flags & Pyro5.protocol.FLAGS_EXCEPTION
     text = answer.decode().replace('"_pyroTraceback": []', "")
     assert "not understood" in text
-    for internal in (".py", "Traceback", "File ", "line ", "handler", "object has no"):
+    for internal in (".py", "Traceback", "File ", "line ", "servant", "object has no"):
         assert internal not in text
     raw.sendall(message(call("Cluster", "status")))
     assert b"DEMO" in read_answer(raw)[1]
@@ -226,9 +232,10 @@ def test_invalid_requests_get_an_error_without_internals(raw: socket.socket, con
         ("EventStream", "poll", (0, "ten", 0)),
     ],
 )
-def test_wrong_arguments_are_refused_and_nothing_is_proposed(
-    place: AdminFixture, raw: socket.socket, object_: str, method: str, args: tuple[object, ...]
+def test_wrong_arguments_are_reports(
+    place: Place, raw: socket.socket, object_: str, method: str, args: tuple[object, ...]
 ) -> None:
+    """Whatever types arrive, the answer is a refusal in words and nothing was proposed."""
     before = place.access.config()
     raw.sendall(message(call(object_, method, *args)))
 
@@ -239,9 +246,10 @@ def test_wrong_arguments_are_refused_and_nothing_is_proposed(
     assert before is place.access.config()
 
 
-def test_an_internal_error_does_not_reveal_the_exception(
-    place: AdminFixture, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
+def test_a_defect_tells_the_client_where_to_look(
+    place: Place, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """An exception nobody foresaw goes into the log; its text stays here."""
 
     def broken() -> None:
         raise ZeroDivisionError("secret detail")
@@ -254,10 +262,10 @@ def test_an_internal_error_does_not_reveal_the_exception(
     assert "secret" not in refused.value.report.message
 
 
-def test_connections_are_bounded(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A connection over the limit evicts the one that has been idle longest, whose client reconnects transparently."""
+def test_connections_are_bounded(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
+    """One more than allowed displaces the one that has been idle longest, whose client connects again unnoticed."""
     monkeypatch.setattr(admin_server, "CONNECTIONS_MAX", 2)
-    path = place.directory / "small.sock"
+    path = place.folder / "small.sock"
     with (
         AdminServer(place.access, path) as server,
         connect(socket_path=str(path)) as first,
@@ -271,8 +279,8 @@ def test_connections_are_bounded(place: AdminFixture, monkeypatch: pytest.Monkey
         assert first.call("Cluster", "version")["cluster"] == "DEMO"
 
 
-def test_any_pyro_proxy_can_call(place: AdminFixture) -> None:
-    """A proxy that opens its own connection starts with the Pyro5 handshake."""
+def test_any_pyro_proxy_can_call(place: Place) -> None:
+    """The usual handshake of a proxy that makes its own connection."""
     Pyro5.config.SERIALIZER = "json"
     with Pyro5.client.Proxy(f"PYRO:Group@./u:{place.socket}") as proxy:
         assert "Cluster Group" == proxy.status()["ok"][0]["name"]
@@ -280,7 +288,8 @@ def test_any_pyro_proxy_can_call(place: AdminFixture) -> None:
             proxy.access  # noqa: B018
 
 
-def test_stop_closes_connections_and_removes_the_socket(tmp_path: Path) -> None:
+def test_stop_ends_everything(tmp_path: Path) -> None:
+    """Connections are closed and the socket file is gone."""
     path = tmp_path / "a.sock"
     server = AdminServer(FakeAccess(), path)
     server.start()
@@ -295,7 +304,7 @@ def test_stop_closes_connections_and_removes_the_socket(tmp_path: Path) -> None:
 
 
 def test_stop_does_not_wait_for_polls(tmp_path: Path) -> None:
-    """Stopping closes the connection of a long poll instead of waiting for it."""
+    """A poll that is held open for long ends with its connection, not the other way round."""
     path = tmp_path / "a.sock"
     server = AdminServer(FakeAccess(), path)
     server.start()
@@ -320,8 +329,8 @@ def test_stop_does_not_wait_for_polls(tmp_path: Path) -> None:
     assert ended in (["connection-lost"], ["service-not-running"])
 
 
-def test_a_stale_socket_file_is_replaced(tmp_path: Path) -> None:
-    """A service that was killed leaves its socket file behind."""
+def test_a_leftover_socket_is_replaced(tmp_path: Path) -> None:
+    """A service that was killed leaves its file behind."""
     path = tmp_path / "a.sock"
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as dead:
         dead.bind(str(path))
@@ -329,7 +338,8 @@ def test_a_stale_socket_file_is_replaced(tmp_path: Path) -> None:
         assert client.call("Cluster", "version")
 
 
-def test_a_regular_file_at_the_socket_path_is_kept(tmp_path: Path) -> None:
+def test_a_file_in_the_way_is_left_alone(tmp_path: Path) -> None:
+    """It is somebody's; the message names it."""
     path = tmp_path / "a.sock"
     path.write_text("mine")
     with pytest.raises(ClusterError, match=r"a\.sock"):
@@ -337,23 +347,25 @@ def test_a_regular_file_at_the_socket_path_is_kept(tmp_path: Path) -> None:
     assert "mine" == path.read_text()
 
 
-def test_a_socket_path_over_the_kernel_limit_is_refused(tmp_path: Path) -> None:
+def test_a_path_that_is_too_long(tmp_path: Path) -> None:
+    """The kernel's limit is named before it bites."""
     with pytest.raises(ClusterError, match="too long"):
         AdminServer(FakeAccess(), tmp_path / ("x" * 120)).start()
 
 
-# --- retried changes --------------------------------------------------------------------------------------------------
+# --- changes that are repeated ---------------------------------------------------------------------------------------
 
 
-def test_a_retried_change_is_made_once(place: AdminFixture, local: ClusterClient) -> None:
+def test_a_repeated_change_is_made_once(place: Place, local: ClusterClient) -> None:
+    """The same request id twice: one group, one answer."""
     local.change("Group", "create", "SQL", request="request-0001")
     local.change("Group", "create", "SQL", request="request-0001")
 
     assert ["Cluster Group", "SQL"] == [group.name for group in place.access.config().groups.values()]
 
 
-def test_a_retried_deletion_gets_the_first_answer(local: ClusterClient) -> None:
-    """The name no longer exists at the time of the retry."""
+def test_a_repeated_deletion_gets_the_first_answer(local: ClusterClient) -> None:
+    """Although the name is gone by then."""
     local.change("Group", "create", "SQL")
     local.change("Group", "delete", "SQL", request="request-0002")
     local.change("Group", "delete", "SQL", request="request-0002")
@@ -363,8 +375,8 @@ def test_a_retried_deletion_gets_the_first_answer(local: ClusterClient) -> None:
     assert "group-not-found" == refused.value.report.code
 
 
-def test_a_retried_eviction_gets_the_first_answer(place: AdminFixture, local: ClusterClient) -> None:
-    """The node may no longer exist at the time of the retry."""
+def test_a_repeated_eviction_gets_the_first_answer(place: Place, local: ClusterClient) -> None:
+    """The node may be gone when the client asks again."""
     place.access.kill("NODE3")
     local.change("Node", "evict", "NODE3", request="request-0003")
     local.change("Node", "evict", "NODE3", request="request-0003")
@@ -373,8 +385,8 @@ def test_a_retried_eviction_gets_the_first_answer(place: AdminFixture, local: Cl
     assert ["NODE1", "NODE2"] == local.call("Cluster", "quorum")["voters"]
 
 
-def test_an_unknown_outcome_is_retried(place: AdminFixture, local: ClusterClient) -> None:
-    """The retry uses the same request id, so the change is not made twice."""
+def test_an_unknown_outcome_is_asked_for_again(place: Place, local: ClusterClient) -> None:
+    """Under the same request id, so that the change is not made twice."""
     place.access.unknown_outcomes = 1
     local.change("Group", "create", "SQL")
 
@@ -383,14 +395,15 @@ def test_an_unknown_outcome_is_retried(place: AdminFixture, local: ClusterClient
 
 
 def test_an_outcome_that_stays_unknown_is_reported(
-    place: AdminFixture, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
+    place: Place, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """After a bounded number of attempts."""
     from clussvc.model import reports
 
-    requests: list[object] = []
+    asked: list[object] = []
 
     def execute(update: object, *, request: object = None, **_: object) -> object:
-        requests.append(request)
+        asked.append(request)
         return reports.outcome_unknown("no majority")
 
     monkeypatch.setattr(place.access, "execute", execute)
@@ -398,21 +411,21 @@ def test_an_outcome_that_stays_unknown_is_reported(
         local.change("Group", "create", "SQL")
 
     assert "outcome-unknown" == refused.value.report.code
-    assert ATTEMPTS_MAX == len(requests)
-    assert 1 == len(set(requests))
+    assert ATTEMPTS_MAX == len(asked)
+    assert 1 == len(set(asked))
 
 
 def test_a_change_is_not_sent_again_when_the_cluster_may_have_forgotten_it(
-    place: AdminFixture, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
+    place: Place, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The first answer arrives after the time within which a retry is certain to be recognised."""
+    """The first answer comes after the time within which a repetition is certain to be recognised."""
     from clussvc.model import reports
 
     monkeypatch.setattr("clussvc.admin.client.REPEAT_WITHIN_S", 0.0)
-    requests: list[object] = []
+    asked: list[object] = []
 
     def execute(update: object, *, request: object = None, **_: object) -> object:
-        requests.append(request)
+        asked.append(request)
         return reports.outcome_unknown("no majority")
 
     monkeypatch.setattr(place.access, "execute", execute)
@@ -420,13 +433,13 @@ def test_a_change_is_not_sent_again_when_the_cluster_may_have_forgotten_it(
         local.change("Group", "create", "SQL")
 
     assert "outcome-unknown" == refused.value.report.code
-    assert 1 == len(requests)
+    assert 1 == len(asked)
 
 
-def test_an_unknown_outcome_stays_unknown_after_a_loss_of_quorum(
-    place: AdminFixture, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
+def test_what_may_have_been_done_is_not_called_undone(
+    place: Place, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The first attempt has an unknown outcome, and the retries are refused for lack of quorum."""
+    """The first attempt has an unknown outcome, the node has lost its quorum at the next ones."""
     from clussvc.model import reports
 
     answers = iter([reports.outcome_unknown("no majority"), *[reports.no_quorum("NODE1", "1 of 2 votes")] * 10])
@@ -441,16 +454,16 @@ def test_an_unknown_outcome_stays_unknown_after_a_loss_of_quorum(
     assert "no-quorum" == refused.value.report.code, "nothing but refusals: certainly nothing was done"
 
 
-def test_a_service_that_stops_during_a_change_leaves_the_outcome_unknown(tmp_path: Path) -> None:
-    """The retries reach no service, which does not mean that the first attempt had no effect."""
+def test_a_service_that_ends_during_a_change_leaves_it_unknown(tmp_path: Path) -> None:
+    """Nobody answers any more at the next attempts, which does not mean that nothing was done."""
     path, access = tmp_path / "a.sock", FakeAccess()
     server = AdminServer(access, path)
     server.start()
-    requests = threading.Event()
+    asked = threading.Event()
     released = threading.Event()
 
     def execute(*_: object, **__: object) -> None:
-        requests.set()
+        asked.set()
         released.wait(20)
 
     access.execute = execute  # type: ignore[method-assign]
@@ -464,7 +477,7 @@ def test_a_service_that_stops_during_a_change_leaves_the_outcome_unknown(tmp_pat
     thread = threading.Thread(target=change)
     thread.start()
     try:
-        assert requests.wait(20)
+        assert asked.wait(20)
         server.stop()
     finally:
         thread.join(20)
@@ -473,7 +486,8 @@ def test_a_service_that_stops_during_a_change_leaves_the_outcome_unknown(tmp_pat
     assert "unknown whether" in ended[0].message
 
 
-def test_call_once_does_not_retry(place: AdminFixture, local: ClusterClient) -> None:
+def test_one_attempt_is_one_attempt(place: Place, local: ClusterClient) -> None:
+    """For callers with rules of their own."""
     place.access.unknown_outcomes = 1
     with pytest.raises(CommandRefused) as refused:
         local.call_once("Group", "create", "request-0004", "SQL")
@@ -481,7 +495,8 @@ def test_call_once_does_not_retry(place: AdminFixture, local: ClusterClient) -> 
     assert 1 == len(place.access.executed)
 
 
-def test_without_quorum_changes_are_refused_and_reads_have_a_note(place: AdminFixture, local: ClusterClient) -> None:
+def test_without_quorum_nothing_changes_and_answers_say_so(place: Place, local: ClusterClient) -> None:
+    """Reads carry a note that they may be old."""
     place.access.quorum = False
     before = place.access.config()
 
@@ -491,14 +506,14 @@ def test_without_quorum_changes_are_refused_and_reads_have_a_note(place: AdminFi
 
     assert "no-quorum" == refused.value.report.code
     assert before is place.access.config()
-    assert any("may be out of date" in note for note in local.notes)
+    assert any("may be old" in note for note in local.notes)
 
 
 # --- events ----------------------------------------------------------------------------------------------------------
 
 
-def test_events_resume_at_the_cursor(place: AdminFixture, local: ClusterClient) -> None:
-    """No event is lost or repeated across a reconnect."""
+def test_events_resume_at_the_cursor(place: Place, local: ClusterClient) -> None:
+    """Across a reconnect nothing is lost and nothing is seen twice."""
     local.change("Group", "create", "A")
     first, cursor = local.events(0, limit=5)
     seen = [event["cursor"] for event in first]
@@ -515,7 +530,8 @@ def test_events_resume_at_the_cursor(place: AdminFixture, local: ClusterClient) 
     assert stored == seen
 
 
-def test_a_long_poll_returns_when_an_event_occurs(place: AdminFixture, local: ClusterClient) -> None:
+def test_a_poll_is_answered_when_something_happens(place: Place, local: ClusterClient) -> None:
+    """A long poll that is open when a change comes ends with it."""
     cursor = place.access.history(after=0, limit=10_000)[-1].cursor
 
     def create() -> None:
@@ -532,7 +548,8 @@ def test_a_long_poll_returns_when_an_event_occurs(place: AdminFixture, local: Cl
     assert any("LATE" in event["message"] for event in events)
 
 
-def test_newest_returns_the_requested_number_of_events_in_order(local: ClusterClient) -> None:
+def test_the_newest_events(local: ClusterClient) -> None:
+    """Exactly as many as asked for, the last one last."""
     for number in range(30):
         local.change("Group", "create", f"G{number}")
 

@@ -1,1 +1,1 @@
-"""Tests of the service log."""
+"""The log of the service."""

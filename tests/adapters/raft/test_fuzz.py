@@ -1,6 +1,4 @@
-"""Random fault injection on a whole Raft cluster. Each seed is another run, and all invariants are checked after every
-step.
-"""
+"""Random weather over a whole cluster: each seed is another storm; all checkers of the world run after every step."""
 
 from __future__ import annotations
 
@@ -9,7 +7,7 @@ from collections import Counter
 
 import pytest
 
-from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftSettings
+from clussvc.global_update.raft.replicator import Outcome, OutcomeKind, RaftSettings
 from tests.adapters.raft.conftest import MakeWorld
 from tests.adapters.raft.world import World
 
@@ -17,19 +15,17 @@ SMALL_LOG = RaftSettings(election_timeout_ms=300, heartbeat_ms=60, compaction_en
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_nothing_acknowledged_is_lost_under_random_faults(make_world: MakeWorld, seed: int) -> None:
-    """The faults are loss, duplication, reordering, partitions, torn writes and disk failures, with frequent
-    snapshots.
-    """
+def test_nothing_acknowledged_is_lost_in_a_storm(make_world: MakeWorld, seed: int) -> None:
+    """Loss, duplication, reordering, cuts, crashes with torn writes, failing disks, and snapshots all the time."""
     world = make_world(5 if seed % 4 == 3 else 3, seed=seed, settings=SMALL_LOG)
-    inject_faults(world, random.Random(seed), seconds=10.0)
+    storm(world, random.Random(seed), seconds=10.0)
     world.converge()
     kinds = [outcome.kind for outcome in world.outcomes.values()]
     assert kinds.count(OutcomeKind.COMMITTED) > 25, "the storm left nothing to lose"
 
 
-def inject_faults(world: World, rng: random.Random, *, seconds: float) -> None:
-    """Inject faults and propose commands for a while."""
+def storm(world: World, rng: random.Random, *, seconds: float) -> None:
+    """Do damage and propose commands for a while."""
     world.network.fifo = rng.random() < 0.5
     world.network.loss = rng.choice([0.0, 0.02, 0.1])
     world.network.duplication = rng.choice([0.0, 0.02, 0.1])
@@ -47,7 +43,7 @@ def inject_faults(world: World, rng: random.Random, *, seconds: float) -> None:
 
 
 def damage(world: World, rng: random.Random) -> None:
-    """Inject at most one fault or repair."""
+    """At most one misfortune or repair."""
     nodes = sorted(world.founders)
     up = [node_id for node_id, _ in world.up()]
     dice = rng.random()
@@ -72,7 +68,7 @@ def damage(world: World, rng: random.Random) -> None:
 
 
 @pytest.mark.parametrize("seed", range(2))
-def test_members_change_under_random_faults(make_world: MakeWorld, seed: int) -> None:
+def test_members_change_in_a_storm(make_world: MakeWorld, seed: int) -> None:
     """Nodes join and are removed while links fail and machines crash; each new one has a new number."""
     world = make_world(3, seed=seed, settings=SMALL_LOG)
     rng = random.Random(seed)
@@ -100,7 +96,7 @@ def test_members_change_under_random_faults(make_world: MakeWorld, seed: int) ->
 
 
 def remove_one(world: World, rng: random.Random, leader: int, changes: Counter[OutcomeKind]) -> None:
-    """Request the removal of a member, and discard its machine once that is committed."""
+    """Ask for the removal of a member; the machine is scrapped once that is certain."""
     gone = rng.choice(sorted(world.node(leader).members - {leader}))
 
     def done(outcome: Outcome) -> None:
@@ -112,7 +108,7 @@ def remove_one(world: World, rng: random.Random, leader: int, changes: Counter[O
 
 
 def disturb(world: World, rng: random.Random) -> None:
-    """Crash or isolate one node, and usually repair it."""
+    """Crash or cut one, and repair most of the time."""
     for node_id in sorted(world.scrap & set(world.machines)):
         if world.machines[node_id].node is not None:
             world.crash(node_id)

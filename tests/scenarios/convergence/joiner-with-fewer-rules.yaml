@@ -1,4 +1,4 @@
-why: A different number of rules is reported with its own message.
+why: Another number of rules has a message of its own.
 given:
   hosts: [1]
   rules: [All 80 TCP Multiple Single Equal, All 25 TCP Single]

@@ -1,4 +1,4 @@
-why: The pseudo-random choice considers only nodes without an anti-affinity conflict.
+why: By chance only among nodes without a repelling group.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up, NODE4: up}
   groups:

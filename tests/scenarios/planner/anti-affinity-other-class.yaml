@@ -1,4 +1,4 @@
-why: Groups without a common class do not conflict.
+why: Groups without a common class do not repel each other.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

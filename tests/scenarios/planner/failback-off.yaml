@@ -1,4 +1,4 @@
-why: Without AutoFailbackType, a group does not fail back.
+why: Without AutoFailbackType a group stays.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: If the failback target fails again, the group returns to its last owner.
+why: A failback whose target dies again ends where it began.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

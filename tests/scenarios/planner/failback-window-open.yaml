@@ -1,4 +1,4 @@
-why: Within the window, the group fails back immediately.
+why: Within the window the group returns at once.
 given:
   nodes: {NODE1: down, NODE2: up}
   groups:

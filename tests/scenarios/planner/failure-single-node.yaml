@@ -1,4 +1,4 @@
-why: In a single-node cluster, a failed group stays on its node.
+why: On the only node of a cluster a failed group stays.
 given:
   nodes: {NODE1: up}
   groups:

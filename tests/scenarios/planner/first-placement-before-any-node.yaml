@@ -1,4 +1,4 @@
-why: No group is placed while the cluster's only node is not up yet.
+why: A cluster whose only node is not up yet places nothing.
 given:
   nodes: {NODE1: joining}
   groups:

@@ -1,4 +1,4 @@
-why: In a single-node cluster, a new group goes to that node.
+why: A new group goes to the only node there is.
 given:
   nodes: {NODE1: up}
   groups:

@@ -1,4 +1,4 @@
-why: A move of an unowned group determines where it is assigned.
+why: A wish for a group without owner is honoured by its assignment.
 given:
   nodes: {NODE1: up, NODE2: down, NODE3: up}
   groups:

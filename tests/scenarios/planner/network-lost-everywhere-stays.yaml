@@ -1,4 +1,4 @@
-why: If the network has failed on every node, the group does not move.
+why: If the network works nowhere a move would gain nothing.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

@@ -1,4 +1,4 @@
-why: An online group moves off a node that is no longer a possible owner.
+why: A group in use leaves a node that is no possible owner any more.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

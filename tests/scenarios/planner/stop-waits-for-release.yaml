@@ -1,4 +1,4 @@
-why: Nothing is planned until the stopping node has released its groups.
+why: Until the owner lets go there is nothing to plan.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-"""The command session's fallback for nodes of earlier releases."""
+"""What a run of the program does besides asking."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from cluster_cli.session import Session
 
 
 class EarlierNode:
-    """A client whose node does not accept the keyword ``reason``."""
+    """It knows no reasons."""
 
     notes: tuple[str, ...] = ()
 
@@ -19,19 +19,19 @@ class EarlierNode:
 
     def change(self, *args: Any, request: str, **kwargs: Any) -> None:
         if kwargs:
-            # This is the wording of the ``inspect`` module.
+            # In these words, as "inspect" has them.
             raise CommandRefused(
                 bad_argument(f"Group.create: got an unexpected keyword argument {next(iter(kwargs))!r}.")
             )
         self.made.append(args)
 
 
-def test_the_reason_is_dropped_for_an_earlier_release() -> None:
-    """The change is still made, with a note that the reason was not recorded."""
+def test_an_earlier_release_is_told_no_reason() -> None:
+    """The change is made, and the administrator learns that nobody will know why."""
     node = EarlierNode()
     session = Session(reason="CHG-17", _client=node)  # type: ignore[arg-type]
     session.change("Group", "create", "A")
     session.change("Group", "create", "B")
 
     assert node.made == [("Group", "create", "A"), ("Group", "create", "B")]
-    assert ["does not record reasons" in each for each in session.notes] == [True]
+    assert ["keeps no reason" in each for each in session.notes] == [True]

@@ -1,4 +1,4 @@
-"""The provider properties that are passed to a dependent resource."""
+"""What a resource is told of those on which it depends."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from dataclasses import replace
 from clussvc.groups import providers
 from clussvc.groups.providers import providers_of
 from clussvc.model.config import Config, Resource
-from clussvc.model.monitor_messages import ResourceSpec
-from clussvc.model.resources.resource_type import RegisteredType
-from clussvc.resources.sdk.provider import provider_in, providers_in
+from clussvc.model.monitoring import ResourceSpec
+from clussvc.model.resource_type import RegisteredType
+from clussvc.resources.monitor.provider import provider_in, providers_in
 from clussvc.resources.types.catalogue import built_in_declarations
 
 from .samples import N1, cluster, group, node, resource
@@ -19,7 +19,8 @@ def stack(*resources: Resource) -> Config:
     return cluster(node(1), group("WEB", 1), *resources)
 
 
-def test_providers_are_listed_once_nearest_first() -> None:
+def test_the_nearest_come_first_and_each_once() -> None:
+    """A diamond of four with something beside it."""
     top = resource("top", "WEB", depends_on=("left", "right"))
     config = stack(
         top,
@@ -29,14 +30,14 @@ def test_providers_are_listed_once_nearest_first() -> None:
         resource("other", "WEB"),
     )
 
-    specs = providers_of(config, top, N1)
+    told = providers_of(config, top, N1)
 
-    assert ["left", "right", "ip"] == [each.name for each in specs]
-    assert "192.0.2.9" == specs[-1].private["Address"]
+    assert ["left", "right", "ip"] == [each.name for each in told]
+    assert "192.0.2.9" == told[-1].private["Address"]
 
 
-def test_ip_address_lookup_also_finds_ipv6_addresses() -> None:
-    """IPv4 addresses come first, so that existing lookups give the same result as before."""
+def test_who_asks_for_an_address_finds_one_of_ipv6() -> None:
+    """After those of IPv4, by which such a question was always answered."""
     six = {"Address": "2001:db8::9"}
     four = {"Address": "192.0.2.9", "SubnetMask": "24"}
     top = resource("top", "WEB", depends_on=("six", "four"))
@@ -62,8 +63,8 @@ def test_ip_address_lookup_also_finds_ipv6_addresses() -> None:
     assert "four" == provider_in(spec, "IP Address").name
 
 
-def test_undeclared_properties_are_not_passed_on() -> None:
-    """They may hold passwords."""
+def test_what_a_script_adds_stays_with_it() -> None:
+    """It may be a password, and nobody has declared that it is none."""
     top = resource("top", "WEB", depends_on=("script",))
     private = {"ScriptFilepath": "/a.py", "Password": "secret"}
     config = stack(top, resource("script", "WEB", type="Generic Script", private=private))
@@ -71,8 +72,8 @@ def test_undeclared_properties_are_not_passed_on() -> None:
     assert {"ScriptFilepath": "/a.py"} == providers_of(config, top, N1)[0].private
 
 
-def test_number_and_size_of_providers_are_limited(monkeypatch) -> None:
-    """A provider is still listed if some of its properties do not fit."""
+def test_there_is_a_limit(monkeypatch) -> None:
+    """Of providers, and of what their properties take; the others are still named."""
     many = [resource(f"r{at}", "WEB", depends_on=(f"r{at + 1}",)) for at in range(99)]
     config = stack(*many, resource("r99", "WEB"))
     assert providers.PROVIDERS_MAX == len(providers_of(config, many[0], N1))

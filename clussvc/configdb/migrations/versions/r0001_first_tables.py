@@ -1,6 +1,6 @@
-"""Create the initial tables.
+"""The first tables.
 
-They are spelled out instead of imported from ``tables``, because this migration must always create the same schema.
+Spelled out, not taken from ``tables``: this step must make the same tables for ever.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Create all tables."""
+    """Make all tables."""
     op.create_table(
         "applied",
         sa.Column("id", sa.Integer(), nullable=False, autoincrement=False),

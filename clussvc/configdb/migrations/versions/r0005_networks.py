@@ -1,4 +1,4 @@
-"""Add networks and the nodes' interface reports."""
+"""Networks, and what nodes tell of their interfaces."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Start with default networks and no interface reports."""
+    """Every network is as it is by default, and nobody has told anything of its interfaces."""
     op.create_table(
         "networks",
         sa.Column("id", sa.Text(), nullable=False),
@@ -28,5 +28,5 @@ def upgrade() -> None:
         sa.PrimaryKeyConstraint("id", name="pk_networks"),
     )
     op.add_column("nodes", sa.Column("interfaces", sa.JSON(), nullable=False, server_default="[]"))
-    # The configuration has new fields, so its digest changes. The next save writes the new one.
+    # What a configuration holds has grown, so its digest is another one; the next save writes it.
     op.execute("UPDATE applied SET digest = ''")

@@ -1,1 +1,0 @@
-"""The Raft log on disk: journal, snapshots and the encoding of entries."""

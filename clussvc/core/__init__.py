@@ -1,1 +1,0 @@
-"""The node core: turns events into actions, with no clock, thread, socket or file."""

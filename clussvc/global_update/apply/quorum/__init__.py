@@ -1,1 +1,0 @@
-"""Handlers for the quorum: changing it, forcing it, the witness and access reports."""

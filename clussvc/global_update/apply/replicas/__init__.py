@@ -1,1 +1,0 @@
-"""Handlers for replicated services: the synchronous set, forced promotion and the WAL history."""

@@ -1,1 +1,0 @@
-"""Checks that several update handlers share: names, conflicts, eligibility and prerequisites."""

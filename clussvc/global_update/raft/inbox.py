@@ -1,0 +1,38 @@
+"""Frames of other nodes that wait for the next step of this one."""
+
+from __future__ import annotations
+
+from collections import deque
+
+
+class Inbox:
+    """Beyond its bounds a frame is dropped and counted; the others send again what matters."""
+
+    def __init__(self, *, frames_max: int, bytes_max: int) -> None:
+        self._frames_max = frames_max
+        self._bytes_max = bytes_max
+        self._frames: deque[tuple[int, bytes]] = deque()
+        self._bytes = 0
+        self.dropped = 0
+
+    def __len__(self) -> int:
+        return len(self._frames)
+
+    def put(self, sender: int, frame: bytes) -> None:
+        """Keep a frame, if there is room."""
+        if len(self._frames) >= self._frames_max or self._bytes + len(frame) > self._bytes_max:
+            self.dropped += 1
+            return
+        self._frames.append((sender, frame))
+        self._bytes += len(frame)
+
+    def take(self) -> tuple[int, bytes]:
+        """The one that has waited for longest, and its sender."""
+        sender, frame = self._frames.popleft()
+        self._bytes -= len(frame)
+        return sender, frame
+
+    def clear(self) -> None:
+        """Forget them all."""
+        self._frames.clear()
+        self._bytes = 0

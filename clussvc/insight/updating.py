@@ -1,0 +1,38 @@
+"""The next step of an update, node by node. It follows from how things stand, so it can be asked for at any time."""
+
+from __future__ import annotations
+
+import re
+
+from clussvc.groups.draining import drain
+from clussvc.insight.findings import Answers
+from clussvc.insight.present import of_switching_off
+from clussvc.model.config import Config
+from clussvc.model.levels import LEVEL_MAX
+
+
+def next_steps(config: Config, answers: Answers, now_ms: int) -> list[str]:
+    """Sentences and commands; none: nothing is left to do. A node that does not answer has an earlier release."""
+    nodes = [each for each in config.nodes.values() if each.name in answers]
+    if down := [each.name for each in nodes if not each.up]:
+        return [f"First bring {', '.join(down)} up: only one node should be away at a time."]
+    newest = max((said.get("installed", "") for said in answers.values()), key=_numbers)
+    behind = [each for each in nodes if answers[each.name].get("runs") != newest]
+    if done := [each.name for each in nodes if each.paused and each not in behind]:
+        return [f"cluster node {name} /resume" for name in done]
+    if not behind:
+        return ["cluster /upgrade (after that there is no way back)"] if config.level < LEVEL_MAX else []
+    node = min(behind, key=lambda each: (not each.paused, answers[each.name].get("installed") != newest))
+    stays = dict(drain(config, node).stay)
+    moves = [each for each in config.groups_owned_by(node.id) if each.id not in stays and each.instance_of is None]
+    if not node.paused or moves:
+        answer = (each for each in of_switching_off(config, node, now_ms) if "/drain" not in each)
+        return [*answer, f"cluster node {node.name} /pause /drain /wait"]
+    install = [f"On {node.name}: install {newest}"] if answers[node.name].get("installed") != newest else []
+    return [*install, f"On {node.name}: systemctl restart clussvc"]
+
+
+def _numbers(version: str) -> tuple[list[int], bool]:
+    """The key by which versions are ordered; 0.3.0.dev0 comes before 0.3.0."""
+    release, dev, _ = version.partition(".dev")
+    return [int(each) for each in re.findall("[0-9]+", release)], not dev

@@ -1,1 +1,0 @@
-"""Linux networking: netlink, ARP, IPv6 neighbour discovery and floating addresses."""

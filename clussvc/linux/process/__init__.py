@@ -1,1 +1,0 @@
-"""Linux processes: process trees, cgroups, and running as another user."""

@@ -1,1 +1,0 @@
-"""Linux storage: mounts, file systems, loop devices, LVM, LUKS and persistent reservations."""

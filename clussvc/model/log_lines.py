@@ -1,0 +1,68 @@
+"""A line of a service's log, read again."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Any, Final
+
+_FIELD: Final = re.compile(r'(\w+)=("(?:[^"\\]|\\.)*"|\S+)')
+LAST_MS: Final = 253_402_300_799_000
+"""The end of the year 9999."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LogLine:
+    """``at_ms`` is by the clock of the node that has gathered the logs."""
+
+    at_ms: int
+    node: str
+    level: str
+    event: str
+    rest: str
+
+    @property
+    def fields(self) -> dict[str, str]:
+        """All but one that was cut off."""
+        found = {}
+        for name, value in _FIELD.findall(self.rest):
+            with contextlib.suppress(ValueError):
+                found[name] = json.loads(value) if value.startswith('"') else value
+        return found
+
+    @property
+    def words(self) -> str:
+        """What it says to people."""
+        fields = self.fields
+        return (fields.get("message") or fields.get("because") or self.event).rstrip(".")
+
+
+def lines_of(node: str, answer: Mapping[str, Any]) -> Iterator[LogLine]:
+    """What a node has answered when it was asked for its log; torn lines are left out."""
+    for text in answer.get("lines", ()):
+        with contextlib.suppress(ValueError):
+            stamp, level, event, rest = text.split(None, 3)
+            at_ms = round(datetime.fromisoformat(stamp).timestamp() * 1000) - answer["ahead_ms"]
+            yield LogLine(at_ms=at_ms, node=node, level=level, event=event, rest=rest)
+
+
+def stamp(at_ms: int) -> str:
+    """As a line of that moment begins."""
+    return datetime.fromtimestamp(min(max(at_ms, 0), LAST_MS) / 1000, UTC).isoformat(timespec="milliseconds")[:23]
+
+
+def when(at_ms: int) -> str:
+    """A moment within a sentence."""
+    return f"{stamp(at_ms)[:19].replace('T', ' ')} UTC"
+
+
+def lasting(ms: int) -> str:
+    """A duration within a sentence."""
+    for unit, size_ms in (("days", 86_400_000), ("h", 3_600_000), ("min", 60_000)):
+        if ms >= 2 * size_ms:
+            return f"{ms // size_ms} {unit}"
+    return f"{max(ms, 0) / 1000:.1f} s"

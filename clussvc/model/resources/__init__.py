@@ -1,1 +1,0 @@
-"""Values that describe resources: type declarations, dependencies, replicas, probes and configuration checks."""

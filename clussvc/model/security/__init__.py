@@ -1,1 +1,0 @@
-"""Detection and redaction of secrets, and certificate expiry."""

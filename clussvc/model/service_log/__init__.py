@@ -1,1 +1,0 @@
-"""The service log: parsing its lines, log levels and trace components."""

@@ -1,1 +1,0 @@
-"""Checks and normalisation of what users type: settings, names and Unicode text."""

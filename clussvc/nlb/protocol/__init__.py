@@ -1,1 +1,0 @@
-"""The pure protocol between NLB hosts: heartbeats, convergence, bucket handover and arbitration."""

@@ -1,1 +1,0 @@
-"""Quorum disk log and disk ownership, without I/O. The device adapters are in ``clussvc.quorum.devices``."""

@@ -1,1 +1,0 @@
-"""Execution of entry point calls: worker threads, throttling and timeouts."""

@@ -1,1 +1,0 @@
-"""The service's side of the resource monitors: starting, commanding and supervising their processes."""

@@ -1,1 +1,0 @@
-"""Starting, tracking and reaping the processes of resources."""

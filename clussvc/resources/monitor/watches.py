@@ -1,0 +1,75 @@
+"""Descriptors that the main loop watches for resources."""
+
+from __future__ import annotations
+
+import contextlib
+import selectors
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from clussvc.model.ids import ResourceId
+from clussvc.resources.monitor.loop import MainLoop
+from clussvc.resources.monitor.workers import Done
+
+
+@dataclass(slots=True)
+class _Watch:
+    resource: ResourceId
+    fd: int
+    handler: Callable[[], None]
+
+
+class Watches:
+    """``set`` may be called from any thread; everything else happens in the main loop."""
+
+    def __init__(self, loop: MainLoop, ring: Callable[[ResourceId, Callable[[], None]], bool]) -> None:
+        """``ring(resource, handler)`` has a worker run a handler; False: there is no such resource any more."""
+        self._loop = loop
+        self._ring = ring
+        self._watches: dict[int, _Watch] = {}
+
+    def set(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
+        """Call ``handler`` when ``fd`` is readable; None ends that."""
+        done = Done()
+
+        def note() -> None:
+            self._set(resource, fd, handler)
+            done.set()
+
+        self._loop.post(note)
+        if handler is None:
+            # The caller is about to close the descriptor, whose number may be given out again at once.
+            done.wait(1.0)
+
+    def _set(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
+        if self._watches.pop(fd, None) is not None:
+            with contextlib.suppress(KeyError, OSError, ValueError):
+                self._loop.selector.unregister(fd)
+        if handler is not None:
+            watch = self._watches[fd] = _Watch(resource, fd, handler)
+            self._listen(watch)
+
+    def _listen(self, watch: _Watch) -> None:
+        try:
+            self._loop.selector.register(watch.fd, selectors.EVENT_READ, lambda: self._readable(watch))
+        except (OSError, ValueError, KeyError):
+            self._watches.pop(watch.fd, None)  # It was closed in the meantime.
+
+    def _readable(self, watch: _Watch) -> None:
+        if self._watches.get(watch.fd) is not watch:
+            return
+        # Not listened to until its handler has run, or it would ring on and on.
+        self._loop.selector.unregister(watch.fd)
+
+        def handle() -> None:
+            try:
+                watch.handler()
+            finally:
+                self._loop.post(again)
+
+        def again() -> None:
+            if self._watches.get(watch.fd) is watch:
+                self._listen(watch)
+
+        if not self._ring(watch.resource, handle):
+            self._watches.pop(watch.fd, None)

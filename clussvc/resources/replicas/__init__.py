@@ -1,1 +1,0 @@
-"""Replicated databases: the synchronous set, replication lag, and promotion. Pure."""

@@ -1,1 +1,0 @@
-"""Helpers for resource types (SDK): paths, a base class for servers, validation and probes."""

@@ -1,1 +1,0 @@
-"""Types that run a program: Generic Application and Scheduled Task."""

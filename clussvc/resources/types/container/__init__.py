@@ -1,1 +1,0 @@
-"""The Container type (podman)."""

@@ -1,1 +1,0 @@
-"""The Physical Disk type: file systems on shared storage."""

@@ -1,1 +1,0 @@
-"""The Message Queuing (RabbitMQ) and Message Trigger types."""

@@ -1,1 +1,0 @@
-"""Network types: virtual IP addresses, network names (DNS), DHCP and load balancing."""

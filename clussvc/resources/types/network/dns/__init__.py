@@ -1,1 +1,0 @@
-"""Dynamic DNS for Network Names. Import the modules only when a name is published, because dnspython loads slowly."""

@@ -1,1 +1,0 @@
-"""The OCF Agent type, which runs Pacemaker's resource agents."""

@@ -1,1 +1,0 @@
-"""Settings and client authentication rules of PostgreSQL servers."""

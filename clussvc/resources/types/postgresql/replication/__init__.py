@@ -1,1 +1,0 @@
-"""PostgreSQL streaming replication: synchronous standbys, promotion, base backups and rewinds."""

@@ -1,1 +1,0 @@
-"""The Print Spooler type (CUPS)."""

@@ -1,1 +1,0 @@
-"""The Generic Script type, which runs resource scripts written in Python."""

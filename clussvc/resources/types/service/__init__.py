@@ -1,1 +1,0 @@
-"""The Generic Service type: systemd units and init scripts."""

@@ -1,1 +1,0 @@
-"""File share types: SMB (Samba) and NFS (NFS-Ganesha and the kernel's server)."""

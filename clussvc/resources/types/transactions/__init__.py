@@ -1,1 +1,0 @@
-"""The Distributed Transaction Coordinator type and its server process."""

@@ -1,1 +1,0 @@
-"""The Virtual Machine type (QEMU/KVM), with live migration."""

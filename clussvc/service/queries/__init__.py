@@ -1,1 +1,0 @@
-"""Node queries: the fan-out RPC for facts that only each node knows, and its topics."""

@@ -1,0 +1,85 @@
+// What pages are made of. Whatever is no element becomes text, so nothing that somebody has written is markup.
+
+const TONES = { Online: "good", Up: "good", Failed: "bad", Down: "bad", Offline: "idle" };
+
+export function h(what, ...parts) {
+  const [tag, ...classes] = what.split(".");
+  const element = document.createElement(tag);
+  element.classList.add(...classes);
+  for (const part of parts.flat(9)) {
+    if (part?.constructor !== Object) element.append(part || "");
+    else for (const [name, value] of Object.entries(part)) {
+      if (name.startsWith("on")) element[name] = value;
+      else if (value !== false) element.setAttribute(name, value);
+    }
+  }
+  return element;
+}
+
+// Replaces the content, unless it is the same; the keyboard stays where it was.
+export function fill(element, ...parts) {
+  const made = h("div", ...parts);
+  if (made.innerHTML === element.innerHTML) return;
+  const focused = element.contains(document.activeElement) && document.activeElement.outerHTML;
+  element.replaceChildren(...made.childNodes);
+  if (focused) [...element.querySelectorAll("a, button")].find((each) => each.outerHTML === focused)?.focus();
+}
+
+export const pill = (word, tone = TONES[word] ?? "busy") => h(`span.pill.${tone}`, word);
+export const card = (title, ...parts) => h("section", h("h2", title), ...parts);
+export const alarm = (text) => h("p", { role: "alert" }, text);
+export const groupLink = (name) => h("a", { href: `#group=${encodeURIComponent(name)}` }, h("bdi", name));
+export const moment = (ms) => h("time.quiet", new Date(ms).toLocaleString([], { dateStyle: "short", timeStyle: "medium" }));
+export const field = (label, input, help = "") => h("label", label, help && h("span.quiet", help), input);
+export const choice = (words) => h("select", words.map((each) => h("option", { value: each }, each)));
+export const button = (label, onclick, whose = "") =>
+  h("button", { type: "button", onclick, "aria-label": whose ? `${label} ${whose}` : false }, label);
+
+export function form(submitted, ...parts) {
+  return h("form", { onsubmit: (event) => { event.preventDefault(); submitted(); } }, ...parts);
+}
+
+export function table(heads, rows) {
+  const head = (each) => h("th", { scope: "col" }, each || h("span.unseen", "Actions"));
+  const row = ([first, ...cells]) => h("tr", h("th", { scope: "row" }, first), cells.map((each) => h("td", each)));
+  return h("table", h("thead", h("tr", heads.map(head))), h("tbody", rows.map(row)));
+}
+
+export function sentences({ parts }) {
+  const part = ([title, lines]) => title
+    ? h("details", h("summary", title.replace(/:$/, "")), h("pre", lines.join("\n")))
+    : lines.map((line) => h("p", line));
+  return parts.filter(([, lines]) => lines.length).map(part);
+}
+
+export function findings(found) {
+  const row = (each) => [pill(each.level, each.level), [each.text, h("div.quiet", each.remedy)]];
+  return found.length ? table(["Level", "Finding"], found.map(row)) : h("p", "Nothing found.");
+}
+
+// Shows what comes of a question, or why nothing does.
+export async function show(element, question) {
+  if (!element.firstChild) fill(element, h("p.quiet", "Asking…"));
+  try { fill(element, await question()); } catch (error) { fill(element, alarm(error.message)); }
+}
+
+export function dialog(title, ...parts) {
+  const made = h("dialog", { "aria-label": title, onclose: () => made.remove() }, h("h2", title), ...parts);
+  document.body.append(made);
+  made.showModal();
+  return made;
+}
+
+export function tell(title, question) {
+  const told = h("div", { "aria-live": "polite" });
+  const open = dialog(title, told, h("div.row", button("Close", () => open.close())));
+  show(told, question);
+}
+
+export async function download(name, question) {
+  try {
+    const href = URL.createObjectURL(new Blob([await question()]));
+    h("a", { href, download: name }).click();
+    setTimeout(() => URL.revokeObjectURL(href), 60_000);
+  } catch (error) { tell(name, () => alarm(error.message)); }
+}

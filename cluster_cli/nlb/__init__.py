@@ -1,1 +1,0 @@
-"""The ``nlb`` command for network load balancing: its parser and its commands."""

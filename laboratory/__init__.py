@@ -1,0 +1,1 @@
+"""Machines made of namespaces, and a cluster on them: for tests, demonstration and benchmarks."""

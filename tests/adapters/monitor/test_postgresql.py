@@ -1,0 +1,439 @@
+"""Real databases as resources: of the type PostgreSQL, and by a script with all the words that such a service needs."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import tempfile
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from clussvc.model.monitoring import (
+    LogLevel,
+    OpenResource,
+    PropertyChanged,
+    ProviderSpec,
+    ReloadFailed,
+    ResourceLogged,
+    ResourceSpec,
+    TakeOffline,
+    TerminateResource,
+)
+from clussvc.model.states import ResourceState
+from clussvc.resources.type_info import complete_private
+from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.resources.types.questions import ask_check, ask_ready
+from clussvc.resources.types.trial import ConfigCheck, run_check
+from tests.adapters.monitor.conftest import COMMAND, Driver, spec, wait_until
+
+PROGRAMS = max(Path("/usr/lib/postgresql").glob("*/bin"), default=None)
+
+pytestmark = pytest.mark.skipif(
+    PROGRAMS is None or os.geteuid() != 0, reason="needs root and the package postgresql, whose programs refuse root"
+)
+
+SCRIPT = """
+import contextlib, os, signal
+from clussvc.resources.types.needs import missing
+
+def ready(values):
+    return missing(programs=[values["Programs"] + "/postgres"], users=["postgres"], ports=[values["Port"]])
+
+def ask(resource, question):
+    command = [f"{resource.Programs}/psql", "-h", resource.Folder, "-p", resource.Port, "-Atc", question]
+    done = resource.run(command, user="postgres")
+    if done.status:
+        raise RuntimeError(done.output)
+    return done.output
+
+def settings(resource):
+    with open(f"{resource.Folder}/data/postgresql.auto.conf", "w") as file:
+        file.write(f"work_mem = {resource.WorkMemory}\\n")
+
+def online(resource):
+    # The disk is here, so nobody else runs it, whoever has the number that stands there now.
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(f"{resource.Folder}/data/postmaster.pid")
+    settings(resource)
+    global server
+    server = resource.start_process(
+        [f"{resource.Programs}/postgres", "-D", f"{resource.Folder}/data", "-p", resource.Port, "-k", resource.Folder,
+         "-h", resource.provider("IP Address").Address],
+        user="postgres", limits={"core": 0},
+    )
+    resource.wait_until(lambda: ask(resource, "select 1"))
+
+def reload(resource, changed):
+    if list(changed) != ["WorkMemory"]:
+        return False
+    settings(resource)
+    os.kill(server.pid, signal.SIGHUP)
+    resource.wait_until(lambda: ask(resource, "show work_mem") == f"{resource.WorkMemory}kB")
+
+def prepare_offline(resource):
+    ask(resource, "checkpoint")
+    resource.log_information("checkpoint written")
+
+def offline(resource):
+    os.kill(server.pid, signal.SIGINT)
+    server.wait(resource.pending_timeout_ms)
+
+def looks_alive(resource):
+    return ask(resource, "select 1") == "1"
+
+is_alive = looks_alive
+"""
+
+
+ADDRESS = ProviderSpec(name="IP", type="IP Address", private={"Address": "127.0.0.1"})
+
+
+OWN_MEMORY = ("unshare", "--ipc", "--mount", "sh", "-c", 'mount -t tmpfs shm /dev/shm && exec "$@"', "sh")
+
+
+@pytest.fixture
+def driver(tmp_path: Path) -> Iterator[Driver]:
+    """With shared memory of its own: a server that is killed leaves its segments behind."""
+    made = Driver(tmp_path / "run", command=(*OWN_MEMORY, *COMMAND)).start()
+    yield made
+    made.finish()
+
+
+def free_port() -> int:
+    """A port that nobody has."""
+    with socket.socket() as free:
+        free.bind(("127.0.0.1", 0))
+        return free.getsockname()[1]
+
+
+@pytest.fixture(scope="module")
+def new_data() -> Iterator[Path]:
+    """A new database of the user postgres, who may not look into the folders of tests."""
+    made = Path(tempfile.mkdtemp(prefix="clussvc-pg-"))
+    try:
+        shutil.chown(made, "postgres", "postgres")
+        words = [f"{PROGRAMS}/initdb", "--no-sync", "--auth=trust", "-D", f"{made}/data"]
+        subprocess.run(words, user="postgres", group="postgres", cwd="/", check=True, capture_output=True, env={})
+        yield made / "data"
+    finally:
+        shutil.rmtree(made)
+
+
+@pytest.fixture
+def folder(new_data: Path) -> Iterator[Path]:
+    """What a mounted disk would have on it."""
+    made = Path(tempfile.mkdtemp(prefix="clussvc-pg-"))
+    try:
+        shutil.chown(made, "postgres", "postgres")
+        subprocess.run(["cp", "-a", new_data, made], check=True)
+        yield made
+    finally:
+        shutil.rmtree(made)
+
+
+def test_a_database_lives_as_a_resource(driver: Driver, tmp_path: Path, folder: Path) -> None:
+    """It runs as its own user at the address below it, takes a setting over while it serves, and ends in order."""
+    path = tmp_path / "database.py"
+    path.write_text(SCRIPT)
+    port = free_port()
+    values = {"Programs": str(PROGRAMS), "Folder": str(folder), "Port": port, "WorkMemory": 4096}
+    database = spec(
+        "db",
+        "Generic Script",
+        ScriptFilepath=str(path),
+        looks_alive_interval_ms=2_000,
+        pending_timeout_ms=60_000,
+        **values,
+    )
+    script = TypeCatalogue().find("Generic Script")
+    assert () == ask_ready(script, database.private).problems
+
+    report = driver.online(replace(database, providers=(ADDRESS,)))
+    assert ResourceState.ONLINE is report.state, report
+    assert (f"port {port} is taken on this node",) == ask_ready(script, database.private).problems
+
+    changed = {**database.private, "WorkMemory": 5000}
+    driver.send(OpenResource(spec=replace(database, private=changed, providers=(ADDRESS,))))
+    taken = driver.wait(ResourceLogged, lambda each: "WorkMemory" in each.text)
+    assert "it took over without going offline: WorkMemory" == taken.text
+
+    driver.send(TakeOffline(resource=database.resource, epoch=1))
+    assert "" == driver.wait_state(database, ResourceState.OFFLINE).detail
+    told = [each for each in driver.seen if isinstance(each, ResourceLogged)]
+    assert "checkpoint written" == told[-1].text
+    assert not [each for each in told if each.level is not LogLevel.INFORMATION]
+    assert not (folder / "data" / "postmaster.pid").exists(), "it was not ended in order"
+
+
+TYPE = TypeCatalogue().find("PostgreSQL")
+
+
+def database(folder: Path, **changes: object) -> ResourceSpec:
+    """A resource of the type on ``folder/data``, whose disk is mounted at ``folder``, at the address 127.0.0.1."""
+    wanted = {"DataFolder": "data", "Port": free_port(), "pending_timeout_ms": 60_000, **changes}
+    made = spec("db", "PostgreSQL", is_alive_interval_ms=500, **wanted)
+    disk = ProviderSpec(name="Disk", type="Physical Disk", private={"MountPoint": str(folder)})
+    return replace(made, private=complete_private(TYPE.info, made.private), providers=(ADDRESS, disk))
+
+
+def ask(folder: Path, port: object, question: str) -> str:
+    """What the server answers."""
+    words = [f"{PROGRAMS}/psql", "-h", f"{folder}/data", "-p", str(port), "-XAtc", question]
+    return subprocess.run(words, user="postgres", cwd="/", check=True, capture_output=True, text=True).stdout.strip()
+
+
+def stop(driver: Driver, wanted: ResourceSpec, epoch: int = 1) -> None:
+    """Take it offline; it has not failed before, and does not now."""
+    driver.send(TakeOffline(resource=wanted.resource, epoch=epoch))
+    report = driver.wait_state(wanted, ResourceState.OFFLINE, ResourceState.FAILED)
+    assert (ResourceState.OFFLINE, "") == (report.state, report.detail), told(driver)
+
+
+def told(driver: Driver) -> str:
+    """All that the resource has logged so far."""
+    return "\n".join(each.text for each in driver.seen if isinstance(each, ResourceLogged))
+
+
+def test_a_killed_server_comes_back_with_all_that_was_committed(driver: Driver, folder: Path) -> None:
+    """A new database is made once; it fails at once when killed, and neither an old lock nor its number matter."""
+    shutil.rmtree(folder / "data")
+    wanted = database(folder, Initialize=1)
+    assert () == ask_ready(TYPE, wanted.private).problems
+
+    assert ResourceState.ONLINE is driver.online(wanted).state, told(driver)
+    changed = {each.name: each.value for each in driver.seen if isinstance(each, PropertyChanged)}
+    assert {"Initialize": 0, "Version": PROGRAMS.parent.name} == changed
+    port = wanted.private["Port"]
+    ask(folder, port, "create table t as select 7 as seven")
+    lock = folder / "data" / "postmaster.pid"
+    server = int(lock.read_text().split()[0])
+    os.kill(server, signal.SIGKILL)
+    assert "was ended by SIGKILL" in driver.wait_state(wanted, ResourceState.FAILED).detail
+
+    with subprocess.Popen(["sleep", "60"], user="postgres") as other:
+        try:
+            lock.write_text(f"{other.pid}\n{folder}/data\n")
+            wanted = replace(wanted, private={**wanted.private, "Initialize": 0})
+            assert ResourceState.ONLINE is driver.online(wanted, epoch=2).state, told(driver)
+        finally:
+            other.kill()
+    assert "7" == ask(folder, port, "select seven from t")
+    stop(driver, wanted, epoch=2)
+
+
+@pytest.mark.parametrize("mode", ["fast", "smart", "immediate"])
+def test_it_stops_as_it_is_told(driver: Driver, folder: Path, mode: str) -> None:
+    """A client that stays is disconnected; only the immediate stop leaves something to recover."""
+    wanted = database(folder, StopMode=mode)
+    assert ResourceState.ONLINE is driver.online(wanted).state, told(driver)
+    if mode == "smart":
+        driver.send(OpenResource(spec=replace(wanted, pending_timeout_ms=8_000)))
+    words = [
+        f"{PROGRAMS}/psql",
+        "-h",
+        f"{folder}/data",
+        "-p",
+        str(wanted.private["Port"]),
+        "-Xc",
+        "select pg_sleep(60)",
+    ]
+    with subprocess.Popen(words, user="postgres", cwd="/", stderr=subprocess.DEVNULL):
+        wait_until(
+            lambda: (
+                ask(folder, wanted.private["Port"], "select count(*) from pg_stat_activity where query ~ 'sleep.60'")
+                == "2"
+            ),
+            "the client is there",
+        )
+        stop(driver, wanted)
+    state = subprocess.run([f"{PROGRAMS}/pg_controldata", f"{folder}/data"], capture_output=True, text=True).stdout
+    assert ("in production" if mode == "immediate" else "shut down") in state
+    assert ("clients are still connected" in told(driver)) == (mode == "smart")
+
+
+def _other_version(folder: Path) -> None:
+    (folder / "data" / "PG_VERSION").write_text("9.6\n")
+
+
+def _second_server(folder: Path) -> None:
+    words = [f"{PROGRAMS}/pg_ctl", "-D", f"{folder}/data", "-o", f"-k {folder} -h ''", "-w", "start"]
+    subprocess.run(words, user="postgres", cwd="/", check=True, stdout=subprocess.DEVNULL)
+
+
+BAD = [
+    (lambda folder: shutil.rmtree(folder / "data"), "is its disk mounted?"),
+    (lambda folder: (folder / "data" / "PG_VERSION").unlink(), "name the folder that has PG_VERSION"),
+    (_other_version, "install postgresql-9.6 here"),
+    (lambda folder: (folder / "data" / "postgresql.conf").unlink(), "/etc/postgresql"),
+    (lambda folder: os.chown(folder / "data", 1, 1), "chown -R postgres"),
+    (lambda folder: (folder / "data").chmod(0o755), "chmod 0700"),
+    (lambda folder: (folder / "data" / "postgresql.conf").write_text("nonsense = 1"), "nonsense"),
+    (_second_server, "kill -INT"),
+]
+
+
+@pytest.mark.parametrize(("spoil", "words"), BAD, ids=[words for _, words in BAD])
+def test_data_that_cannot_be_used(driver: Driver, folder: Path, spoil: Callable[[Path], object], words: str) -> None:
+    """It fails at once, with the cause and the way out, and starts nothing."""
+    spoil(folder)
+    try:
+        report = driver.online(database(folder))
+        assert ResourceState.FAILED is report.state
+        assert words in report.detail
+    finally:
+        if spoil is _second_server:
+            words_ = [f"{PROGRAMS}/pg_ctl", "-D", f"{folder}/data", "-m", "immediate", "stop"]
+            subprocess.run(words_, user="postgres", cwd="/", check=True, stdout=subprocess.DEVNULL)
+
+
+def test_a_folder_in_which_no_socket_can_be(driver: Driver, folder: Path) -> None:
+    """That is known only when the disk has said where it is mounted."""
+    (folder / "a,b").mkdir()
+    (folder / "data").rename(folder / "a,b" / "data")
+
+    report = driver.online(database(folder / "a,b"))
+
+    assert ResourceState.FAILED is report.state and "mount the disk elsewhere" in report.detail
+
+
+def test_something_else_is_never_initialised(driver: Driver, folder: Path) -> None:
+    shutil.rmtree(folder / "data")
+    (folder / "data").mkdir()
+    (folder / "data" / "letter").write_text("dear")
+
+    report = driver.online(database(folder, Initialize=1))
+
+    assert ResourceState.FAILED is report.state and "holds no database" in report.detail
+    assert ["letter"] == os.listdir(folder / "data")
+
+
+def test_a_full_disk(request: pytest.FixtureRequest, folder: Path) -> None:
+    """The way out is said; afterwards it starts as if nothing had been."""
+    data, disk = folder / "data", folder / "disk"
+    disk.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=80m,mode=0755", "tmpfs", disk], check=True)
+    try:
+        driver = request.getfixturevalue("driver")  # It sees only what was mounted before its start.
+        subprocess.run(["cp", "-a", data, disk], check=True)
+        subprocess.run(["dd", "if=/dev/zero", f"of={disk}/filling", "bs=4k"], check=False, capture_output=True)
+        wanted = database(disk)
+        report = driver.online(wanted)
+        assert ResourceState.FAILED is report.state
+        assert "free some space" in report.detail
+
+        (disk / "filling").unlink()
+        assert ResourceState.ONLINE is driver.online(wanted, epoch=2).state, told(driver)
+        stop(driver, wanted, epoch=2)
+    finally:
+        subprocess.run(["umount", "--lazy", disk], check=True)
+
+
+def test_a_taken_port(driver: Driver, folder: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        report = driver.online(database(folder, Port=taken.getsockname()[1]))
+    assert ResourceState.FAILED is report.state
+    assert "another program has its port" in report.detail
+
+
+def test_a_server_that_refuses_the_question_serves_on(driver: Driver, folder: Path) -> None:
+    """Wrong rules of access keep the cluster from asking, and clients from nothing."""
+    (folder / "data" / "pg_hba.conf").write_text("local all all reject\nhost all all all trust\n")
+
+    wanted = database(folder)
+    assert ResourceState.ONLINE is driver.online(wanted).state, told(driver)
+    stop(driver, wanted)
+    assert "'local all postgres peer' first in its pg_hba.conf" in told(driver)
+
+
+def test_a_query_that_fails(driver: Driver, folder: Path) -> None:
+    wanted = database(folder, HealthQuery="select count(*) from orders")
+    report = driver.online(wanted)
+    assert ResourceState.FAILED is report.state
+    assert 'relation "orders" does not exist' in report.detail
+    driver.send(TerminateResource(resource=wanted.resource, epoch=1))
+    wait_until(lambda: not (folder / "data" / "postmaster.pid").exists(), "it ends in order")
+
+
+def test_mistakes_are_found_before_they_restart_the_server(driver: Driver, folder: Path) -> None:
+    wanted = database(folder)
+    assert ResourceState.ONLINE is driver.online(wanted).state, told(driver)
+
+    def check(**changes: str) -> str:
+        values = {**wanted.private, **changes}
+        asked = ConfigCheck(
+            type="PostgreSQL", name="db", values=values, providers=wanted.providers, online=True, changed=tuple(changes)
+        )
+        return "; ".join(run_check(TYPE, asked, limit_s=60))
+
+    assert "" == check() == check(HealthQuery="create table written ()")
+    assert "syntax error" in check(HealthQuery="selct 1")
+    assert "does not exist" in check(HealthDatabase="shop")
+    for name, line in (
+        ("pg_hba.conf", "host all all all scram-sha256"),
+        ("postgresql.conf", "shared_preload_libraries = nope"),
+    ):
+        with (folder / "data" / name).open("a") as file:
+            file.write(f"{line}\n")
+    said = check()
+    assert "of pg_hba.conf is invalid" in said and "nope, which is not installed" in said
+
+    driver.send(OpenResource(spec=replace(wanted, private={**wanted.private, "HealthQuery": "selct 1"})))
+    assert "syntax error" in driver.wait(ReloadFailed).text
+    stop(driver, wanted)
+
+
+def test_a_server_that_mends_itself_is_let_alone(driver: Driver, folder: Path) -> None:
+    """The end of one of its processes makes a server disconnect everybody and recover; that is no failure."""
+    wanted = database(folder)
+    assert ResourceState.ONLINE is driver.online(wanted).state, told(driver)
+    port = wanted.private["Port"]
+    words = [f"{PROGRAMS}/psql", "-h", f"{folder}/data", "-p", str(port), "-XAtc"]
+    subprocess.run([*words, "select pg_sleep(0); copy (select 1) to program 'kill -9 $PPID'"], user="postgres", cwd="/")
+
+    def answers() -> bool:
+        return not subprocess.run([*words, "select 1"], user="postgres", cwd="/", capture_output=True).returncode
+
+    wait_until(answers, "it recovers")
+    stop(driver, wanted)
+
+
+VALUES = [
+    ({"DataFolder": "/srv/sql/data"}, ""),
+    ({"DataFolder": "../data"}, "give a folder of its own"),
+    ({"DataFolder": "/"}, "give a folder of its own"),
+    ({"DataFolder": "/" + "x" * 100}, "no socket can be in it"),
+    ({"StopMode": "slow"}, "fast, smart, immediate"),
+    ({"User": "root"}, "ordinary user"),
+    ({"ProgramFolder": "bin"}, "absolute path"),
+]
+
+
+@pytest.mark.parametrize(("values", "words"), VALUES)
+def test_values(values: dict[str, str], words: str) -> None:
+    said = "; ".join(ask_check(TYPE, complete_private(TYPE.info, {"DataFolder": "data", **values})))
+    assert words in said and bool(words) == bool(said), said
+
+
+def test_what_a_node_lacks() -> None:
+    values = complete_private(TYPE.info, {"DataFolder": "data", "User": "nobody-here", "ProgramFolder": "/usr/no"})
+    with socket.create_server(("", 0)) as taken:
+        port = taken.getsockname()[1]
+        said = ask_ready(TYPE, {**values, "Port": port}).problems
+    assert (
+        "there is no program /usr/no/postgres on this node",
+        "there is no program /usr/no/psql on this node",
+        "there is no user nobody-here on this node",
+        f"port {port} is taken on this node",
+    ) == said
+
+
+def test_a_node_with_another_version_says_so() -> None:
+    values = complete_private(TYPE.info, {"DataFolder": "data", "Version": "9.6"})
+    (said,) = ask_ready(TYPE, values).problems
+    assert "install postgresql-9.6 here" in said

@@ -1,0 +1,108 @@
+"""A second node's view of a real primary: failed base backups, restores, and data from before a forced quorum."""
+
+# ruff: noqa: F811 -- fixtures are imported
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import time
+from dataclasses import replace
+from functools import partial
+from types import SimpleNamespace
+
+import pytest
+
+from clussvc.model.copies import History
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitoring import ResourceSpec, WarningChanged
+from clussvc.resources.monitor.patience import ask_until_true
+from clussvc.resources.types.postgresql_home import Home
+from clussvc.resources.types.postgresql_source import Source
+from clussvc.resources.types.postgresql_waiting import wait_for
+from tests.adapters.monitor.conftest import spec, wait_until
+from tests.adapters.monitor.test_postgresql import PROGRAMS, driver, free_port, new_data, pytestmark  # noqa: F401
+from tests.adapters.monitor.test_postgresql_copies import fill, home  # noqa: F401
+from tests.adapters.monitor.test_postgresql_safety import FAILED, Node, as_postgres, node  # noqa: F401
+
+
+def second_node(node: Node) -> ResourceSpec:
+    """A copy in another directory, for a primary that is ready for replicas."""
+    wait_until(lambda: node.connects("clussvc", node.home.password), "the role exists")
+    private = {**node.copy.private, "Folder": str(node.home.folder.with_name("second"))}
+    return replace(spec("second", "PostgreSQL Copy", group="second"), private=private, node_name="NODE2")
+
+
+def test_the_pause_after_a_failed_base_backup_doubles_up_to_a_limit(home: Home) -> None:
+    source = Source(SimpleNamespace(raise_warning=print), home, lambda: PROGRAMS)
+    pauses = []
+    for _ in range(9):
+        source._copy_failed(ClusterError("not-copied", "no space"))
+        pauses.append(round(source._retry_at_s - time.monotonic()))
+    assert [1, 2, 4, 8, 16, 32, 64, 120, 120] == pauses and not source.may_copy
+
+
+def test_a_failed_base_backup_names_the_tablespace_and_is_retried(node: Node) -> None:
+    node.up()
+    tablespace = node.home.folder.with_name("ts")
+    as_postgres("mkdir", tablespace)
+    node.ask(f"create tablespace ts location '{tablespace}'")
+    node.start(second_node(node))
+
+    node.driver.wait(WarningChanged, lambda each: f"tablespace directory {tablespace} is not empty" in each.text)
+    node.ask("drop tablespace ts")
+    node.driver.wait(WarningChanged, lambda each: each.key == "base-backup" and not each.text)
+
+
+def test_a_restored_backup_fails_before_its_start_while_another_node_is_the_primary(node: Node, new_data) -> None:
+    node.up()
+    second, folder = second_node(node), node.home.folder.with_name("second")
+    folder.mkdir()
+    subprocess.run(["cp", "-a", new_data, folder / "data"], check=True)
+    (folder / "data" / "recovery.signal").touch()
+    node.start(second)
+    assert "another node is the primary" in node.driver.wait_state(second, FAILED).detail
+
+
+def test_later_commits_from_before_a_forced_quorum_are_kept_unless_the_primary_was_forced(node: Node, new_data) -> None:
+    other = Home(folder=node.home.folder.with_name("second"), port=free_port(), user="postgres")
+    fill(other, new_data)
+    shutil.chown(other.folder, "postgres")
+    as_postgres(f"{PROGRAMS}/postgres", "--single", "-D", other.data, text="create table late as select 1\n")
+    as_postgres("touch", other.data / "standby.signal")
+    node.history = History(forced_start=4)
+    node.up()
+    second_node(node)
+
+    class Primary(Source):
+        def _ask(self, *queries: str, limit_ms: int = 0) -> str:
+            place = f"host=127.0.0.1 port={node.home.port} user=clussvc dbname=postgres"
+            words = [f"{PROGRAMS}/psql", "-XAtc", queries[-1], place]
+            return subprocess.check_output(words, env={"PGPASSWORD": node.home.password}, text=True).strip()
+
+    resource = SimpleNamespace(
+        base_name="copy", log_error=print, wait_until=lambda ask, **_: wait_until(ask, "the replay ends") or True
+    )
+    source = Primary(resource, other, lambda: PROGRAMS)
+    control = (f"{PROGRAMS}/pg_ctl", "-D", other.data, "-l", other.folder / "log")
+    as_postgres(*control, "-o", f"-p {other.port} -k {other.folder} -c listen_addresses=", "start")
+    try:
+        with pytest.raises(ClusterError, match="from before a forced quorum"):
+            source.protect_later_commits()
+        node.down()
+        node.history = History(allotted=2)
+        node.up()
+        source.protect_later_commits()
+    finally:
+        as_postgres(*control, "-m", "immediate", "stop")
+
+
+def test_a_timeout_describes_the_problem_without_a_function_name() -> None:
+    def internal_name() -> bool:
+        raise ClusterError("no-answer", "the database system is starting up")
+
+    ask = partial(ask_until_true, pause=print, still_busy=print, busy_every_ms=1_000)
+    with pytest.raises(ClusterError) as raised:
+        wait_for(SimpleNamespace(wait_until=ask), internal_name, "the server did not answer", limit_ms=0)
+    expected = "the server did not answer within 0 s; the last error was the database system is starting up"
+    assert expected == raised.value.message

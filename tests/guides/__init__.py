@@ -1,1 +1,0 @@
-"""Tests that run the commands of the documentation's guides on lab machines. See :mod:`tests.guides.markup`."""

@@ -1,1 +1,0 @@
-"""Simulated components: machines, networks, disks, monitors and administrators."""

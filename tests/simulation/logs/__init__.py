@@ -1,1 +1,0 @@
-"""Replicated logs for the simulator: Raft, quorum disk, and a simple model."""

@@ -1,1 +1,0 @@
-"""Mutation testing: deliberate bugs that the invariant checker must detect."""

@@ -1,0 +1,236 @@
+"""A ``systemctl`` without a systemd, for tests that need no machine.
+
+It knows as much of systemd as Generic Service relies on, with systemd's own exit statuses, words and properties.
+``conversations.py`` holds what was said to it and to a real one, with equal answers.
+
+Of a unit file it understands Type, RemainAfterExit, KillMode, PartOf, the [Unit] word Wants, and a few programs:
+``sleep`` runs on, ``true`` and ``false`` end at once; ``stubborn`` in the line means that it does not end when asked
+politely, and ``child`` that it leaves another process behind.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from clussvc.model.errors import ClusterError
+from clussvc.resources.monitor.handle import Finished
+
+NO_CONNECTION = "Failed to get properties: Transport endpoint is not connected"
+PREFIX_WORDS = 5
+"""``env LC_ALL=C systemctl --no-pager --no-ask-password``"""
+
+
+@dataclass
+class StandInUnit:
+    """One unit that was installed."""
+
+    name: str
+    settings: dict[str, str]
+    active: str = "inactive"
+    sub: str = "dead"
+    result: str = "success"
+    job: int = 0
+    leftovers: bool = False
+    drop_ins: tuple[str, ...] = ()
+    kills: int = 0
+    starts: int = 0
+    unloads: bool = False
+    """Nothing refers to it, so systemd reads its files anew whenever it does not run and somebody asks."""
+    held: bool = False
+    """A stop waits in systemd's queue behind the end of the cluster service."""
+
+    @property
+    def program(self) -> str:
+        return self.settings.get("ExecStart", "")
+
+    @property
+    def main_pid(self) -> int:
+        return 4_000 + self.starts if self.group else 0
+
+    @property
+    def group(self) -> str:
+        has_some = self.sub in ("running", "stop-sigterm") or self.leftovers
+        return f"/system.slice/{self.name}" if has_some else ""
+
+
+@dataclass(frozen=True)
+class StandInGroup:
+    """The control group of a unit."""
+
+    systemd: StandIn
+    unit: str
+
+    def members(self) -> set[int]:
+        """Its processes."""
+        known = self.systemd.units.get(self.unit)
+        return {known.main_pid} if known and known.group else set()
+
+    def kill(self) -> bool:
+        """End them."""
+        self.systemd.die(self.unit)
+        return True
+
+
+@dataclass
+class StandIn:
+    """All units of a machine. ``folder`` is where drop-ins are written."""
+
+    folder: Path
+    units: dict[str, StandInUnit] = field(default_factory=dict)
+    masked: set[str] = field(default_factory=set)
+    silent: int = 0
+    """So many of the next calls get no connection."""
+    calls: list[tuple[str, ...]] = field(default_factory=list)
+    reloads: int = 0
+    _jobs: itertools.count[int] = field(default_factory=lambda: itertools.count(100))
+
+    def install(self, units: dict[str, str]) -> None:
+        """Make units known, each by its name and the text of its file."""
+        for name, text in units.items():
+            pairs = (line.partition("=") for line in text.splitlines())
+            self.units[name] = StandInUnit(name, {key.strip(): value.strip() for key, equals, value in pairs if equals})
+
+    def run(self, words: Sequence[str], limit_ms: int) -> Finished:
+        """What :class:`clussvc.resources.types.systemctl.Systemctl` is given to run commands with."""
+        assert limit_ms > 0
+        if "journalctl" in words:
+            return Finished(status=0, output="")
+        status, output = self.systemctl(*words[PREFIX_WORDS:])
+        return Finished(status=status, output=output)
+
+    def systemctl(self, *words: str) -> tuple[int, str]:
+        """Exit status and output."""
+        self.calls.append(words)
+        if self.silent > 0:
+            self.silent -= 1
+            return 1, NO_CONNECTION
+        verb = words[0]
+        options = [word for word in words[1:] if word.startswith("--") and word != "--"]
+        names = [word for word in words[1:] if not word.startswith("--")]
+        if verb == "daemon-reload":
+            self.reloads += 1
+            for unit in self.units.values():
+                unit.drop_ins = self._files(unit)
+            return 0, ""
+        answers = [self._one(verb, options, name) for name in names]
+        separator = "\n\n" if verb == "show" else "\n"
+        return max((status for status, _ in answers), default=0), separator.join(text for _, text in answers if text)
+
+    def _one(self, verb: str, options: list[str], typed: str) -> tuple[int, str]:
+        name = typed if "." in typed else f"{typed}.service"
+        unit = self.units.get(name)
+        if unit and unit.unloads and unit.active == "inactive":
+            unit.drop_ins = self._files(unit)
+        if verb == "show":
+            return 0, self._show(name, unit, options[0].removeprefix("--property=").split(","))
+        if verb == "start":
+            return self._start(name, unit)
+        if name in self.masked:
+            return 0, ""
+        if unit is None:
+            return (1, f"Failed to kill unit {name}: Unit {name} not loaded.") if verb == "kill" else (
+                5, f"Failed to stop {name}: Unit {name} not loaded."
+            )  # fmt: skip
+        if verb == "kill":
+            return self._kill(unit)
+        assert verb == "stop"
+        if "--no-block" in options:
+            return 0, ""
+        if unit.held and "--job-mode=ignore-dependencies" not in options:
+            raise ClusterError("command-stuck", "env did not end in time")
+        for part in self.units.values():
+            if part.settings.get("PartOf") == name:
+                # The stop of a part is not waited for.
+                self._stop(part)
+        return self._stop(unit)
+
+    def _start(self, name: str, unit: StandInUnit | None) -> tuple[int, str]:
+        if name in self.masked:
+            return 1, f"Failed to start {name}: Unit {name} is masked."
+        if unit is None:
+            return 5, f"Failed to start {name}: Unit {name} not found."
+        for wanted in unit.settings.get("Wants", "").split():
+            self._start(wanted, self.units.get(wanted))
+        if unit.active == "active":
+            return 0, ""
+        unit.starts += 1
+        unit.result = "success"
+        remains = unit.settings.get("RemainAfterExit") == "yes" or self._remains_by_drop_in(unit)
+        if "false" in unit.program:
+            unit.active, unit.sub, unit.result = "failed", "failed", "exit-code"
+            return (1, f"Job for {name} failed because the control process exited with error code.") if (
+                unit.settings.get("Type") == "oneshot"
+            ) else (0, "")  # fmt: skip
+        if "true" in unit.program:
+            unit.active, unit.sub = ("active", "exited") if remains else ("inactive", "dead")
+            return 0, ""
+        unit.active, unit.sub = "active", "running"
+        return 0, ""
+
+    def _stop(self, unit: StandInUnit) -> tuple[int, str]:
+        if unit.active in ("inactive", "failed"):
+            return 0, ""
+        if "stubborn" in unit.program and unit.active == "active":
+            unit.active, unit.sub = "deactivating", "stop-sigterm"
+            raise ClusterError("command-stuck", "env did not end in time")
+        if "stubborn" in unit.program:
+            raise ClusterError("command-stuck", "env did not end in time")
+        unit.active, unit.sub, unit.held, unit.job = "inactive", "dead", False, 0
+        unit.leftovers = "child" in unit.program and unit.settings.get("KillMode") == "process"
+        return 0, ""
+
+    def _kill(self, unit: StandInUnit) -> tuple[int, str]:
+        if unit.sub == "exited":
+            return 0, ""
+        if not unit.group:
+            return 1, f"Failed to kill unit {unit.name}: Unit {unit.name} not loaded."
+        unit.kills += 1
+        if unit.leftovers:
+            unit.leftovers = False
+        else:
+            unit.active, unit.sub, unit.result = "failed", "failed", "signal"
+        return 0, ""
+
+    def find_group(self, name: str) -> StandInGroup:
+        """In place of :func:`clussvc.linux.cgroups.find_group`."""
+        return StandInGroup(self, name.rpartition("/")[2])
+
+    def die(self, name: str, result: str = "signal") -> None:
+        """The processes of a unit end by themselves."""
+        unit = self.units[name]
+        unit.active, unit.sub, unit.result = "failed", "failed", result
+
+    def _files(self, unit: StandInUnit) -> tuple[str, ...]:
+        return tuple(str(path) for path in sorted((self.folder / f"{unit.name}.d").glob("*.conf")))
+
+    def _remains_by_drop_in(self, unit: StandInUnit) -> bool:
+        return any("RemainAfterExit=yes" in Path(path).read_text() for path in unit.drop_ins if Path(path).exists())
+
+    def _show(self, name: str, unit: StandInUnit | None, wanted: Sequence[str]) -> str:
+        known = unit or StandInUnit(name, {})
+        load = "masked" if name in self.masked else "loaded" if unit else "not-found"
+        errors = {
+            "masked": f'org.freedesktop.systemd1.UnitMasked "Unit {name} is masked."',
+            "not-found": f'org.freedesktop.systemd1.NoSuchUnit "Unit {name} not found."',
+        }
+        values = {
+            "Id": name,
+            "LoadState": load,
+            "LoadError": errors.get(load, ""),
+            "ActiveState": known.active,
+            "SubState": known.sub,
+            "Result": known.result,
+            "Job": str(known.job or ""),
+            "Type": known.settings.get("Type", "simple"),
+            "MainPID": str(known.main_pid),
+            "ControlGroup": known.group,
+            "ConditionResult": "yes" if known.starts else "no",
+            "ExecStop": known.settings.get("ExecStop", ""),
+            "DropInPaths": " ".join(known.drop_ins),
+            "Wants": known.settings.get("Wants", ""),
+            "ConsistsOf": " ".join(unit.name for unit in self.units.values() if unit.settings.get("PartOf") == name),
+        }
+        return "\n".join(f"{key}={values.get(key, '')}" for key in wanted)

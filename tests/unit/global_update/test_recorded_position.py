@@ -1,0 +1,81 @@
+"""The position and timelines that the Raft log records about a replicated database."""
+
+# ruff: noqa: F811 -- a fixture is imported
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from clussvc.codec import decode_config, encode_config
+from clussvc.global_update.copy_talk import CopyTalk
+from clussvc.global_update.forms import allowed
+from clussvc.global_update.outcome import with_groups, with_resources
+from clussvc.global_update.update import ForceLeader, ReportStandings, SetLevel
+from clussvc.model.copies import History, Position, Standing
+from clussvc.model.monitoring import CopiesTold, StandingsTold
+from clussvc.model.states import ResourceState
+from tests.unit.global_update.test_copies import code, released, told, world  # noqa: F401
+from tests.unit.global_update.world import APP, N1, N2, N3, SQL
+
+AT = Position(system="77", timeline=3, offset=5_000)
+
+
+def report(position=AT, term=1):
+    return ReportStandings(resource=APP, node=N1, standings=(), position=position, term=term)
+
+
+@pytest.fixture
+def recorded(world):
+    return world.do(SetLevel(level=2), report())
+
+
+def put(world, state, *, wanted):
+    config = with_resources(world.config, [replace(world.resource(APP), state=state, persistent_state=wanted)])
+    world.config = with_groups(config, [replace(config.groups[SQL], persistent_state=wanted)])
+
+
+def test_the_position_only_advances_within_the_current_term(recorded):
+    recorded.do(report(replace(AT, offset=4_000)), report(replace(AT, offset=9_000), term=0))
+    assert History(position=AT, allotted=3, started=3) == recorded.resource(APP).history
+
+    recorded.do(told(term=1, nodes=(N1, N2), timeline=4))
+    assert History(position=AT, allotted=4, started=3) == recorded.resource(APP).history
+    assert recorded.config == decode_config(encode_config(recorded.config))
+
+
+def test_level_1_gets_the_standings_without_the_position(world):
+    talk, standings = CopyTalk(N1), (Standing(node="NODE1", fitness=1),)
+    talk.take_standings(StandingsTold(resource=APP, standings=standings, position=AT, term=1))
+    talk.take("default", CopiesTold(resource=APP, epoch=1, ticket=1, term=1, nodes=("NODE1",), timeline=4))
+
+    updates = [*talk.news(world.config), *(update for _, update, _ in talk.wishes(world.config))]
+
+    assert [True, True] == [allowed(world.config, each) for each in updates]
+    assert not allowed(world.config, report())
+
+
+@pytest.mark.parametrize(
+    ("node", "state", "wanted"),
+    [(N1, ResourceState.FAILED, True), (N1, ResourceState.ONLINE_PENDING, True), (N3, ResourceState.OFFLINE, False)],
+)
+def test_forcing_drops_the_position_for_good(recorded, node, state, wanted):
+    put(recorded, state, wanted=wanted)
+
+    recorded.do(ForceLeader(resource=APP, node=node), report(replace(AT, offset=9_000)))
+
+    assert History(allotted=3, started=3) == recorded.resource(APP).history
+    move = recorded.config.groups[SQL].move
+    assert node == (move.to if move else N1)
+
+
+@pytest.mark.parametrize(("node", "state"), [(N1, ResourceState.ONLINE), (N3, ResourceState.ONLINE_PENDING)])
+def test_a_primary_is_not_replaced_by_force(recorded, node, state):
+    put(recorded, state, wanted=True)
+    assert "bad-argument" == code(recorded, ForceLeader(resource=APP, node=node))
+
+
+def test_forcing_an_in_sync_node_of_a_released_group_keeps_the_check(recorded):
+    released(recorded).do(ForceLeader(resource=APP, node=N2))
+    assert AT == recorded.resource(APP).history.position
