@@ -27,6 +27,8 @@ def marked_names(config: Config, holder: Holder) -> frozenset[str]:
     """The properties that the user has marked or the type declares as secret, in folded case; they need not be set."""
     if isinstance(holder, Resource) and holder.instance_of is not None:
         holder = config.resources.get(holder.instance_of, holder)
+    if isinstance(holder, Group) and holder.instance_of is not None:
+        holder = config.groups.get(holder.instance_of, holder)
     names = [] if isinstance(holder, Network | RegisteredType) else [*holder.secret_properties]
     if isinstance(holder, Resource) and (known := known_types(config).get(holder.type.casefold())):
         names += [each.name for each in known.declaration.private if each.secret]

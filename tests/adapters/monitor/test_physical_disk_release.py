@@ -198,7 +198,9 @@ def test_emergency_read_only_counts_as_read_only() -> None:
 @pytest.mark.parametrize(("kind", "rule"), [("xfs", 1), ("ext4", 5)])
 def test_a_full_check_after_a_crash_replays_the_journal_first(machine: Machine, kind: str, rule: int) -> None:
     resource = machine.spec(machine.disk(kind), DiskRunChkDsk=rule)
-    machine.driver.online(resource)
+    # Without the mount, the ioctl below would shut down the file system that holds the mount point.
+    assert ResourceState.ONLINE is (report := machine.driver.online(resource)).state, report
+    assert machine.mounted()
     # FS_IOC_SHUTDOWN after a flush of the log leaves the changes in the journal only.
     crash = (
         "import fcntl, os, struct, sys; os.chdir(sys.argv[1]); [os.makedirs(f'{n}/below') for n in range(50)];"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from clussvc.global_update.secret_values import shown_private
 from clussvc.global_update.update import (
     AddDependency,
     AddPossibleOwner,
@@ -25,6 +26,7 @@ from clussvc.global_update.update import (
     RemovePossibleOwner,
     Rename,
     SetGroupProperties,
+    SetLevel,
     SetPreferredOwners,
     SetResourceProperties,
     Update,
@@ -398,3 +400,13 @@ def test_numbers_beyond_the_last_instance_are_free() -> None:
         CreateGroup(group=GroupId("y"), name="WEB#065"),
         CreateGroup(group=GroupId("z"), name="SQL#1"),
     )
+
+
+def test_property_marked_secret_on_the_parent_is_hidden_on_its_instances() -> None:
+    world = parallel_nodes().do(
+        SetLevel(level=2),
+        SetGroupProperties(group=WEB, common={"SecretProperties": "Licence"}, private={"Licence": "hunter22"}),
+    )
+
+    assert world.config is not None
+    assert shown_private(world.config, world.group(WEB_1)) == {"Licence": "***"}
