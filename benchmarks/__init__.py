@@ -1,1 +1,1 @@
-"""Measurements; nothing here is asserted."""
+"""Benchmarks. They measure and report, and have no pass or fail thresholds."""

@@ -1,7 +1,7 @@
-"""How quick the console and explanations are, and what they cost: ``python -m benchmarks.console``. Needs root.
+"""Console benchmark: latency and cost of the web console and of explanations. Run ``python -m benchmarks.console``.
 
-First on three real nodes. Then the page and the service's part for 64 nodes with 1,000 groups,
-which are a configuration only, and for an outage in a real database of 100,000 events.
+It first measures three real nodes. It then measures the page and the service's handlers with a synthetic configuration
+of 64 nodes and 1,000 groups, and the explanation of an outage in a real database of 100,000 events. Needs root.
 """
 
 from __future__ import annotations
@@ -16,15 +16,15 @@ from unittest.mock import patch
 
 from benchmarks import planning
 from benchmarks.usage import usage_of
-from clussvc.admin.objects import make_servants
+from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.roles import Caller, Role
 from clussvc.admin.server import AdminServer
 from clussvc.configdb.store import SqliteConfigStore
 from clussvc.model.records import HistoryEntry, Record
-from laboratory.browser import browser_of
-from laboratory.formation import Cluster
-from laboratory.lab import Lab, Node
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import Lab, Node
 from tests.cli.fake_access import FakeAccess
+from tests.lab.browser import browser_of
 
 IDLE_S = 15
 NOTE_CHANGES = """() => new MutationObserver(() => {
@@ -33,7 +33,7 @@ NOTE_CHANGES = """() => new MutationObserver(() => {
 
 
 def idle(node: Node) -> tuple[float, float]:
-    """Per cent of a core, and MiB."""
+    """Return a node's idle CPU usage, in per cent of a core, and its memory in MiB."""
     time.sleep(2)
     before = usage_of(node)
     time.sleep(IDLE_S)
@@ -42,7 +42,11 @@ def idle(node: Node) -> tuple[float, float]:
 
 
 def on_real_nodes() -> None:
-    with tempfile.TemporaryDirectory(prefix="lab-") as name, Lab(folder=Path(name)) as lab, browser_of(lab) as browser:
+    with (
+        tempfile.TemporaryDirectory(prefix="lab-") as name,
+        Lab(directory=Path(name)) as lab,
+        browser_of(lab) as browser,
+    ):
         (cluster := Cluster(lab)).form("lan")
         off, page, delays_ms = idle(lab[3]), browser.new_page(), []
         cluster.command("/priv", "MetricsPort=9345")
@@ -59,22 +63,22 @@ def on_real_nodes() -> None:
         print(f"from a command to the page: {statistics.median(delays_ms):.0f} ms, at most {max(delays_ms):.0f}")
         lab[3].socket.unlink()
         with AdminServer(large(), lab[3].socket):
-            look_at_large(page)
+            measure_large_cluster(page)
 
 
-def look_at_large(page) -> None:
-    """The same console, with a service behind it that only has a configuration."""
+def measure_large_cluster(page) -> None:
+    """Measure the same console against a service that only holds a large configuration."""
     steps = {
         "the page Now is loaded": (page.reload, "Group 1"),
         "a group is found": (lambda: page.get_by_label("Find a group").fill("Group 999"), "Group 999"),
     }
     for what, (act, group) in steps.items():
-        began_s = time.monotonic()
+        start_s = time.monotonic()
         act()
         page.get_by_role("link", name=group, exact=True).wait_for()
-        print(f"64 nodes, 1,000 groups: {what} after {time.monotonic() - began_s:.2f} s")
-        if folder := os.environ.get("CLUSSVC_PICTURES"):
-            page.screenshot(path=f"{folder}/large {group}.png")
+        print(f"64 nodes, 1,000 groups: {what} after {time.monotonic() - start_s:.2f} s")
+        if directory := os.environ.get("CLUSSVC_PICTURES"):
+            page.screenshot(path=f"{directory}/large {group}.png")
 
 
 def large() -> FakeAccess:
@@ -86,10 +90,10 @@ def large() -> FakeAccess:
     return access
 
 
-def long_history(folder: Path, access: FakeAccess) -> SqliteConfigStore:
-    """In turn each resource fails and comes back."""
+def long_history(directory: Path, access: FakeAccess) -> SqliteConfigStore:
+    """Create an event history in which each resource in turn fails and recovers."""
     store, record = (
-        SqliteConfigStore(folder / "db"),
+        SqliteConfigStore(directory / "db"),
         Record(name="", message="x" * 80, kind="resource", object="", node="NODE1"),
     )
     records = (
@@ -108,18 +112,18 @@ def long_history(folder: Path, access: FakeAccess) -> SqliteConfigStore:
 def main() -> None:
     on_real_nodes()
     access = large()
-    objects = make_servants(access, Caller(who="ann", role=Role.OPERATOR))
+    objects = make_handlers(access, Caller(who="ann", role=Role.OPERATOR))
     with tempfile.TemporaryDirectory() as name:
         store = long_history(Path(name), access)
-        for what, ask in {
+        for what, call in {
             "the page Now": lambda: objects["Cluster"].next_page(-1, False),
             "whether any node may fail": lambda: objects["Cluster"].any_node_may_fail(),
             "the last outage": lambda: objects["Insight"].explain("Group 7", "outage"),
-            "one of the first": lambda: objects["Insight"].explain("Group 7", "", 15_000),
+            "one of the first outages": lambda: objects["Insight"].explain("Group 7", "", 15_000),
         }.items():
-            began_s = time.monotonic()
-            assert "ok" in ask()
-            print(f"64 nodes, 1,000 groups, 100,000 events: {what} in {time.monotonic() - began_s:.3f} s")
+            start_s = time.monotonic()
+            assert "ok" in call()
+            print(f"64 nodes, 1,000 groups, 100,000 events: {what} in {time.monotonic() - start_s:.3f} s")
         store.close()
 
 

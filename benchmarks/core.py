@@ -1,8 +1,8 @@
-"""How much one node's core thinks while everything comes online: ``python -m benchmarks.core [--resources 500]``.
+"""Core benchmark: processor time of one node's core while all resources come online.
 
-One core, a cluster of one node, a log that takes every proposal at once, monitors that do at once what they are told.
-What is counted is processor time: for each event, and in all. A core whose work for one event grows with the number of
-resources shows here as a figure for each event that does.
+Run ``python -m benchmarks.core [--resources 500]``. It uses a one-node cluster, a log that commits every proposal
+immediately, and monitors that complete every command immediately. It reports processor time per event and in total. If
+the work for one event grows with the number of resources, the time per event shows it.
 """
 
 from __future__ import annotations
@@ -15,22 +15,23 @@ import time
 from collections import deque
 from dataclasses import replace
 
-from clussvc.actions import CommandMonitor, Propose, StartMonitor
-from clussvc.events import (
+from clussvc.core.actions import CommandMonitor, Propose, StartMonitor
+from clussvc.core.events import (
     CommandArrived,
     Committed,
     ConfigInstalled,
     Event,
     LeadershipChanged,
-    MonitorSaid,
+    MonitorReported,
     Tick,
-    gathered,
+    coalesce_reports,
 )
-from clussvc.global_update.apply import apply
-from clussvc.global_update.update import Batch, CreateGroup, FoundCluster, OnlineGroup, Update
+from clussvc.core.node import NodeCore
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.updates import Batch, CreateCluster, CreateGroup, OnlineGroup, Update
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.monitoring import (
+from clussvc.model.monitor_messages import (
     BringOnline,
     EverythingTerminated,
     MonitorStarted,
@@ -39,7 +40,6 @@ from clussvc.model.monitoring import (
 )
 from clussvc.model.settings import LAN
 from clussvc.model.states import ResourceState
-from clussvc.node import NodeCore
 from clussvc.service.runtime import EVENTS_PER_TURN_MAX
 
 WALL_MS = 1_767_225_600_000
@@ -47,10 +47,10 @@ NODE = NodeId(1)
 
 
 class Bench:
-    """The core and what stands for all around it."""
+    """A node core with a minimal simulated environment."""
 
     def __init__(self) -> None:
-        found = FoundCluster(
+        found = CreateCluster(
             name="BENCH",
             timing_profile="lan",
             node_name="NODE1",
@@ -78,18 +78,18 @@ class Bench:
         self.spent_ns = 0
 
     def run(self) -> None:
-        """Handle events until nothing follows from them any more."""
+        """Handle events until none are left."""
         while self.events or self.core.deadline_ms <= self.now_ms:
             waiting = [self.events.popleft() for _ in range(min(len(self.events), EVENTS_PER_TURN_MAX))]
-            for event in gathered(waiting or [Tick()]):
+            for event in coalesce_reports(waiting or [Tick()]):
                 self.turn(event)
 
     def turn(self, event: Event) -> None:
-        """Handle one event, and do what the core wants."""
-        begun_ns = time.process_time_ns()
+        """Handle one event and perform the resulting actions."""
+        start_ns = time.process_time_ns()
         actions = self.core.handle(event, now_ms=self.now_ms, wall_ms=WALL_MS + self.now_ms)
         self.core.view(self.now_ms)
-        self.spent_ns += time.process_time_ns() - begun_ns
+        self.spent_ns += time.process_time_ns() - start_ns
         self.handled += 1
         for action in actions:
             self._perform(action)
@@ -109,32 +109,32 @@ class Bench:
                 )
             )
         elif isinstance(action, StartMonitor):
-            self.events.append(MonitorSaid(monitor=action.monitor, report=MonitorStarted(pid=1)))
+            self.events.append(MonitorReported(monitor=action.monitor, report=MonitorStarted(pid=1)))
         elif isinstance(action, CommandMonitor):
             command = action.command
             if isinstance(command, TerminateEverything):
                 report = EverythingTerminated(ticket=command.ticket, left=())
-                self.events.append(MonitorSaid(monitor=action.monitor, report=report))
+                self.events.append(MonitorReported(monitor=action.monitor, report=report))
             elif isinstance(command, BringOnline):
                 for state in (ResourceState.ONLINE_PENDING, ResourceState.ONLINE):
-                    said = ResourceReported(resource=command.resource, epoch=command.epoch, state=state)
-                    self.events.append(MonitorSaid(monitor=action.monitor, report=said))
+                    report = ResourceReported(resource=command.resource, epoch=command.epoch, state=state)
+                    self.events.append(MonitorReported(monitor=action.monitor, report=report))
 
     def tick(self, count: int = 1) -> None:
-        """Time passes."""
+        """Advance the time by 100 ms per tick."""
         for _ in range(count):
             self.now_ms += 100
             self.events.append(Tick())
             self.run()
 
-    def ask(self, name: str, *changes: Update) -> None:
-        """An administrator wants this."""
+    def submit(self, name: str, *changes: Update) -> None:
+        """Submit a batch of updates as an administrator's command."""
         self.events.append(CommandArrived(request=RequestId(name), update=Batch(updates=changes)))
         self.run()
 
 
 def measure(groups: int, resources: int) -> tuple[int, float]:
-    """Bring them online; events handled, and processor milliseconds for all of them together."""
+    """Bring all resources online. Return the number of events handled and their total processor time in ms."""
     bench = created(groups, resources)
     bench.handled = bench.spent_ns = 0
     bring_online(bench, groups, resources)
@@ -142,13 +142,13 @@ def measure(groups: int, resources: int) -> tuple[int, float]:
 
 
 def created(groups: int, resources: int) -> Bench:
-    """A cluster of one node that owns these groups, all offline."""
+    """Return a one-node cluster that owns these groups, all offline."""
     bench = Bench()
-    bench.events += [Tick(), LeadershipChanged(leader=NODE, leads=True, members=frozenset({NODE}))]
+    bench.events += [Tick(), LeadershipChanged(leader=NODE, is_leader=True, members=frozenset({NODE}))]
     bench.run()
     bench.tick(20)
     ids = [GroupId(f"g{number}") for number in range(groups)]
-    bench.ask("groups", *(CreateGroup(group=each, name=each, on=NODE) for each in ids))
+    bench.submit("groups", *(CreateGroup(group=each, name=each, on=NODE) for each in ids))
     made = [
         Resource(
             id=ResourceId(f"r{number}"),
@@ -160,7 +160,7 @@ def created(groups: int, resources: int) -> Bench:
         for number in range(resources)
     ]
     assert bench.config is not None
-    # All at once: to create thousands by changes takes longer than what is measured.
+    # Install them all at once, because creating thousands through updates takes longer than the measurement.
     bench.config = replace(bench.config, resources={each.id: each for each in made})
     bench.index += 1
     bench.events.append(ConfigInstalled(index=bench.index, config=bench.config))
@@ -169,8 +169,8 @@ def created(groups: int, resources: int) -> Bench:
 
 
 def bring_online(bench: Bench, groups: int, resources: int) -> None:
-    """All of them, in one request."""
-    bench.ask("online", *(OnlineGroup(group=GroupId(f"g{number}")) for number in range(groups)))
+    """Bring all groups online with one request."""
+    bench.submit("online", *(OnlineGroup(group=GroupId(f"g{number}")) for number in range(groups)))
     bench.tick(5)
     assert bench.config is not None
     online = [each for each in bench.config.resources.values() if each.state is ResourceState.ONLINE]
@@ -178,8 +178,10 @@ def bring_online(bench: Bench, groups: int, resources: int) -> None:
 
 
 def main() -> int:
-    """Measure with a quarter, a half and all of the resources, so that growth is seen."""
-    parser = argparse.ArgumentParser(prog="core", description="What the core does while everything comes online.")
+    """Measure with a quarter, half and all of the resources, to show the growth."""
+    parser = argparse.ArgumentParser(
+        prog="core", description="Measure the processor time of the core while all resources come online."
+    )
     parser.add_argument("--resources", type=int, default=1_000)
     parser.add_argument("--profile", action="store_true", help="show where the time goes")
     arguments = parser.parse_args()

@@ -1,7 +1,7 @@
-"""A resource that only keeps state: a file that exists while it is online. For the benchmark of many resources.
+"""Dummy resource for benchmarks: a Generic Script that keeps a file while it is online.
 
-The same work as Pacemaker's agent ``ocf:pacemaker:Dummy``, which creates, tests and removes a file; run by the type
-Generic Script. ``StateFolder`` must exist; each machine has a folder of its own in it, named like the machine.
+It does the same work as Pacemaker's agent ``ocf:pacemaker:Dummy``, which creates, tests and removes a file.
+``StateFolder`` must exist. Each machine uses a subdirectory with its host name.
 """
 
 from __future__ import annotations
@@ -25,18 +25,18 @@ def offline(resource: Any) -> None:
 
 
 def terminate(resource: Any) -> None:
-    """Remove the file, if it is there."""
+    """Remove the file if it exists."""
     if os.path.exists(_path(resource)):
         os.unlink(_path(resource))
 
 
 def looks_alive(resource: Any) -> bool:
-    """Whether the file is there."""
+    """Return whether the file exists."""
     return os.path.exists(_path(resource))
 
 
 def is_alive(resource: Any) -> bool:
-    """Whether the file is there."""
+    """Return whether the file exists."""
     return os.path.exists(_path(resource))
 
 

@@ -1,16 +1,15 @@
-"""What the packet filter costs, and how evenly it shares: ``python -m benchmarks.filter``.
+"""Packet filter benchmark: cost per frame and evenness of the distribution. Run ``python -m benchmarks.filter``.
 
-* Kernel: nanoseconds for one frame by the kernel's own test run of the program, for a foreign frame, frames of this
-  host's clients and frames of another host's, beside an empty program, whose time is the harness's.
-* Path: nanoseconds for one frame through the kernel's receive path, with no filter, with this filter (generic XDP),
-  and with ``xt_cluster`` (iptables; skipped if that is not installed). The kernel makes the frames itself (test run
-  with live frames), so no sender's time is in it; they arrive at the loopback interface of a namespace of its own. What
-  is accepted ends in one UDP socket whose buffer is full, what is dropped ends in the filter. The three take turns.
-* Extension: decisions in a second by the batch interface on one core.
-* Evenness: the busiest of 2 to 32 equal hosts over the mean, in buckets and in a million clients.
+* Kernel: nanoseconds per frame in the kernel's BPF test run, for a foreign frame and for frames of this host's and
+  another host's clients. An empty program gives the overhead of the harness.
+* Path: nanoseconds per frame through the kernel's receive path, with no filter, with this filter (generic XDP) and with
+  ``xt_cluster`` (skipped if iptables is not installed), in turn. The kernel generates the frames (test run with live
+  frames), so no sender's time is included. They arrive at the loopback interface of a private namespace. Accepted
+  frames end at a UDP socket with a full buffer, and dropped frames end in the filter.
+* Extension: decisions per second through the batch interface, on one core.
+* Evenness: the share of the busiest of 2 to 32 equal hosts relative to the mean, in buckets and for a million clients.
 
-Needs root. Other load on the machine makes the figures worse, and the least of many short runs is reported beside the
-median.
+Needs root. Other load on the host worsens the figures, so the minimum of many short runs is reported with the median.
 """
 
 from __future__ import annotations
@@ -37,9 +36,9 @@ from typing import Any, Final
 
 from benchmarks.machine import machine
 from clussvc.model.ids import HostId
-from clussvc.nlb.bucket_map import BUCKETS_COMPATIBLE, BUCKETS_LARGE, counts, empty_map, next_map
+from clussvc.nlb.bucket_map import BUCKETS_COMPATIBLE, BUCKETS_LARGE, bucket_counts, empty_map, next_map
 from clussvc.nlb.filter.binding import XdpFilter, build
-from clussvc.nlb.filter_table import RuleBuckets, Verdict
+from clussvc.nlb.packets.filter_table import FrameVerdict, RuleBuckets
 from tests.packets.frames import ACK, SYN, Packet
 from tests.packets.tables import table
 
@@ -61,7 +60,7 @@ _PROG_ARRAY, _LIVE, _HAS_FRAGS, _XDP = 3, 2, 32, 37
 
 
 def bpf(command: int, words: bytes) -> tuple[int, bytes]:
-    """The bpf system call: what it returns, and what it wrote to its attributes."""
+    """Call bpf(2). Return its result and its attributes after the call."""
     libc = ctypes.CDLL(None, use_errno=True)
     attributes = ctypes.create_string_buffer(words.ljust(144, b"\0"), 144)
     result = libc.syscall(_BPF[os.uname().machine], command, attributes, 144)
@@ -71,25 +70,25 @@ def bpf(command: int, words: bytes) -> tuple[int, bytes]:
 
 
 def instruction(code: int, target: int = 0, source: int = 0, offset: int = 0, value: int = 0) -> bytes:
-    """One of the kernel's for BPF; target and source are registers."""
+    """Encode one BPF instruction. ``target`` and ``source`` are registers."""
     return struct.pack("<BBhi", code, source << 4 | target, offset, value)
 
 
 class Program:
-    """A program for XDP out of its instructions."""
+    """An XDP program, loaded from its instructions."""
 
     def __init__(self, *instructions: bytes) -> None:
         code = ctypes.create_string_buffer(b"".join(instructions))
         license_text = ctypes.create_string_buffer(b"none")
         words = struct.pack("=IIQQ", 6, len(instructions), ctypes.addressof(code), ctypes.addressof(license_text))
-        # As the filter is loaded: only programs that are alike in this go on with each other.
+        # Use the same flags as the filter, because tail calls only work between matching programs.
         words += struct.pack("=IIQII16xII", 0, 0, 0, 0, _HAS_FRAGS, 0, _XDP)
         self.fd = bpf(_PROG_LOAD, words)[0]
         self.after = b""
-        """The frame as the last run left it."""
+        """The frame after the last run."""
 
     def run(self, frame: bytes, repeat: int, *, live: bool = False) -> int:
-        """Nanoseconds for one frame; live ones go on into the receive path of this namespace's loopback interface."""
+        """Return the nanoseconds per frame. Live frames continue into the receive path of the loopback interface."""
         data, out = ctypes.create_string_buffer(frame, len(frame)), ctypes.create_string_buffer(4096)
         words = struct.pack(
             "=IIIIQQIIIIQQII",
@@ -102,23 +101,23 @@ class Program:
         return int(struct.unpack_from("=I", answer, 36)[0])
 
     def close(self) -> None:
-        """Give the program back."""
+        """Unload the program."""
         os.close(self.fd)
 
 
-class Passing(Program):
-    """Lets everything pass: the harness alone, and the source of live frames."""
+class PassProgram(Program):
+    """Program that passes every frame. It measures the harness, and is the source of live frames."""
 
     def __init__(self) -> None:
         super().__init__(instruction(0xB7, 0, value=2), instruction(0x95))  # r0 = XDP_PASS; exit
 
 
-class Changing(Program):
-    """Gives every frame a client of its own, and hands it to the program with that descriptor.
+class NewClientProgram(Program):
+    """Program that gives every frame a new client address, and then tail-calls the program with descriptor ``then``.
 
-    A test run has one frame only, but what a program changes in it lasts from one to the next, and the next run begins
-    with what the last one left. ``second``: every client sends two frames, a SYN and what follows it; the frame to
-    begin with must be what follows.
+    A test run has only one frame, but a program's changes to it persist across repetitions, and each run starts with
+    the frame that the previous run left. With ``second``, every client sends a SYN and one more packet; the initial
+    frame must be that second packet.
     """
 
     def __init__(self, then: int, frame: bytes, *, second: bool = False) -> None:
@@ -128,14 +127,14 @@ class Changing(Program):
         words = struct.pack("=IIQQQ", self._programs, 0, ctypes.addressof(key), ctypes.addressof(value), 0)
         bpf(_MAP_UPDATE, words)
         flip = (
-            instruction(0x71, 5, 2, 47),  # r5 = the flags of TCP
+            instruction(0x71, 5, 2, 47),  # r5 = TCP flags
             instruction(0xA7, 5, value=SYN ^ ACK),
             instruction(0x73, 2, 5, 47),
-            instruction(0x55, 5, 0, 3, SYN),  # if that is no SYN, the client stays
+            instruction(0x55, 5, 0, 3, SYN),  # keep the client unless this is a SYN
         )
         change = (
-            instruction(0x61, 5, 2, 26),  # r5 = the address of the source
-            instruction(0x04, 5, value=0x1E3779B1),  # plus an odd number: every address comes in its turn
+            instruction(0x61, 5, 2, 26),  # r5 = source address
+            instruction(0x04, 5, value=0x1E3779B1),  # add an odd number, to cycle through all addresses
             instruction(0x63, 2, 5, 26),
         )
         changes = (*flip, *change) if second else change
@@ -145,32 +144,32 @@ class Changing(Program):
             instruction(0x61, 3, 1, 4),
             instruction(0xBF, 4, 2),
             instruction(0x07, 4, value=54),
-            instruction(0x2D, 4, 3, len(changes)),  # if it is shorter than its headers, it is not changed
+            instruction(0x2D, 4, 3, len(changes)),  # skip the changes if it is shorter than its headers
             *changes,
             instruction(0xBF, 1, 6),
             instruction(0x18, 2, 1, value=self._programs),  # r2 = the map; two instructions long
             instruction(0),
             instruction(0xB7, 3, value=0),
-            instruction(0x85, value=12),  # the other program goes on
+            instruction(0x85, value=12),  # tail call
             instruction(0xB7, 0, value=2),
             instruction(0x95),
         )
 
-    def go_on(self) -> int:
-        """Nanoseconds for one of so many frames, none of which was there before."""
+    def run_batch(self) -> int:
+        """Return the nanoseconds per frame for a batch of frames that were not seen before."""
         taken = self.run(self._frame, REPEATS)
         self._frame = self.after
         return taken
 
     def close(self) -> None:
-        """Give both back."""
+        """Unload the program and its map."""
         super().close()
         os.close(self._programs)
 
 
 def kernel(rounds: int) -> list[dict[str, Any]]:
-    """The verdicts by themselves."""
-    passing = Passing()
+    """Measure the filter program alone."""
+    passing = PassProgram()
     rows = []
 
     def measure(about: str, case: str, run: Callable[[], int], harness: Callable[[], int]) -> None:
@@ -201,15 +200,15 @@ def kernel(rounds: int) -> list[dict[str, Any]]:
         for case, frame in cases.items():
             if frame:
                 measure(name, case, partial(test_run_ns, found, frame), partial(passing.run, frame, REPEATS))
-        # All clients are this host's from here on: none of them is the one before.
+        # From here on this host owns all clients, and every frame has a new one.
         found.load(table(*rules, buckets=buckets, hosts=1))
         program = bpf(_PROG_BY_ID, struct.pack("=I", found.identity()[0]))[0]
         for case, second, frame in (
             ("own, SYN of a new client", False, mine.but(flags=SYN).frame()),
             ("own, mean of a new client's SYN and second packet", True, mine.but(flags=ACK).frame()),
         ):
-            changing, floor = (Changing(then, frame, second=second) for then in (program, passing.fd))
-            measure(name, case, changing.go_on, floor.go_on)
+            changing, floor = (NewClientProgram(then, frame, second=second) for then in (program, passing.fd))
+            measure(name, case, changing.run_batch, floor.run_batch)
             changing.close()
             floor.close()
         os.close(program)
@@ -219,23 +218,23 @@ def kernel(rounds: int) -> list[dict[str, Any]]:
 
 
 def test_run_ns(found: XdpFilter, frame: bytes) -> int:
-    """Nanoseconds for that frame in the filter, harness and all."""
+    """Return the nanoseconds per frame in the filter, including the harness."""
     return found.test_run(frame, REPEATS)[1]
 
 
 def accepted(found: XdpFilter, packet: Packet) -> bool:
-    """Whether this host takes the first packet of such a connection."""
+    """Return whether this host accepts the first packet of such a connection."""
     decision = found.explain(
         client=ip_address(packet.source),
         server=ip_address(packet.target),
         client_port=packet.source_port,
         server_port=packet.target_port,
     )
-    return decision.verdict is Verdict.ACCEPT
+    return decision.verdict is FrameVerdict.ACCEPT
 
 
 def clients_of(found: XdpFilter) -> tuple[Packet, Packet]:
-    """A client of this host, and one of another."""
+    """Return a packet from a client of this host, and one from a client of another host."""
     packets = [Packet(source=f"198.51.100.{number}") for number in range(1, 100)]
     mine = next(packet for packet in packets if accepted(found, packet))
     others = next(packet for packet in packets if not accepted(found, packet))
@@ -243,7 +242,7 @@ def clients_of(found: XdpFilter) -> tuple[Packet, Packet]:
 
 
 def another_of(found: XdpFilter, mine: Packet) -> str:
-    """A second client of this host, which has no connection yet."""
+    """Return the address of a second client of this host, which has no connection yet."""
     return next(
         address
         for address in (f"198.51.100.{number}" for number in range(1, 100))
@@ -256,7 +255,7 @@ def another_of(found: XdpFilter, mine: Packet) -> str:
 
 @contextmanager
 def namespace() -> Iterator[None]:
-    """A network namespace for this thread, with the virtual address on its loopback interface."""
+    """Move this thread to a new network namespace that has the virtual address on its loopback interface."""
     libc = ctypes.CDLL(None, use_errno=True)
     before = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
     if libc.unshare(0x40000000) != 0:
@@ -273,15 +272,14 @@ def namespace() -> Iterator[None]:
 
 
 def run(*words: str) -> None:
-    """One command."""
     subprocess.run(words, check=True, capture_output=True, text=True, timeout=60)
 
 
 def xt_cluster_node(address: str) -> bool:
-    """Whether xt_cluster with two nodes gives that client to node 1, found out by asking it."""
+    """Return whether xt_cluster with two nodes assigns this client to node 1, by sending it frames."""
     begin_xt_cluster()
     try:
-        passing = Passing()
+        passing = PassProgram()
         before = arrived()
         passing.run(datagram(address).frame(), 10, live=True)
         passing.close()
@@ -291,19 +289,19 @@ def xt_cluster_node(address: str) -> bool:
 
 
 def datagram(source: str) -> Packet:
-    """What arrives at the loopback interface, whose link address is zero."""
+    """Return a UDP packet for the loopback interface, whose MAC address is zero."""
     return Packet(source=source, protocol=17, target_port=9, mac=bytes(6))
 
 
 def arrived() -> int:
-    """UDP datagrams that reached the end of the path."""
+    """Return the number of UDP datagrams that have reached the end of the receive path."""
     lines = [line.split() for line in Path("/proc/thread-self/net/snmp").read_text().splitlines() if line[:4] == "Udp:"]
     values = dict(zip(lines[0][1:], map(int, lines[1][1:]), strict=True))
     return values["InDatagrams"] + values["RcvbufErrors"] + values["NoPorts"]
 
 
 def begin_xt_cluster() -> None:
-    """Node 1 of two: what is not marked is dropped, as its manual shows it."""
+    """Configure xt_cluster as node 1 of 2 and drop unmarked packets, as its manual describes."""
     chain = ("iptables", "-t", "mangle", "-A", "PREROUTING", "-i", "lo", "-d", "192.0.2.10")
     run(
         *(*chain, "-m", "cluster", "--cluster-total-nodes", "2", "--cluster-local-node", "1"),
@@ -313,17 +311,17 @@ def begin_xt_cluster() -> None:
 
 
 def end_xt_cluster() -> None:
-    """Away with it."""
+    """Remove the xt_cluster rules."""
     run("iptables", "-t", "mangle", "-F", "PREROUTING")
 
 
 def path(rounds: int) -> list[dict[str, Any]]:
-    """No filter, ours, and xt_cluster, in turn."""
+    """Measure the receive path with no filter, this filter and xt_cluster, in turn."""
     with namespace(), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as full:
-        # Every datagram that is accepted comes to this socket, which has no room for more than a few.
+        # Every accepted datagram reaches this socket, whose buffer holds only a few.
         full.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
         full.bind(("192.0.2.10", 9))
-        passing, found = Passing(), XdpFilter()
+        passing, found = PassProgram(), XdpFilter()
         current = replace(table("All 0-65535 Both Multiple Single"), own_mac=None)
         found.load(current)
         packets = [datagram(f"198.51.100.{number}") for number in range(1, 60)]
@@ -356,7 +354,7 @@ def path(rounds: int) -> list[dict[str, Any]]:
         found.close()
         passing.close()
     for (way, case), values in taken.items():
-        print(f"{way}, {case}: least {min(values)} ns, median {statistics.median(values):.0f} ns", flush=True)
+        print(f"{way}, {case}: min {min(values)} ns, median {statistics.median(values):.0f} ns", flush=True)
     return [{"way": way, "case": case, "ns": values} for (way, case), values in taken.items()]
 
 
@@ -364,7 +362,7 @@ def path(rounds: int) -> list[dict[str, Any]]:
 
 
 def batches(rounds: int) -> list[dict[str, Any]]:
-    """Decisions in a second on one core, by processor time."""
+    """Measure decisions per second of processor time, on one core."""
     rows = []
     for name, rules, buckets in (
         ("1 rule, 60 buckets", (), BUCKETS_COMPATIBLE),
@@ -395,7 +393,7 @@ def batches(rounds: int) -> list[dict[str, Any]]:
 
 
 def evenness() -> list[dict[str, Any]]:
-    """One host after the other joins. What each has of the buckets, and of a million clients with random addresses."""
+    """Add hosts one at a time, and measure their shares of the buckets and of a million random client addresses."""
     rows = []
     for buckets in (BUCKETS_COMPATIBLE, BUCKETS_LARGE):
         weights: dict[HostId, int] = {}
@@ -405,7 +403,7 @@ def evenness() -> list[dict[str, Any]]:
             owners = next_map(owners, weights)
             if host == 1:
                 continue
-            had = counts(owners)
+            had = bucket_counts(owners)
             row = {"buckets": buckets, "hosts": host, "busiest_over_mean": max(had.values()) * host / buckets}
             if host in (2, 3, 7, 8, 16, 29, 32):
                 row["clients_over_mean"] = clients_over_mean(owners, host)
@@ -416,7 +414,7 @@ def evenness() -> list[dict[str, Any]]:
 
 
 def clients_over_mean(owners: tuple[int, ...], hosts: int) -> float:
-    """The busiest host's share of a million clients over the mean, as the C core decides."""
+    """Return the busiest host's share of a million clients relative to the mean, as decided by the C core."""
     current = replace(table(buckets=len(owners)), rule_buckets=(RuleBuckets(owners=owners),))
     built = build(current)
     frame = bytearray(Packet().frame())
@@ -426,7 +424,7 @@ def clients_over_mean(owners: tuple[int, ...], hosts: int) -> float:
     for begin in range(0, CLIENTS, step):
         data = bytearray(frame * step)
         for number in range(step):
-            # Knuth's multiplicative sequence: addresses without a pattern that the buckets could follow.
+            # Knuth's multiplicative sequence gives addresses that do not correlate with the buckets.
             data[size * number + 26 : size * number + 30] = ((begin + number) * 2654435761 % 2**32).to_bytes(4, "big")
         out = bytearray(4 * step)
         built.decide_batch(data, ends, out)
@@ -436,8 +434,8 @@ def clients_over_mean(owners: tuple[int, ...], hosts: int) -> float:
 
 
 def main() -> int:
-    """Measure all of it and write the results."""
-    parser = argparse.ArgumentParser(prog="filter", description="What the packet filter costs.")
+    """Run all measurements and save the results."""
+    parser = argparse.ArgumentParser(prog="filter", description="Measure the cost of the packet filter.")
     parser.add_argument("--rounds", type=int, default=15, help="short runs of each case (default 15)")
     rounds = parser.parse_args().rounds
     results = {
@@ -452,7 +450,7 @@ def main() -> int:
     RESULTS.mkdir(exist_ok=True)
     file = RESULTS / f"filter-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}.json"
     file.write_text(json.dumps(results, indent=1))
-    print(f"Written: {file}")
+    print(f"Results saved to {file}")
     return 0
 
 

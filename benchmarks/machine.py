@@ -1,4 +1,4 @@
-"""What a benchmark was run on; a part of every file of results."""
+"""Description of the machine on which a benchmark ran. It is included in the result files."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ ROOT = Path(__file__).resolve().parent.parent
 
 
 def machine() -> dict[str, Any]:
-    """Processor, cores, memory, kernel, interpreter, date, and the commit that was measured."""
+    """Return the processor, cores, memory, kernel, Python version, date and measured commit."""
     models = re.findall(r"^model name\s*:\s*(.*)$", Path("/proc/cpuinfo").read_text(), re.MULTILINE)
     memory_kib = int(re.findall(r"MemTotal:\s+(\d+)", Path("/proc/meminfo").read_text())[0])
     commit = subprocess.run(

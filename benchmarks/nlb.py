@@ -1,21 +1,22 @@
-"""What clients of a load-balanced cluster see when a host is killed: ``python -m benchmarks.nlb [--profile lan]``.
+"""Load-balancing failover benchmark: what clients see when a host fails. Run ``python -m benchmarks.nlb [--profile
+lan]``.
 
-Four machines made of namespaces, each a host; a client machine on the same bridge. Clients ask again and again, each
-from an address of its own; the fault comes after a second or two of that. Two sorts of clients ask at the same time:
+Four lab machines are hosts, and a client machine is on the same bridge. Clients send requests continuously, each from
+its own address, and the fault is injected after one or two seconds. Two kinds of client run at the same time:
 
-* *impatient* ones give an attempt up after 50 ms and try anew. Of those that the host had before the fault, the outage
-  is the longest time between two answers that ends after it, whoever gave the second;
-* *patient* ones wait up to a second for each answer. A lost packet of theirs is sent again by TCP after 200 ms or more
-  (a first one after a second), so among clients of the other hosts an attempt without an answer is *lost*, and one that
-  took a fifth of a second or more is *late*: a packet may have been lost, or the machine was busy.
+* *Impatient* clients retry after 50 ms. For those of the failed host, the outage is the longest gap between two
+  responses that ends after the fault, from whichever host.
+* *Patient* clients wait up to a second. TCP retransmits a lost packet after at least 200 ms (a SYN after a second).
+  Among the clients of the other hosts, an attempt without a response therefore counts as *lost*. One that took 200 ms
+  or more counts as *late*: either a packet was lost or the machine was busy.
 
 | fault | what happens |
 |---|---|
 | crash | the machine's switch port goes down, then every process on it is killed |
-| process | the host process alone is killed (SIGKILL); its monitor restarts it |
+| process | only the host process is killed (SIGKILL); its monitor restarts it |
 | stop | ``nlb stop`` on that host |
 
-``--profile fast`` uses the timing profile ``fast`` and heartbeats of 25 ms in place of 100. Needs root, or
+``--profile fast`` uses the timing profile ``fast`` and a heartbeat interval of 25 ms instead of 100 ms. Needs root, or
 ``unshare --user --map-root-user``.
 """
 
@@ -37,8 +38,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from benchmarks.machine import machine
-from laboratory.farm import VIP, Farm, open_farm
-from laboratory.lab import Lab, eventually
+from cluster_cli.lab.lab import Lab, eventually
+from tests.lab.nlb_farm import VIP, Farm, open_farm
 
 RESULTS: Final = Path(__file__).with_name("results")
 IMPATIENT, PATIENT = 40, 40
@@ -50,24 +51,21 @@ Attempt = tuple[int, float, float, str | None]
 
 
 def crash(farm: Farm) -> None:
-    """See the table above."""
     farm.lab[3].crash()
 
 
 def process(farm: Farm) -> None:
-    """See the table above."""
     os.kill(farm.host_process(farm.lab[3]), signal.SIGKILL)
 
 
 def stop(farm: Farm) -> None:
-    """See the table above."""
     farm.nlb("stop", f"{VIP}:NODE3")
 
 
 FAULTS: Final[dict[str, Callable[[Farm], None]]] = {fault.__name__: fault for fault in (crash, process, stop)}
 
 
-def mend(farm: Farm, fault: str) -> None:
+def repair(farm: Farm, fault: str) -> None:
     """Undo the fault."""
     if fault == "crash":
         farm.restart(farm.lab[3])
@@ -77,15 +75,15 @@ def mend(farm: Farm, fault: str) -> None:
 
 
 def one_round(farm: Farm, fault: str, chance: random.Random) -> dict[str, Any]:
-    """One fault; the times in seconds."""
+    """Inject one fault and return the results. Times are in seconds."""
     seen: dict[str, list[Attempt]] = {}
 
-    def ask(sort: str, count: int, first: int, limit_ms: int) -> None:
-        seen[sort] = [tuple(one) for one in farm.clients("steady", count, ROUND_S, limit_ms, first)]
+    def run_clients(kind: str, count: int, first: int, limit_ms: int) -> None:
+        seen[kind] = [tuple(one) for one in farm.clients("steady", count, ROUND_S, limit_ms, first)]
 
     threads = [
-        threading.Thread(target=ask, args=("impatient", IMPATIENT, 0, 50)),
-        threading.Thread(target=ask, args=("patient", PATIENT, 100, 1000)),
+        threading.Thread(target=run_clients, args=("impatient", IMPATIENT, 0, 50)),
+        threading.Thread(target=run_clients, args=("patient", PATIENT, 100, 1000)),
     ]
     for thread in threads:
         thread.start()
@@ -113,7 +111,7 @@ def one_round(farm: Farm, fault: str, chance: random.Random) -> dict[str, Any]:
 
 
 def _outage(attempts: list[Attempt], client: int, fault_s: float) -> float | None:
-    """How long a client of NODE3 had no answer; None: it was none of its clients."""
+    """Return the outage of a client of NODE3, or None if the client belonged to another host."""
     answered = [
         (start_s + took_s, answer.strip())
         for number, start_s, took_s, answer in attempts
@@ -127,7 +125,7 @@ def _outage(attempts: list[Attempt], client: int, fault_s: float) -> float | Non
 
 
 def _losses(attempts: list[Attempt], fault_s: float) -> tuple[int, int, int]:
-    """How many patient clients other hosts had, and how many of their attempts were lost, and late."""
+    """Return the number of patient clients of the other hosts, and how many of their attempts were lost and late."""
     clients = {number for number, *_ in attempts}
     served = {
         number: next(
@@ -147,27 +145,27 @@ def _losses(attempts: list[Attempt], fault_s: float) -> tuple[int, int, int]:
 
 
 def measure(arguments: argparse.Namespace) -> list[dict[str, Any]]:
-    """All rounds, the faults taking turns."""
+    """Run all rounds, alternating between the faults."""
     rounds = []
-    chance = random.Random(arguments.seed)
+    rng = random.Random(arguments.seed)
     with (
-        tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as folder,
-        Lab(folder=Path(folder), nodes=4) as lab,
+        tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as directory,
+        Lab(directory=Path(directory), nodes=4) as lab,
     ):
         farm = open_farm(lab, arguments.profile, ("NODE1", "NODE2", "NODE3", "NODE4"), affinity="Single")
         farm.wait_converged("NODE1", "NODE2", "NODE3", "NODE4")
         for number in range(arguments.rounds):
             for fault in arguments.faults:
-                done = one_round(farm, fault, chance)
-                mend(farm, fault)
-                eventually(lambda: None not in farm.answers(100), "everybody is answered")
-                rounds.append({"round": number + 1, **done})
+                row = one_round(farm, fault, rng)
+                repair(farm, fault)
+                eventually(lambda: None not in farm.answers(100), "all clients get a response")
+                rounds.append({"round": number + 1, **row})
                 print(json.dumps(rounds[-1]), flush=True)
     return rounds
 
 
 def table(rounds: list[dict[str, Any]], faults: list[str]) -> str:
-    """The figures, one line for each fault."""
+    """Return a Markdown table with one row per fault."""
     lines = [
         "| fault | rounds | clients of the host | outage, median s | outage, max s | others' lost | others' late |",
         "|---|---|---|---|---|---|---|",
@@ -185,8 +183,10 @@ def table(rounds: list[dict[str, Any]], faults: list[str]) -> str:
 
 
 def main() -> int:
-    """Measure, print, write."""
-    parser = argparse.ArgumentParser(prog="nlb", description="What clients see when a load-balancing host is killed.")
+    """Run the benchmark, print the results and save them."""
+    parser = argparse.ArgumentParser(
+        prog="nlb", description="Measure what clients see when a load-balancing host fails."
+    )
     parser.add_argument("--profile", choices=PROFILES, default="lan")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--faults", type=lambda text: text.split(","), default=list(FAULTS))
@@ -199,7 +199,7 @@ def main() -> int:
     RESULTS.mkdir(exist_ok=True)
     path = RESULTS / f"nlb-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.write_text(json.dumps({"profile": arguments.profile, "machine": machine(), "rounds": rounds}, indent=2) + "\n")
-    print(f"\nEvery round: {path}")
+    print(f"\nResults saved to {path}")
     return 0
 
 

@@ -1,8 +1,8 @@
-"""How long the planner thinks: ``python -m benchmarks.planning``.
+"""Planner benchmark. Run ``python -m benchmarks.planning``.
 
-The cluster has 8 nodes, 300 groups and 1000 resources; every third group repels its neighbours, every second one has
-preferred owners, some resources may not run everywhere. The target is 20 ms for any plan, so that the coordinator can
-look at every group after every change.
+The cluster has 8 nodes, 300 groups and 1000 resources. Every third group has anti-affinity with its neighbours, every
+second has preferred owners, and some resources have restricted possible owners. The target is 20 ms for any plan, so
+that the coordinator can evaluate every group after every change.
 """
 
 from __future__ import annotations
@@ -11,9 +11,9 @@ import statistics
 import time
 from dataclasses import replace
 
-from clussvc.global_update.apply import apply
-from clussvc.global_update.update import NodeDown, Proposal
-from clussvc.groups.planner import plan
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.updates import NodeDown, Proposal
+from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.states import ResourceState
@@ -23,7 +23,7 @@ NOW_MS = 1_767_225_600_000
 
 
 def cluster(*, placed: bool) -> Config:
-    """The cluster, with every group online on a node, or with none placed yet."""
+    """Return the configuration, with either every group online on a node or none placed."""
     nodes = [
         Node(id=NodeId(n), name=f"NODE{n}", addresses=("192.0.2.1",), port=3343, voter=True, up=True, incarnation=1)
         for n in range(1, NODES + 1)
@@ -65,8 +65,8 @@ def cluster(*, placed: bool) -> Config:
 
 
 def without_node(config: Config) -> Config:
-    """The same cluster after the first node died."""
-    down = NodeDown(node=NodeId(1), incarnation=1, voters_version=0, because="it is silent")
+    """Return the configuration after the first node has gone down."""
+    down = NodeDown(node=NodeId(1), incarnation=1, voters_version=0, because="it is unreachable")
     applied = apply(config, Proposal(request=RequestId("down"), proposer=NodeId(2), at_ms=NOW_MS, update=down))
     assert applied.refusal is None, applied.refusal
     return applied.config
@@ -76,14 +76,14 @@ def measure(name: str, config: Config) -> None:
     """Plan several times and print the median."""
     times_ms = []
     for _ in range(REPEATS):
-        begun_ns = time.perf_counter_ns()
+        start_ns = time.perf_counter_ns()
         planned = plan(config, now_ms=NOW_MS)
-        times_ms.append((time.perf_counter_ns() - begun_ns) / 1e6)
+        times_ms.append((time.perf_counter_ns() - start_ns) / 1e6)
     print(f"{name:<24} {statistics.median(times_ms):7.2f} ms   {len(planned.updates):>4} decisions")
 
 
 def main() -> None:
-    """All three situations."""
+    """Measure each situation."""
     print(f"{NODES} nodes, {GROUPS} groups, {RESOURCES} resources; median of {REPEATS}")
     placed = cluster(placed=True)
     measure(

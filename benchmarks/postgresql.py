@@ -1,15 +1,14 @@
-"""PostgreSQL on a shared disk loses its machine again and again: ``python -m benchmarks.postgresql [--rounds 20]``.
+"""PostgreSQL failover on a shared disk. Run ``python -m benchmarks.postgresql [--rounds 20]``.
 
-Each contender has the same three machines made of namespaces, the same disk (an ext4 file system on a loop device), the
-same address, and on the disk the same database, which goes from one contender to the next. ``pgbench`` keeps it busy
-with four clients, and one more client commits a number a hundred times a second and notes which were acknowledged. The
-owner's cable is pulled and everything on it killed, at a random phase of all timers; the outage is the longest time
-between two acknowledged numbers. Then every number that was acknowledged, and as many transactions as pgbench counted,
-must be in the database.
+Each contender gets three lab machines and the same address, disk (ext4 on a loop device) and database, which is passed
+from one contender to the next. ``pgbench`` loads it with four clients. Another client commits a hundred numbers a
+second and records which were acknowledged. The owner is unplugged and all its processes are killed, at a random phase
+of all timers. The outage is the longest gap between two acknowledgements. Afterwards the database must contain every
+acknowledged number and at least as many transactions as pgbench counted.
 
-Pacemaker runs the resource agents that come with it (Filesystem, IPaddr2, pgsql), without fencing, as these machines
-have no devices. Needs root, and the Debian packages postgresql, pacemaker, corosync, resource-agents, kmod and
-pacemaker-cli-utils; who is not installed is skipped.
+Pacemaker uses its stock resource agents (Filesystem, IPaddr2, pgsql), without fencing because the machines have no
+fence device. Needs root and the Debian packages postgresql, pacemaker, corosync, resource-agents, kmod and
+pacemaker-cli-utils. Contenders that are not installed are skipped.
 """
 
 from __future__ import annotations
@@ -32,24 +31,24 @@ from typing import Any, Final
 from benchmarks.machine import machine
 from benchmarks.peers.contender import NETMASK_BITS
 from benchmarks.peers.pacemaker import Pacemaker
-from laboratory.commits import PROGRAMS, Commits, Load, ask, let_in
-from laboratory.formation import Cluster
-from laboratory.lab import VIP, Lab, Node, eventually
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import VIP, Lab, Node, eventually
+from tests.lab.commit_client import PROGRAMS, CommitClient, PgbenchLoad, allow_client, run_query
 
 RESULTS: Final = Path(__file__).with_name("results")
 MOUNT: Final = "/run/SQL"
 DATA: Final = f"{MOUNT}/data"
 DISK_BYTES: Final = 2 << 30
 SCALE: Final = 10
-"""A million accounts, 150 MB."""
-SETTLE_LIMIT_S: Final = 180.0
+"""pgbench scale factor: a million accounts, 150 MB."""
+SETTLE_TIMEOUT_S: Final = 180.0
 PHASE_S: Final = 2.0
 NUMBERS_PER_ROUND: Final = 1_000_000
 AS_POSTGRES: Final = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--init-groups", "--")
 
 
 class OurService:
-    """The group that the template makes."""
+    """clussvc with the group from the postgresql template."""
 
     def __init__(self, lab: Lab, profile: str, disk: str) -> None:
         self.name = f"clussvc {profile}"
@@ -64,13 +63,16 @@ class OurService:
         self._cluster.command("group", "SQL", "/online:NODE1", "/wait:60")
 
     def ready(self) -> bool:
-        """Every node up, by the word of each."""
-        return all(node.up and self._cluster.takes_part(node) for node in self._lab.nodes) and self.active() is not None
+        """Return whether every node reports that it is an active member, and the group is online."""
+        return (
+            all(node.up and self._cluster.is_active_member(node) for node in self._lab.nodes)
+            and self.active() is not None
+        )
 
     def active(self) -> Node | None:
-        """The owner of the group, if it is online."""
+        """Return the owner of the group if it is online."""
         for node in self._lab.nodes:
-            if node.up and self._cluster.takes_part(node):
+            if node.up and self._cluster.is_active_member(node):
                 group = self._cluster.group("SQL", on=node)
                 return self._lab.named(group.node) if group is not None and group.state == "Online" else None
         return None
@@ -80,18 +82,18 @@ class OurService:
         node.start_service()
 
     def after(self, node: Node) -> None:
-        """As if it had never failed."""
+        """Clear the failure counts."""
         self._cluster.command("group", "SQL", "/clearfailures", on=node)
 
     def end(self) -> None:
-        """Let go of the disk."""
+        """Stop the group, to release the disk."""
         owner = self.active()
         if owner is not None:
             self._cluster.command("group", "SQL", "/offline", "/wait:60", on=owner)
 
 
 class WithPacemaker(Pacemaker):
-    """A group of Filesystem, IPaddr2 and pgsql."""
+    """Pacemaker with a group of Filesystem, IPaddr2 and pgsql."""
 
     served = "sql"
 
@@ -126,12 +128,12 @@ class WithPacemaker(Pacemaker):
         )
 
     def restart(self, node: Node) -> None:
-        """The mount point as well."""
+        """Create the mount point, and start the daemons."""
         node.run("mkdir", "-p", MOUNT)
         super().restart(node)
 
     def end(self) -> None:
-        """Let go of the disk."""
+        """Stop the group, to release the disk."""
         node = self._lab[1]
         node.run("crm_resource", "--meta", "-r", "g", "-p", "target-role", "-v", "Stopped")
         eventually(
@@ -151,16 +153,16 @@ CONTENDERS: Final[dict[str, Callable[[Lab, str], Any]]] = {
 
 
 @contextlib.contextmanager
-def shared_disk(folder: Path) -> Iterator[str]:
-    """The device with a new database on it."""
-    image = folder / "disk.img"
+def shared_disk(directory: Path) -> Iterator[str]:
+    """Yield a loop device that contains a new database."""
+    image = directory / "disk.img"
     with image.open("wb") as file:
         file.truncate(DISK_BYTES)
     subprocess.run(["mkfs.ext4", "-q", "-F", image], check=True)
-    words = ["losetup", "--find", "--show", "--direct-io=on", str(image)]
-    device = subprocess.run(words, check=True, capture_output=True, text=True).stdout.strip()
+    args = ["losetup", "--find", "--show", "--direct-io=on", str(image)]
+    device = subprocess.run(args, check=True, capture_output=True, text=True).stdout.strip()
     try:
-        with Lab(folder=folder / "making", nodes=1) as lab:
+        with Lab(directory=directory / "making", nodes=1) as lab:
             make_database(lab[1], device)
         yield device
     finally:
@@ -168,11 +170,11 @@ def shared_disk(folder: Path) -> Iterator[str]:
 
 
 def make_database(node: Node, device: str) -> None:
-    """With the tables of pgbench, and open to the client."""
+    """Create a database that has the pgbench tables and accepts the client."""
 
-    def must(*words: str) -> None:
-        done = node.run(*words, timeout_s=240)
-        assert not done.returncode, f"{' '.join(words)}: {done.stdout}{done.stderr}"
+    def must(*args: str) -> None:
+        completed = node.run(*args, timeout_s=240)
+        assert not completed.returncode, f"{' '.join(args)}: {completed.stdout}{completed.stderr}"
 
     must("mkdir", "-p", MOUNT)
     must("mount", device, MOUNT)
@@ -180,38 +182,38 @@ def make_database(node: Node, device: str) -> None:
     must(*AS_POSTGRES, f"{PROGRAMS}/initdb", "--locale=C.UTF-8", "--auth=trust", "-D", DATA)
     control = (*AS_POSTGRES, f"{PROGRAMS}/pg_ctl", "-w", "-D", DATA)
     must(*control, "-o", f"-k {DATA} -h ''", "-l", f"{DATA}/first.log", "start")
-    let_in(node, DATA)
+    allow_client(node, DATA)
     must(*AS_POSTGRES, f"{PROGRAMS}/pgbench", "-q", "-i", "-s", str(SCALE), "-h", DATA)
     must(*control, "stop")
     must("umount", MOUNT)
 
 
 def one_round(lab: Lab, contender: Any, first: int, chance: random.Random) -> dict[str, Any]:
-    """Kill the owner once, and bring it back; the figures."""
-    eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_LIMIT_S)
+    """Crash the owner once, bring it back, and return the results."""
+    eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_TIMEOUT_S)
     owner = contender.active()
-    client = Commits(lab, VIP, first=first)
+    client = CommitClient(lab, VIP, first=first)
     try:
-        client.wait_for(100, since_s=time.monotonic(), timeout_s=SETTLE_LIMIT_S)
+        client.wait_for(100, since_s=time.monotonic(), timeout_s=SETTLE_TIMEOUT_S)
         time.sleep(chance.uniform(0, PHASE_S))
         load, fault_s = os.getloadavg()[0], time.monotonic()
         owner.crash()
-        client.wait_for(100, since_s=fault_s + 0.1, timeout_s=SETTLE_LIMIT_S)
+        client.wait_for(100, since_s=fault_s + 0.1, timeout_s=SETTLE_TIMEOUT_S)
         outage_s = client.outage_s(since_s=fault_s)
     finally:
-        client.end()
-    eventually(lambda: contender.active() is not None, "the database has an owner", timeout_s=SETTLE_LIMIT_S)
-    heir = contender.active()
-    lost = client.lost(heir, DATA)
+        client.stop()
+    eventually(lambda: contender.active() is not None, "the database has an owner", timeout_s=SETTLE_TIMEOUT_S)
+    successor = contender.active()
+    lost = client.lost(successor, DATA)
     owner.boot()
     contender.restart(owner)
-    eventually(contender.ready, f"{contender.name} is whole again", timeout_s=SETTLE_LIMIT_S)
-    contender.after(heir)
+    eventually(contender.ready, f"{contender.name} has recovered", timeout_s=SETTLE_TIMEOUT_S)
+    contender.after(successor)
     return {
         "contender": contender.name,
         "outage_s": round(outage_s, 3),
         "from": owner.name,
-        "to": heir.name,
+        "to": successor.name,
         "acknowledged": len(client.acknowledged()),
         "lost": len(lost),
         "load": round(load, 1),
@@ -219,30 +221,28 @@ def one_round(lab: Lab, contender: Any, first: int, chance: random.Random) -> di
 
 
 def measure(
-    tag: str, disk: str, folder: Path, rounds: int, start: int, chance: random.Random
+    tag: str, disk: str, directory: Path, rounds: int, start: int, chance: random.Random
 ) -> Iterator[dict[str, Any]]:
-    """All rounds of one contender."""
-    with Lab(folder=folder) as lab:
+    """Run all rounds of one contender."""
+    with Lab(directory=directory) as lab:
         contender = CONTENDERS[tag](lab, disk)
         contender.begin()
-        eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_LIMIT_S)
-        before = int(ask(contender.active(), DATA, "select count(*) from pgbench_history"))
-        busy = Load(lab, VIP)
+        eventually(contender.ready, f"{contender.name} is ready", timeout_s=SETTLE_TIMEOUT_S)
+        before = int(run_query(contender.active(), DATA, "select count(*) from pgbench_history"))
+        busy = PgbenchLoad(lab, VIP)
         try:
             for number in range(rounds):
                 yield {"tag": tag, **one_round(lab, contender, (start + number) * NUMBERS_PER_ROUND, chance)}
         finally:
-            busy.end()
-        stored = int(ask(contender.active(), DATA, "select count(*) from pgbench_history")) - before
-        assert busy.counted() <= stored, f"pgbench has counted {busy.counted()} transactions, and {stored} are there"
-        print(
-            f"{contender.name}: pgbench has counted {busy.counted()} transactions, and {stored} are there", flush=True
-        )
+            busy.stop()
+        stored = int(run_query(contender.active(), DATA, "select count(*) from pgbench_history")) - before
+        assert busy.counted() <= stored, f"pgbench counted {busy.counted()} transactions, but only {stored} are stored"
+        print(f"{contender.name}: pgbench counted {busy.counted()} transactions, and {stored} are stored", flush=True)
         contender.end()
 
 
 def table(found: list[dict[str, Any]]) -> str:
-    """A line for each contender."""
+    """Return a Markdown table with one row per contender."""
     lines = [
         "| contender | n | min s | median s | max s | commits acknowledged | lost |",
         "|---|---|---|---|---|---|---|",
@@ -257,29 +257,31 @@ def table(found: list[dict[str, Any]]) -> str:
 
 
 def main() -> int:
-    """Measure, print, write."""
-    parser = argparse.ArgumentParser(prog="postgresql", description="How long a database is away, and what it loses.")
+    """Run the benchmark, print the results and save them."""
+    parser = argparse.ArgumentParser(
+        prog="postgresql", description="Measure the outage and the lost commits of a PostgreSQL failover."
+    )
     parser.add_argument("--rounds", type=int, default=20)
     parser.add_argument("--contenders", type=lambda text: text.split(","), default=["clussvc-lan", "pacemaker-default"])
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--add", type=Path, help="a file of earlier results, to which these are added")
+    parser.add_argument("--add", type=Path, help="append to this file of earlier results")
     arguments = parser.parse_args()
     if unknown := [tag for tag in arguments.contenders if tag not in CONTENDERS]:
         parser.error(f"unknown contender {', '.join(unknown)}; there are {', '.join(CONTENDERS)}")
-    chance, found = random.Random(arguments.seed), []
+    rng, found = random.Random(arguments.seed), []
     with tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name:
-        folder = Path(name)
-        with shared_disk(folder) as disk:
+        directory = Path(name)
+        with shared_disk(directory) as disk:
             for place, tag in enumerate(arguments.contenders):
                 if tag.startswith("pacemaker") and not shutil.which("pacemakerd"):
                     print(f"{tag} is skipped: install pacemaker corosync resource-agents pacemaker-cli-utils kmod")
                     continue
                 start = 1 + place * arguments.rounds
-                for done in measure(tag, disk, folder / tag, arguments.rounds, start, chance):
-                    found.append(done)
+                for row in measure(tag, disk, directory / tag, arguments.rounds, start, rng):
+                    found.append(row)
                     print(
-                        f"{done['contender']:<40} {done['outage_s']:7.3f} s  {done['from']} -> {done['to']}"
-                        f"  {done['lost']} of {done['acknowledged']} lost, load {done['load']}",
+                        f"{row['contender']:<40} {row['outage_s']:7.3f} s  {row['from']} -> {row['to']}"
+                        f"  {row['lost']} of {row['acknowledged']} lost, load {row['load']}",
                         flush=True,
                     )
     path = arguments.add or RESULTS / f"postgresql-{time.strftime('%Y%m%dT%H%M%S')}.json"
@@ -288,7 +290,7 @@ def main() -> int:
     print(f"\n{table(found)}")
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps({"machine": machine(), "rounds": found}, indent=2) + "\n")
-    print(f"\nEvery round: {path}")
+    print(f"\nResults saved to {path}")
     return 1 if any(one["lost"] for one in found) else 0
 
 

@@ -1,8 +1,7 @@
-"""Tables and plots of what was measured last: ``python -m benchmarks.report``.
+"""Performance report: tables and plots of the latest results. Run ``python -m benchmarks.report``.
 
-Reads the newest results of each benchmark in ``benchmarks/results/`` and writes them into ``docs/performance.md``,
-between the lines that mark each part, with plots beside it. What a part means, and what limits it, is written by hand
-around the marks and stays.
+It reads the newest results of each benchmark from ``benchmarks/results/``, writes them between the marker lines in
+``docs/performance.md``, and saves the plots next to it. The explanatory text outside the markers is not changed.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ RESULTS: Final = Path(__file__).with_name("results")
 DOCUMENT: Final = Path(__file__).resolve().parent.parent / "docs" / "performance.md"
 PLOTS: Final = DOCUMENT.with_name("performance")
 
-FAULT_WORDS: Final = {
+FAULT_LABELS: Final = {
     "crash": "crash of the active node",
     "leader": "crash of the coordinator",
     "cut": "cable pulled",
@@ -34,21 +33,20 @@ FAULT_WORDS: Final = {
     "move": "planned move",
 }
 THREE_NODES: Final = [tag for tag in CONTENDERS if tag not in TWO_NODES]
-BAR_PX, GAP_PX, LABEL_PX, WIDTH_PX = 14, 10, 250, 860
-COLOURS: Final = ("#2f6fb0", "#5aa0e0", "#b0562f", "#e08a5a", "#5f8f3a", "#97c46b")
+BAR_PX, GAP_PX, LABEL_PX, WIDTH_PX = 14, 10, 290, 860
+COLOURS: Final = ("#2f6fb0", "#5aa0e0", "#b0562f", "#e08a5a", "#5f8f3a", "#97c46b", "#8a6bb8")
 
 Table = list[list[str]]
 
 
 def newest(kind: str) -> dict[str, Any] | None:
-    """The newest results of one benchmark; None if there are none."""
+    """Return the newest results of one benchmark, or None if there are none."""
     files = sorted(RESULTS.glob(f"{kind}-2*.json"), key=lambda path: path.stat().st_mtime)
     found: dict[str, Any] | None = json.loads(files[-1].read_text()) if files else None
     return found
 
 
-def lines_of(header: list[str], rows: Table) -> str:
-    """A table for people."""
+def markdown_table(header: list[str], rows: Table) -> str:
     return "\n".join(
         [
             "| " + " | ".join(header) + " |",
@@ -62,44 +60,41 @@ def lines_of(header: list[str], rows: Table) -> str:
 
 
 def merged(kind: str, tags: list[str]) -> dict[str, Any] | None:
-    """The newest rounds of each of these contenders, which may have been measured one after the other."""
+    """Merge the newest rounds of each of these contenders, which may come from separate runs."""
     rounds: dict[str, list[dict[str, Any]]] = {}
     about: dict[str, Any] = {}
-    commits: dict[str, str] = {}
     for path in sorted(RESULTS.glob(f"{kind}-2*.json"), key=lambda path: path.stat().st_mtime):
         found = json.loads(path.read_text())
         measured = {one["tag"] for one in found["rounds"]} & set(tags)
         about = found["machine"] if measured else about
         for tag in measured:
             rounds[tag] = [one for one in found["rounds"] if one["tag"] == tag]
-            commits[tag] = about.get("commit", "unknown")
     ordered = [one for tag in tags for one in rounds.get(tag, [])]
-    used = list(dict.fromkeys(commits[tag] for tag in tags if tag in commits))
-    return {"machine": {**about, "commits": used}, "rounds": ordered} if ordered else None
+    return {"machine": about, "rounds": ordered} if ordered else None
 
 
 def machine() -> str:
-    """What was measured on, when, and which commit."""
+    """Return the date and hardware of the measurements. The result files also record the commit."""
     found = merged("peers", THREE_NODES)
     if found is None:
         return ""
     about = found["machine"]
     return (
-        f"Measured on {about['date']}, each row at one of the commits {', '.join(about['commits'])}:"
+        f"Measured on {about['date']}:"
         f" {about['cores']} cores ({about['processor']}),"
         f" {about['memory_gib']} GiB, Linux {about['kernel']}, Python {about['python']}."
     )
 
 
 def outages() -> str:
-    """Outages of all contenders, with a plot."""
+    """Render the outages of the three-node contenders, with a plot."""
     found = merged("peers", THREE_NODES)
     if found is None:
         return ""
     rounds = found["rounds"]
     contenders = list(dict.fromkeys(one["contender"] for one in rounds))
     rows, bars = [], []
-    for fault, words in FAULT_WORDS.items():
+    for fault, words in FAULT_LABELS.items():
         group = []
         for contender in contenders:
             mine = [one for one in rounds if (one["contender"], one["fault"]) == (contender, fault)]
@@ -115,11 +110,11 @@ def outages() -> str:
     (PLOTS / "outages.svg").write_text(plot(bars, contenders, "seconds without an answer"))
     versions = "; ".join(dict.fromkeys(str(one["version"]) for one in rounds))
     header = ["fault", "contender", "n", "min s", "median s", "max s", "gap on return, max s"]
-    return f"![Outages](performance/outages.svg)\n\n{lines_of(header, rows)}\n\nVersions: {versions}."
+    return f"![Outages](performance/outages.svg)\n\n{markdown_table(header, rows)}\n\nVersions: {versions}."
 
 
 def two_nodes() -> str:
-    """Outages of two nodes between which a disk or a third machine decides, without a plot."""
+    """Render the outages of the two-node contenders, which have a disk or a third machine as tie-breaker."""
     found = merged("peers", [tag for tag in CONTENDERS if tag in TWO_NODES])
     if found is None:
         return ""
@@ -128,19 +123,19 @@ def two_nodes() -> str:
         mine = [one for one in found["rounds"] if (one["fault"], one["contender"]) == (fault, contender)]
         taken = [one["outage_s"] for one in mine]
         figures = (min(taken), statistics.median(taken), max(taken), max(one["gap_on_return_s"] for one in mine))
-        rows.append([FAULT_WORDS[fault], contender, str(len(mine)), *(f"{one:.3f}" for one in figures)])
-    rows.sort(key=lambda row: list(FAULT_WORDS.values()).index(row[0]))
+        rows.append([FAULT_LABELS[fault], contender, str(len(mine)), *(f"{one:.3f}" for one in figures)])
+    rows.sort(key=lambda row: list(FAULT_LABELS.values()).index(row[0]))
     about = found["machine"]
     versions = "; ".join(dict.fromkeys(str(one["version"]) for one in found["rounds"]))
     return (
-        f"Measured on {about['date']} at commit {', '.join(about['commits'])}.\n\n"
-        f"{lines_of(['fault', 'contender', 'n', 'min s', 'median s', 'max s', 'gap on return, max s'], rows)}\n\n"
+        f"Measured on {about['date']}.\n\n"
+        f"{markdown_table(['fault', 'contender', 'n', 'min s', 'median s', 'max s', 'gap on return, max s'], rows)}\n\n"
         f"Versions: {versions}."
     )
 
 
 def updates(found: dict[str, Any]) -> str:
-    """Latency and throughput of committed updates."""
+    """Render the latency and throughput of committed updates."""
     rows = [
         [
             one["contender"],
@@ -162,36 +157,37 @@ def updates(found: dict[str, Any]) -> str:
     header = ["contender", "clients", "updates per second", "median ms", "p99 ms", "max ms"]
     versions = ", ".join(f"{name} {version}" for name, version in found["versions"].items())
     return (
-        f"![Updates](performance/updates.svg)\n\n{lines_of(header, rows)}\n\nWriting and syncing 512 bytes alone takes"
+        f"![Updates](performance/updates.svg)\n\n{markdown_table(header, rows)}\n\n"
+        "Writing and syncing 512 bytes alone takes"
         f" {found['sync_ms']} ms on this disk. Versions: {versions}."
     )
 
 
-def _typed(name: str) -> str:
+def _format_command(name: str) -> str:
     command, *remarks = name.split(" # ")
     return ", ".join((f"`{command}`", *remarks))
 
 
 def startup(found: dict[str, Any]) -> str:
-    """Questions of an administrator."""
+    """Render the response times of status commands."""
     rows = [
-        [_typed(one["program"]), *(str(one[name]) for name in ("median_ms", "min_ms", "max_ms", "cpu_ms"))]
+        [_format_command(one["program"]), *(str(one[name]) for name in ("median_ms", "min_ms", "max_ms", "cpu_ms"))]
         for one in found["programs"]
     ]
-    return lines_of(["program", "median ms", "min ms", "max ms", "processor ms"], rows)
+    return markdown_table(["program", "median ms", "min ms", "max ms", "processor ms"], rows)
 
 
 def planning(found: dict[str, Any]) -> str:
-    """Planning beside crm_simulate."""
+    """Render the comparison with crm_simulate."""
     rows = [
         [one["contender"], one["situation"], *(str(one[name]) for name in ("median_ms", "max_ms", "planned"))]
         for one in found["plans"]
     ]
-    return lines_of(["contender", "situation", "median ms", "max ms", "decisions or actions"], rows)
+    return markdown_table(["contender", "situation", "median ms", "max ms", "decisions or actions"], rows)
 
 
 def bulk(found: dict[str, Any]) -> str:
-    """Many resources: starting them, losing a node, memory."""
+    """Render the results with many resources: start, node loss and memory."""
     title = (
         f"{found['resources']} resources in {found['groups']} groups on {found['nodes']} nodes, `{found['profile']}`:"
     )
@@ -209,12 +205,12 @@ def bulk(found: dict[str, Any]) -> str:
         )
         if name in found
     ]
-    parts = [title, lines_of(["step", "seconds", "processor seconds, all nodes"], rows)]
+    parts = [title, markdown_table(["step", "seconds", "processor seconds, all nodes"], rows)]
     if "crash" in found:
         crash = found["crash"]
         parts.append(
             f"The lost node's {found['lost_resources']} resources were online again {crash['after_detection_s']} s"
-            f" after the death was declared ({crash['detected_s']} s after the crash)."
+            f" after it was declared down ({crash['detected_s']} s after the crash)."
         )
     idle = [
         [name, node, str(one["cpu_percent"]), str(one["pss_mib"])]
@@ -222,36 +218,36 @@ def bulk(found: dict[str, Any]) -> str:
         for node, one in found.get(name, {}).items()
     ]
     if idle:
-        parts.append(lines_of(["standing still", "node", "processor, % of a core", "memory (PSS), MiB"], idle))
+        parts.append(markdown_table(["idle cluster", "node", "processor, % of a core", "memory (PSS), MiB"], idle))
     return "\n\n".join(parts)
 
 
 def quorum_disk(found: dict[str, Any]) -> str:
-    """Two nodes with a disk: outages, and updates beside the disk's own writes."""
+    """Render the quorum disk results: outages, and update latency compared with raw writes."""
     outages_of, updates_of = [], []
-    for disk, told in found["disks"].items():
-        for fault, owns in dict.fromkeys((one["fault"], one["owns"]) for one in told["rounds"]):
-            mine = [one["outage_s"] for one in told["rounds"] if (one["fault"], one["owns"]) == (fault, owns)]
+    for disk, results in found["disks"].items():
+        for fault, owns in dict.fromkeys((one["fault"], one["owns"]) for one in results["rounds"]):
+            mine = [one["outage_s"] for one in results["rounds"] if (one["fault"], one["owns"]) == (fault, owns)]
             whose = "which owns the disk" if owns else "which does not own the disk"
             figures = [f"{value:.3f}" for value in (min(mine), statistics.median(mine), max(mine))]
-            outages_of.append([disk, f"{FAULT_WORDS[fault]}, {whose}", str(len(mine)), *figures])
+            outages_of.append([disk, f"{FAULT_LABELS[fault]}, {whose}", str(len(mine)), *figures])
         updates_of.append(
             [
                 disk,
-                str(told["log"]["write"]["median_ms"]),
-                str(told["log"]["entry"]["median_ms"]),
-                f"{told['log']['ratio']:.2f}",
-                str(told["log"]["entries_per_s"]),
-                str(told["updates_on_owner"]["median_ms"]),
-                str(told["updates_on_other"]["median_ms"]),
+                str(results["log"]["write"]["median_ms"]),
+                str(results["log"]["entry"]["median_ms"]),
+                f"{results['log']['ratio']:.2f}",
+                str(results["log"]["entries_per_s"]),
+                str(results["updates_on_owner"]["median_ms"]),
+                str(results["updates_on_other"]["median_ms"]),
             ]
         )
     about = found["machine"]
     return "\n\n".join(
         [
-            f"Measured on {about['date']} at commit {about['commit']}.",
-            lines_of(["disk", "fault", "rounds", "min s", "median s", "max s"], outages_of),
-            lines_of(
+            f"Measured on {about['date']}.",
+            markdown_table(["disk", "fault", "rounds", "min s", "median s", "max s"], outages_of),
+            markdown_table(
                 [
                     *("disk", "its own write, median ms", "entry at the log, median ms", "ratio", "entries per second"),
                     *("update by command on the owner, median ms", "on the other node, median ms"),
@@ -263,19 +259,19 @@ def quorum_disk(found: dict[str, Any]) -> str:
 
 
 def database(found: dict[str, Any]) -> str:
-    """Outages of a database, and what it lost."""
+    """Render the outages and lost commits of the database."""
     about = found["machine"]
     return (
-        f"Measured on {about['date']} at commit {about['commit']}, while this machine had a load of"
+        f"Measured on {about['date']}, while this machine had a load of"
         f" {statistics.median(one['load'] for one in found['rounds']):g} on {about['cores']} cores (median).\n\n"
         f"{postgresql.table(found['rounds'])}"
     )
 
 
 def load(kind: str) -> Callable[[], str]:
-    """Ten minutes with all cores busy, one profile."""
+    """Return the renderer for the full-load results of one timing profile."""
 
-    def told() -> str:
+    def render() -> str:
         found = newest(f"load-{kind}")
         if found is None:
             return ""
@@ -286,11 +282,11 @@ def load(kind: str) -> Callable[[], str]:
             f" {found['longest_gap_s']} s."
         )
 
-    return told
+    return render
 
 
 def packet_filter(found: dict[str, Any]) -> str:
-    """What a frame costs in the program, on the whole path, and in the extension; and how even the shares are."""
+    """Render the cost per frame in the program, the receive path and the extension, and the evenness of the shares."""
 
     def figures(values: list[float], form: str = "{:.0f}") -> list[str]:
         return [form.format(min(values)), form.format(statistics.median(values))]
@@ -321,20 +317,20 @@ def packet_filter(found: dict[str, Any]) -> str:
     about = found["machine"]
     kernel_header = ["table", "frame", "least ns", "median ns", "least, harness deducted"]
     return (
-        f"Measured on {about['date']} at commit {about['commit']}, Linux {about['kernel']}.\n\n"
-        f"{lines_of(kernel_header, cases)}\n\n"
-        f"{lines_of(['path', 'frame', 'least ns', 'median ns'], ways)}\n\n"
-        f"{lines_of(['extension', 'million decisions a second'], batches)}\n\n"
-        f"{lines_of(['buckets', 'busiest host over mean, at worst', 'of a million clients, at worst'], shares)}"
+        f"Measured on {about['date']}, Linux {about['kernel']}.\n\n"
+        f"{markdown_table(kernel_header, cases)}\n\n"
+        f"{markdown_table(['path', 'frame', 'least ns', 'median ns'], ways)}\n\n"
+        f"{markdown_table(['extension', 'million decisions a second'], batches)}\n\n"
+        f"{markdown_table(['buckets', 'busiest host over mean, at worst', 'of a million clients, at worst'], shares)}"
     )
 
 
-def part_of(kind: str, told: Callable[[dict[str, Any]], str]) -> Callable[[], str]:
-    """A part that is left as it is when nothing was measured."""
+def part_of(kind: str, render: Callable[[dict[str, Any]], str]) -> Callable[[], str]:
+    """Return a renderer for the newest results of a benchmark. Without results, its part is left unchanged."""
 
     def part() -> str:
         found = newest(kind)
-        return told(found) if found is not None else ""
+        return render(found) if found is not None else ""
 
     return part
 
@@ -366,7 +362,7 @@ def plot(
     *,
     most: str = "most",
 ) -> str:
-    """Bars of medians on a logarithmic scale, with whiskers from the least to the most; an SVG for light and dark."""
+    """Return an SVG for light and dark themes: bars of medians on a logarithmic scale, with whiskers for the range."""
     groups = list(groups)
     values = [value for _, bars in groups for _, figures in bars for value in figures]
     low, high = 10.0 ** math.floor(math.log10(min(values))), 10.0 ** math.ceil(math.log10(max(values)))
@@ -419,19 +415,19 @@ def plot(
 
 
 def main() -> int:
-    """Write the parts for which there is something to say."""
-    parser = argparse.ArgumentParser(prog="report", description="Tables and plots of the newest results.")
+    """Update every part for which there are results."""
+    parser = argparse.ArgumentParser(prog="report", description="Write tables and plots of the newest results.")
     parser.parse_args()
     PLOTS.mkdir(exist_ok=True)
     text = DOCUMENT.read_text()
-    for name, told in PARTS.items():
+    for name, render in PARTS.items():
         begin, end = f"<!-- {name} -->\n", f"<!-- end of {name} -->"
         if begin not in text:
-            print(f"{DOCUMENT} has no place for {name}")
+            print(f"{DOCUMENT} has no marker for {name}")
             return 1
         before, rest = text.split(begin)
         _, after = rest.split(end)
-        content = told()
+        content = render()
         if content:
             text = f"{before}{begin}{content}\n{end}{after}"
     DOCUMENT.write_text(text)

@@ -1,9 +1,9 @@
-"""How long a committed update takes, and how many fit into a second: ``python -m benchmarks.updates``.
+"""Update benchmark: latency and throughput of committed updates. Run ``python -m benchmarks.updates``.
 
-Three nodes on machines made of namespaces; each client is a process of its own on the node that leads, which changes
-one property again and again and waits for each answer. An answer means: durable on a majority. Beside it etcd, with
-three members on the same machines, through the JSON gateway of its API on connections that are kept open. (Both write
-to the same disk of this machine, so three nodes share what it can sync.)
+It uses three lab nodes. Each client is a separate process on the leader, which changes one property repeatedly and
+waits for each response. A response means that the change is durable on a majority. For comparison, etcd runs with three
+members on the same machines, and is called through its JSON gateway on persistent connections. In both cases all three
+nodes share the sync capacity of the host's disk.
 
 etcd is skipped if it is not installed (Debian: etcd-server). Needs root.
 """
@@ -28,8 +28,8 @@ from typing import Any, Final
 from benchmarks.machine import machine
 from clussvc import __version__
 from clussvc.admin.client import connect
-from laboratory.formation import Cluster
-from laboratory.lab import REPOSITORY, Lab, Node, environment, eventually
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import REPOSITORY, Lab, Node, environment, eventually
 
 RESULTS: Final = Path(__file__).with_name("results")
 GROUP: Final = "Cluster Group"
@@ -37,11 +37,11 @@ CLIENT_PORT: Final = 2379
 PEER_PORT: Final = 2380
 
 
-# --- the clients, each in a process of its own ------------------------------------------------------------------------
+# --- clients, each in its own process ---------------------------------------------------------------------------------
 
 
 def work(kind: str, where: str, name: str, seconds: float) -> None:
-    """Change, wait, change; print the times of all changes in milliseconds."""
+    """Make changes one at a time, and print their latencies in milliseconds."""
     change = clussvc_change(where, name) if kind == "clussvc" else etcd_change(where, name)
     change(0)
     print("ready", flush=True)
@@ -49,15 +49,15 @@ def work(kind: str, where: str, name: str, seconds: float) -> None:
     taken_ms = []
     end_s = time.perf_counter() + seconds
     number = 0
-    while (begin_s := time.perf_counter()) < end_s:
+    while (start_s := time.perf_counter()) < end_s:
         number += 1
         change(number)
-        taken_ms.append((time.perf_counter() - begin_s) * 1000)
+        taken_ms.append((time.perf_counter() - start_s) * 1000)
     print(json.dumps(taken_ms))
 
 
 def clussvc_change(socket: str, name: str) -> Callable[[int], None]:
-    """A private property of a group, through the Pyro5 interface."""
+    """Return a function that sets a private property of a group through the Pyro5 interface."""
     client = connect(socket_path=socket)
 
     def change(number: int) -> None:
@@ -68,7 +68,7 @@ def clussvc_change(socket: str, name: str) -> Callable[[int], None]:
 
 
 def etcd_change(address: str, name: str) -> Callable[[int], None]:
-    """A key, through the JSON gateway."""
+    """Return a function that sets a key through etcd's JSON gateway."""
     connection = http.client.HTTPConnection(address, CLIENT_PORT, timeout=30)
     key = base64.b64encode(name.encode()).decode()
 
@@ -87,7 +87,7 @@ def etcd_change(address: str, name: str) -> Callable[[int], None]:
 
 @contextlib.contextmanager
 def clussvc_cluster(lab: Lab) -> Iterator[tuple[Node, str]]:
-    """The node that leads, and where its clients connect."""
+    """Form a clussvc cluster. Yield its leader and the socket for clients."""
     cluster = Cluster(lab)
     cluster.form("lan")
     leader = lab.named(str(cluster.coordinator(lab[1])))
@@ -96,21 +96,21 @@ def clussvc_cluster(lab: Lab) -> Iterator[tuple[Node, str]]:
 
 @contextlib.contextmanager
 def etcd_cluster(lab: Lab) -> Iterator[tuple[Node, str]]:
-    """As above."""
+    """Start an etcd cluster. Yield its leader and the address for clients."""
     members = ",".join(f"{node.name}=http://{node.address}:{PEER_PORT}" for node in lab.nodes)
     processes = []
     for node in lab.nodes:
         peer, client = f"http://{node.address}:{PEER_PORT}", f"http://{node.address}:{CLIENT_PORT}"
-        words = (
-            *("etcd", "--name", node.name, "--data-dir", str(node.folder / "etcd"), "--log-level", "error"),
+        args = (
+            *("etcd", "--name", node.name, "--data-dir", str(node.directory / "etcd"), "--log-level", "error"),
             *("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer),
             *("--listen-client-urls", client, "--advertise-client-urls", client),
             *("--initial-cluster", members, "--initial-cluster-state", "new"),
         )
-        with (node.folder / "etcd.out").open("ab") as log:
+        with (node.directory / "etcd.out").open("ab") as log:
             processes.append(
                 subprocess.Popen(
-                    node.enter(*words), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"
+                    node.enter(*args), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"
                 )
             )
     leader: list[Node] = []
@@ -139,15 +139,15 @@ def etcd_cluster(lab: Lab) -> Iterator[tuple[Node, str]]:
 
 
 def measure(kind: str, node: Node, where: str, clients: int, seconds: float) -> dict[str, Any]:
-    """One step: so many clients at once."""
-    words = (sys.executable, "-m", "benchmarks.updates", "--worker", kind, "--where", where, "--seconds", str(seconds))
+    """Measure with this number of concurrent clients."""
+    args = (sys.executable, "-m", "benchmarks.updates", "--worker", kind, "--where", where, "--seconds", str(seconds))
     started = [
         subprocess.Popen(
-            node.enter(*words, "--name", f"client{number}"),
+            node.enter(*args, "--name", f"client{number}"),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,
-            # The machine has a root folder of its own, and nsenter(1) begins there.
+            # nsenter(1) starts in the machine's root directory, not in the repository.
             env=environment(PYTHONPATH=str(REPOSITORY)),
         )
         for number in range(clients)
@@ -172,21 +172,21 @@ def measure(kind: str, node: Node, where: str, clients: int, seconds: float) -> 
     }
 
 
-def sync_ms(folder: Path, times: int = 200) -> float:
-    """The median time of writing and syncing half a kibibyte, alone on the disk."""
+def sync_ms(directory: Path, times: int = 200) -> float:
+    """Return the median time to write and sync 512 bytes on the otherwise idle disk."""
     taken = []
-    with (folder / "sync").open("wb", buffering=0) as file:
+    with (directory / "sync").open("wb", buffering=0) as file:
         for _ in range(times):
-            begin_s = time.perf_counter()
+            start_s = time.perf_counter()
             file.write(bytes(512))
             os.fdatasync(file.fileno())
-            taken.append((time.perf_counter() - begin_s) * 1000)
+            taken.append((time.perf_counter() - start_s) * 1000)
     return sorted(taken)[times // 2]
 
 
 def main() -> int:
-    """Measure, print, write."""
-    parser = argparse.ArgumentParser(prog="updates", description="Committed updates, beside etcd.")
+    """Run the benchmark, print the results and save them."""
+    parser = argparse.ArgumentParser(prog="updates", description="Compare committed updates with etcd.")
     parser.add_argument("--clients", type=lambda text: [int(part) for part in text.split(",")], default=[1, 8, 16])
     parser.add_argument("--seconds", type=float, default=5.0)
     parser.add_argument("--worker", choices=["clussvc", "etcd"], help=argparse.SUPPRESS)
@@ -204,14 +204,14 @@ def main() -> int:
         print("etcd: skipped, since it is not installed (Debian: etcd-server)")
         del contenders["etcd"]
     else:
-        said = subprocess.run(["etcd", "--version"], capture_output=True, text=True, check=True).stdout
-        versions["etcd"] = said.splitlines()[0].split()[-1]
+        output = subprocess.run(["etcd", "--version"], capture_output=True, text=True, check=True).stdout
+        versions["etcd"] = output.splitlines()[0].split()[-1]
     print(f"{'contender':<10} {'clients':>7} {'per second':>11} {'median ms':>10} {'p99 ms':>8} {'max ms':>8}")
     synced_ms = 0.0
     for kind, make in contenders.items():
         temporary = tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
-        with temporary as folder, Lab(folder=Path(folder)) as lab, make(lab) as (node, where):
-            synced_ms = round(sync_ms(Path(folder)), 3)
+        with temporary as directory, Lab(directory=Path(directory)) as lab, make(lab) as (node, where):
+            synced_ms = round(sync_ms(Path(directory)), 3)
             for clients in arguments.clients:
                 one = measure(kind, node, where, clients, arguments.seconds)
                 found.append(one)
@@ -225,7 +225,7 @@ def main() -> int:
     path.parent.mkdir(parents=True, exist_ok=True)
     said_all = {"machine": machine(), "versions": versions, "sync_ms": synced_ms, "steps": found}
     path.write_text(json.dumps(said_all, indent=2) + "\n")
-    print(f"Everything: {path}")
+    print(f"Results saved to {path}")
     return 0
 
 

@@ -1,4 +1,4 @@
-"""What the processes of a machine of the lab use: CPU time, memory, files."""
+"""Resource usage of a lab machine: CPU time, memory and files."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from laboratory.lab import Node
+from cluster_cli.lab.lab import Node
 
 SERVICE: Final = "clussvc.service.main"
 MONITOR: Final = "clussvc.service.monitor_main"
@@ -18,28 +18,28 @@ _TICKS_PER_S: Final = os.sysconf("SC_CLK_TCK")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Usage:
-    """Of all processes of one machine at one moment."""
+    """The usage of all processes of one machine at one moment."""
 
     cpu_s: Mapping[str, float]
     """User and system time by kind of process: service, monitor, other."""
     pss_mib: Mapping[str, float]
-    """Proportional set size: what is shared counts in parts."""
+    """Proportional set size, in which shared memory is divided among its users."""
     processes: int
     threads: int
 
     @property
     def cpu_total_s(self) -> float:
-        """Of all its processes."""
+        """The sum over all processes."""
         return sum(self.cpu_s.values())
 
     @property
     def pss_total_mib(self) -> float:
-        """Of all its processes."""
+        """The sum over all processes."""
         return sum(self.pss_mib.values())
 
 
 def usage_of(node: Node) -> Usage:
-    """Look now."""
+    """Return the current usage of a machine."""
     cpu: dict[str, float] = {}
     pss: dict[str, float] = {}
     count = threads = 0
@@ -62,7 +62,7 @@ def _pss_kib(pid: int) -> int:
 
 
 def thread_times(node: Node) -> dict[str, float]:
-    """CPU seconds of each thread of the service and its monitors, by kind of process and name of thread."""
+    """Return the CPU seconds of each thread, keyed by the kind of process and the thread name."""
     found: dict[str, float] = {}
     for process in node.processes():
         kind = "service" if process.runs(SERVICE) else "monitor" if process.runs(MONITOR) else "other"
@@ -70,14 +70,14 @@ def thread_times(node: Node) -> dict[str, float]:
             for task in Path(f"/proc/{process.pid}/task").iterdir():
                 head, _, tail = (task / "stat").read_text().rpartition(")")
                 fields = tail.split()
-                # Python 3.11 gives threads no names in the kernel, so that most carry the name of the program.
+                # Python 3.11 does not set kernel thread names, so most threads have the program's name.
                 name = f"{kind} {head.partition('(')[2]} {'main' if task.name == str(process.pid) else task.name}"
                 found[name] = (int(fields[11]) + int(fields[12])) / _TICKS_PER_S
     return found
 
 
 def file_sizes(node: Node) -> dict[str, int]:
-    """Bytes of the files in the data folder that grow."""
+    """Return the sizes in bytes of the files in the data directory."""
     sizes: dict[str, int] = {}
     for path in sorted(node.data.rglob("*")):
         kind = path.suffix.lstrip(".") or path.name

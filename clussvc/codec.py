@@ -1,18 +1,20 @@
-"""Values as bytes: what goes into the log, between processes and into files.
+"""Serialization (MessagePack) of values for the replicated log, for messages between processes and for files.
 
-The form is MessagePack behind one byte that names the version of the form. A dataclass is a map from field names to
-values, an enum is the word of its value, an identifier is its plain text or number. Where one of several classes may
-stand, the tag of the class stands before it: ``[tag, fields]``. Nothing is ever unpickled and no class is looked up
-by a name that the bytes bring along, only in tables made here.
+An encoded value is one byte of format version followed by MessagePack. A dataclass is a map from field names to values,
+an enum is its value, and an identifier is its plain string or number. Where several classes are possible, the value is
+``[tag, fields]``. Nothing is unpickled, and tags are looked up only in tables built by this module.
 
-Invariants: ``decode(encode(x)) == x`` with the order of every mapping kept (the order is part of ``Config.recent``);
-equal values with equal order give equal bytes, so bytes may be compared and hashed; sets are the exception and must
-not be in values that are compared. Whatever the bytes are, decoding ends in a value or in a ClusterError, and its use
-of memory is bounded by a small multiple of their number, which every caller limits.
+Invariants:
 
-Fields with defaults may be missing, so what an older release wrote is understood after an upgrade. A proposal says the
-lowest version that has all its fields, so that a release that knows only the older ones still understands whatever it
-can; which version brought what is told in :mod:`clussvc.global_update.forms`.
+* ``decode(encode(x)) == x``, including the order of every mapping (``Config.recent`` depends on it).
+* Equal values in equal order produce equal bytes, so the bytes can be compared and hashed. Sets are the exception and
+  must not occur in values that are compared.
+* Decoding any input returns a value or raises ClusterError. Its memory use is bounded by a small multiple of the input
+  size, which every caller limits.
+
+Fields with defaults may be absent, so data written by an older release stays readable after an upgrade. A proposal
+carries the lowest format version that has all its fields, so an older release can read every proposal that uses nothing
+new. :mod:`clussvc.global_update.format_versions` lists what each version added.
 """
 
 from __future__ import annotations
@@ -26,51 +28,50 @@ from typing import Any, Final, TypeVar, Union, get_args, get_origin
 
 import msgspec
 
-from clussvc.global_update.forms import LATER_FIELDS, NEW_FIELDS, form_of_proposal, later_values
-from clussvc.global_update.update import Batch, Proposal, Update
+from clussvc.global_update.format_versions import LATER_FIELDS, NEW_FIELDS, format_of_proposal, later_values
+from clussvc.global_update.updates import Batch, Proposal, Update
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, RequestId
-from clussvc.model.levels import FORM_OF_LEVEL
-from clussvc.model.records import NOBODY, Author, HistoryEntry
-from clussvc.model.reports import Report
+from clussvc.model.levels import FORMAT_OF_LEVEL
+from clussvc.model.records import NOBODY, Author
 from clussvc.model.tags import find_tag, tag_of
 
-FORM_VERSION: Final = 1
-"""The first byte of everything that is encoded here, but for proposals that use a newer field."""
+FORMAT_VERSION: Final = 1
+"""The first byte of every encoded value, except proposals that use a newer field."""
 
-PROPOSAL_VERSION_MAX: Final = FORM_OF_LEVEL[-1]
-"""The newest form of proposals."""
+PROPOSAL_VERSION_MAX: Final = FORMAT_OF_LEVEL[-1]
+"""The newest format version of proposals."""
 
 VALUE_BYTES_MAX: Final = 64 * 1024
-"""The default bound of a single value, such as a heartbeat or a line of a dialogue between processes."""
+"""Default size limit of one value, such as a heartbeat or a message between processes."""
 PROPOSAL_BYTES_MAX: Final = 512 * 1024
-"""The largest proposal; the log carries at most 1 MiB in one batch, and a property is at most 64 KiB."""
+"""Size limit of a proposal. A log batch holds at most 1 MiB, and a property is at most 64 KiB."""
 CONFIG_BYTES_MAX: Final = 256 * 1024 * 1024
-"""The largest whole configuration, as it stands in a snapshot."""
+"""Size limit of the whole configuration in a snapshot."""
 BATCH_DEPTH_MAX: Final = 4
-"""How deep batches may stand in batches."""
+"""Maximum nesting depth of batches."""
 
 _INT_MAX: Final = 2**63 - 1
-"""Numbers are those of the database, not the slightly larger ones of MessagePack."""
+"""The largest integer that the database can store. MessagePack allows slightly larger ones."""
 
 T = TypeVar("T")
 
 _UPDATES: Final[Mapping[str, type[Any]]] = {tag_of(cls): cls for cls in get_args(Update)}
-# ``raw`` keeps the inner bytes as they are, until the tag has said which class they are.
+# ``Raw`` defers decoding of the inner bytes until the tag has identified their class.
 _TAGGED: Final = msgspec.msgpack.Decoder(tuple[str, msgspec.Raw])
 _PROPOSAL: Final = msgspec.msgpack.Decoder(tuple[RequestId, NodeId, int, str, msgspec.Raw])
 _AUTHORED: Final = msgspec.msgpack.Decoder(tuple[RequestId, NodeId, int, str, msgspec.Raw, Author])
 _AUTHORED_HEAD: Final = 0x96
-"""How MessagePack begins a list of six."""
+"""The first byte of a MessagePack array of six elements."""
 _BATCH: Final = msgspec.msgpack.Decoder(tuple[tuple[str, msgspec.Raw], ...])
 
 
 def _as_dict(value: object) -> object:
-    """A mapping of another class than dict, such as a read-only view, is written like a dict."""
+    """Convert a mapping that is not a dict, such as a read-only view, so that it can be encoded."""
     if isinstance(value, Mapping):
         return dict(value)
-    raise TypeError(f"a {type(value).__name__} has no form")
+    raise TypeError(f"a {type(value).__name__} cannot be encoded")
 
 
 _ENCODER: Final = msgspec.msgpack.Encoder(enc_hook=_as_dict)
@@ -80,43 +81,45 @@ _ENCODER: Final = msgspec.msgpack.Encoder(enc_hook=_as_dict)
 
 
 def encode_proposal(proposal: Proposal) -> bytes:
-    """The bytes of a proposal, at most PROPOSAL_BYTES_MAX.
+    """Encode a proposal.
 
-    Raises ClusterError(``too-large``) when it is longer, and ClusterError(``not-encodable``) for a value that has no
-    such form (a number beyond 63 bits, a text that is not Unicode).
+    Raises ClusterError: ``too-large`` above PROPOSAL_BYTES_MAX; ``not-encodable`` for a value that the format cannot
+    represent (an integer of more than 63 bits, a string that is not valid Unicode).
     """
     tag, body = _update_parts(proposal.update, 0)
-    if not _small(proposal):
-        raise ClusterError("not-encodable", f"{tag} holds a number of more than 63 bits; give a smaller one")
-    form = [proposal.request, proposal.proposer, proposal.at_ms, tag, body]
+    if not _numbers_fit(proposal):
+        raise ClusterError("not-encodable", f"{tag} contains a number of more than 63 bits; use a smaller one")
+    message = [proposal.request, proposal.proposer, proposal.at_ms, tag, body]
     if proposal.author != NOBODY:
-        form.append(proposal.author)
-    return _encoded(form, "a proposal", PROPOSAL_BYTES_MAX, version=form_of_proposal(proposal))
+        message.append(proposal.author)
+    return _encode(message, "a proposal", PROPOSAL_BYTES_MAX, version=format_of_proposal(proposal))
 
 
 def decode_proposal(data: bytes) -> Proposal:
-    """The inverse of encode_proposal.
+    """Decode a proposal.
 
-    Raises ClusterError(``malformed-proposal``), or ClusterError(``unknown-form``) for another version; both ``remote``.
+    Raises ClusterError with ``remote`` set: ``malformed-proposal``, or ``unknown-form`` for an unknown format version.
     """
-    with _Guard("proposal") as guard:
-        body = guard.opened(data, PROPOSAL_BYTES_MAX, newest=PROPOSAL_VERSION_MAX)
+    with _DecodeGuard("proposal") as guard:
+        body = guard.payload(data, PROPOSAL_BYTES_MAX, newest=PROPOSAL_VERSION_MAX)
         author = NOBODY
         if body[:1] == bytes([_AUTHORED_HEAD]):
             request, proposer, at_ms, tag, raw, author = _AUTHORED.decode(body)
         else:
             request, proposer, at_ms, tag, raw = _PROPOSAL.decode(body)
-        proposal = Proposal(request=request, proposer=proposer, at_ms=at_ms, update=_update(tag, raw, 0), author=author)
-        if form_of_proposal(proposal) > data[0]:
-            # A release that knows only that form would skip the field and apply something else.
-            raise _BadFormError(f"{tag} has a field that form {data[0]} does not have")
-        if not _small(proposal):
-            raise _BadFormError("it holds a number of more than 63 bits")
+        proposal = Proposal(
+            request=request, proposer=proposer, at_ms=at_ms, update=_decode_update(tag, raw, 0), author=author
+        )
+        if format_of_proposal(proposal) > data[0]:
+            # A release that knows only that format version would skip the field and apply a different update.
+            raise _MalformedError(f"{tag} has a field that format version {data[0]} does not have")
+        if not _numbers_fit(proposal):
+            raise _MalformedError("it contains a number of more than 63 bits")
     return proposal
 
 
 def _update_parts(update: Update, depth: int) -> tuple[str, object]:
-    """The tag and what stands behind it."""
+    """Return the tag and the body of an update."""
     if isinstance(update, Batch):
         if depth >= BATCH_DEPTH_MAX:
             raise ClusterError("not-encodable", f"batches of updates are nested deeper than {BATCH_DEPTH_MAX}")
@@ -128,14 +131,14 @@ def _update_parts(update: Update, depth: int) -> tuple[str, object]:
     return tag, {field.name: getattr(update, field.name) for field in fields(update) if field.name not in unused}
 
 
-def _update(tag: str, raw: msgspec.Raw, depth: int) -> Update:
+def _decode_update(tag: str, raw: msgspec.Raw, depth: int) -> Update:
     cls = _UPDATES.get(tag) if tag != "WholeBatch" else Batch
     if cls is None:
-        raise _BadFormError(f"there is no update {tag[:64]!r}")
+        raise _MalformedError(f"unknown update {tag[:64]!r}")
     if cls is Batch:
         if depth >= BATCH_DEPTH_MAX:
-            raise _BadFormError(f"batches are nested deeper than {BATCH_DEPTH_MAX}")
-        inside = tuple(_update(inner, body, depth + 1) for inner, body in _BATCH.decode(raw))
+            raise _MalformedError(f"batches are nested deeper than {BATCH_DEPTH_MAX}")
+        inside = tuple(_decode_update(inner, body, depth + 1) for inner, body in _BATCH.decode(raw))
         return Batch(updates=inside, whole=tag == "WholeBatch")
     update: Update = _decoder(cls).decode(raw)
     return update
@@ -145,52 +148,52 @@ def _update(tag: str, raw: msgspec.Raw, depth: int) -> Update:
 
 
 def encode_config(config: Config) -> bytes:
-    """The bytes of the whole configuration, for snapshots; the order of its mappings is kept.
+    """Encode the whole configuration for a snapshot, keeping the order of its mappings.
 
-    Raises ClusterError(``too-large``, ``not-encodable``) as encode_proposal does.
+    Raises ClusterError(``too-large``, ``not-encodable``) like encode_proposal.
     """
-    return _encoded(_shaped(config), "the configuration", CONFIG_BYTES_MAX)
+    return _encode(_without_unused_fields(config), "the configuration", CONFIG_BYTES_MAX)
 
 
 def decode_config(data: bytes) -> Config:
-    """The inverse of encode_config.
+    """Decode a configuration.
 
-    Raises ClusterError(``malformed-configuration``), or ClusterError(``unknown-form``) for another version.
+    Raises ClusterError: ``malformed-configuration``, or ``unknown-form`` for an unknown format version.
     """
-    with _Guard("configuration") as guard:
-        config = _decoder(Config).decode(guard.opened(data, CONFIG_BYTES_MAX))
+    with _DecodeGuard("configuration") as guard:
+        config = _decoder(Config).decode(guard.payload(data, CONFIG_BYTES_MAX))
         assert isinstance(config, Config)
     return config
 
 
 def config_digest(config: Config) -> str:
-    """The SHA-256 of the encoded configuration: equal on all nodes at an equal index of the log."""
+    """Return the SHA-256 of the encoded configuration. It is equal on all nodes at the same log index."""
     return hashlib.sha256(encode_config(config)).hexdigest()
 
 
 def digest_of(*parts: object) -> bytes:
-    """The SHA-256 of a few values together, without a limit; for checks of stored things, not for comparing sets.
+    """Return the SHA-256 of several values, as a checksum for stored data. The values must not contain sets.
 
-    Raises ClusterError(``not-encodable``) as encode_proposal does.
+    Raises ClusterError(``not-encodable``) like encode_proposal.
     """
-    shaped = tuple(map(_shaped, parts))
-    return hashlib.sha256(_encoded(shaped, "a part of the configuration", CONFIG_BYTES_MAX)).digest()
+    shaped = tuple(map(_without_unused_fields, parts))
+    return hashlib.sha256(_encode(shaped, "a part of the configuration", CONFIG_BYTES_MAX)).digest()
 
 
-def _shaped(value: object) -> object:
-    """A part of the configuration without the later fields that say nothing, which an older release does not have."""
+def _without_unused_fields(value: object) -> object:
+    """Return part of the configuration without the unused fields that older releases do not have."""
     if value is None or isinstance(value, (str, int, tuple)):
         return value
-    if isinstance(value, Mapping) and value and _grows(next(iter(value.values()))):
-        return {key: _shaped(each) for key, each in value.items()}
-    if not _grows(value):
+    if isinstance(value, Mapping) and value and _has_later_fields(next(iter(value.values()))):
+        return {key: _without_unused_fields(each) for key, each in value.items()}
+    if not _has_later_fields(value):
         return value
     unused = {*LATER_FIELDS.get(find_tag(type(value)), ())} - later_values(value).keys()
     named = ((field.name, getattr(value, field.name)) for field in fields(value))  # type: ignore[arg-type]
-    return {name: _shaped(each) for name, each in named if name not in unused}
+    return {name: _without_unused_fields(each) for name, each in named if name not in unused}
 
 
-def _grows(value: object) -> bool:
+def _has_later_fields(value: object) -> bool:
     return type(value) is Config or find_tag(type(value)) in LATER_FIELDS
 
 
@@ -198,47 +201,48 @@ def _grows(value: object) -> bool:
 
 
 def encode_value(value: object, *, max_bytes: int = VALUE_BYTES_MAX) -> bytes:
-    """The bytes of a dataclass, with the tag of its class, at most ``max_bytes``.
+    """Encode a dataclass, together with the tag of its class, in at most ``max_bytes``.
 
-    Its fields may be of all types that the configuration uses: numbers, texts, enums, tuples, frozensets, mappings,
-    optional values and other dataclasses, but not a choice of several dataclasses.
-    Raises ClusterError(``too-large``, ``not-encodable``) as encode_proposal does.
+    Fields may have any type that the configuration uses: integers, strings, enums, tuples, frozensets, mappings,
+    optional values and other dataclasses. Unions of dataclasses are not supported.
+
+    Raises ClusterError(``too-large``, ``not-encodable``) like encode_proposal.
     """
     assert is_dataclass(value), f"{value!r} is not a dataclass"
-    assert not isinstance(value, (Proposal, Batch)), "proposals have a form of their own: encode_proposal"
+    assert not isinstance(value, (Proposal, Batch)), "proposals have their own format: use encode_proposal"
     name = tag_of(type(value))
-    return _encoded([name, value], f"a {name}", max_bytes)
+    return _encode([name, value], f"a {name}", max_bytes)
 
 
 def decode_value(cls: type[T], data: bytes, max_bytes: int = VALUE_BYTES_MAX) -> T:
-    """The inverse of encode_value, for one class.
+    """Decode a value of one class.
 
-    Raises ClusterError(``malformed-value``) when the bytes are not such a value or more than ``max_bytes``, and
-    ClusterError(``unknown-form``) for another version; both ``remote``.
+    Raises ClusterError with ``remote`` set: ``malformed-value`` if the data is not such a value or exceeds
+    ``max_bytes``, ``unknown-form`` for an unknown format version.
     """
     value: T = decode_one_of(cls, data, max_bytes)
     return value
 
 
 def decode_one_of(union: Any, data: bytes, max_bytes: int = VALUE_BYTES_MAX) -> Any:
-    """The inverse of encode_value for a choice of dataclasses, as in ``MonitorCommand``; errors as of decode_value."""
-    classes = _by_name(union)
-    with _Guard("value") as guard:
-        name, raw = _TAGGED.decode(guard.opened(data, max_bytes))
+    """Decode a value from a union of dataclasses, such as ``MonitorCommand``. Raises like decode_value."""
+    classes = _classes_by_tag(union)
+    with _DecodeGuard("value") as guard:
+        name, raw = _TAGGED.decode(guard.payload(data, max_bytes))
         cls = classes.get(name)
         if cls is None:
-            raise _BadFormError(f"{name[:64]!r} is not one of {', '.join(classes)}")
+            raise _MalformedError(f"{name[:64]!r} is not one of {', '.join(classes)}")
         return _decoder(cls).decode(raw)
 
 
 @cache
-def _by_name(union: Any) -> Mapping[str, type[Any]]:
+def _classes_by_tag(union: Any) -> Mapping[str, type[Any]]:
     classes = get_args(union) if get_origin(union) in (Union, UnionType) else (union,)
     return {tag_of(cls): cls for cls in classes}
 
 
 def _decoder(cls: type[Any]) -> msgspec.msgpack.Decoder[Any]:
-    """Made once for each class, at its first use; most processes never need all of them."""
+    """Return the decoder of a class. Decoders are created on first use, since most processes need only a few."""
     known = _DECODERS.get(cls)
     return known if known is not None else _DECODERS.setdefault(cls, msgspec.msgpack.Decoder(cls))
 
@@ -250,86 +254,62 @@ _DECODERS: Final[dict[type[Any], msgspec.msgpack.Decoder[Any]]] = {}
 
 
 def to_plain(value: object) -> Any:
-    """A value as maps with text keys, lists, texts, numbers, booleans and None: what JSON can say."""
-    return _listed(msgspec.to_builtins(value, str_keys=True, enc_hook=_as_dict))
+    """Convert a value to JSON types: dicts with string keys, lists, strings, numbers, booleans and None."""
+    return _tuples_to_lists(msgspec.to_builtins(value, str_keys=True, enc_hook=_as_dict))
 
 
 def from_plain(cls: type[T], plain: object) -> T:
-    """The inverse of to_plain for a type that holds no choice of dataclasses.
+    """Invert to_plain for a type that contains no union of dataclasses.
 
-    Raises ClusterError(``malformed-value``, remote) when the plain value does not fit.
+    Raises ClusterError(``malformed-value``, remote) if the value does not match the type.
     """
-    with _Guard("value"):
+    with _DecodeGuard("value"):
         return msgspec.convert(plain, cls, strict=True, str_keys=True)
 
 
-def encode_report(report: Report | None) -> bytes:
-    """The outcome of a proposal: None when it was made."""
-    return _encoded(report, "a report", VALUE_BYTES_MAX)
-
-
-def decode_report(data: bytes) -> Report | None:
-    """The inverse of encode_report. Raises ClusterError(``malformed-report``, ``unknown-form``; remote)."""
-    with _Guard("report") as guard:
-        return _OUTCOME.decode(guard.opened(data, VALUE_BYTES_MAX))
-
-
-_OUTCOME: Final[msgspec.msgpack.Decoder[Report | None]] = msgspec.msgpack.Decoder(Report | None)
-
-
-def encode_history_entry(entry: HistoryEntry) -> bytes:
-    """One event of the history."""
-    return encode_value(entry)
-
-
-def decode_history_entry(data: bytes) -> HistoryEntry:
-    """The inverse of encode_history_entry; errors as of decode_value."""
-    return decode_value(HistoryEntry, data)
-
-
-def _listed(plain: Any) -> Any:
+def _tuples_to_lists(plain: Any) -> Any:
     if isinstance(plain, dict):
-        return {key: _listed(each) for key, each in plain.items()}
+        return {key: _tuples_to_lists(each) for key, each in plain.items()}
     if isinstance(plain, (list, tuple)):
-        return [_listed(each) for each in plain]
+        return [_tuples_to_lists(each) for each in plain]
     return plain
 
 
-# --- the common part -------------------------------------------------------------------------------------------------
+# --- shared helpers ---------------------------------------------------------------------------------------------------
 
 
-class _BadFormError(Exception):
-    """What the guard turns into a ClusterError that names the kind of value."""
+class _MalformedError(Exception):
+    """Malformed input. _DecodeGuard converts it to a ClusterError that names the kind of value."""
 
 
-class _Guard:
-    """Checks the version and the length, and turns every way in which decoding fails into a ClusterError."""
+class _DecodeGuard:
+    """Context manager that checks format version and length, and converts every decoding failure to a ClusterError."""
 
     def __init__(self, what: str) -> None:
         self._what = what
 
-    def opened(self, data: bytes, max_bytes: int, *, newest: int = FORM_VERSION) -> memoryview:
-        """What stands behind the version byte."""
+    def payload(self, data: bytes, max_bytes: int, *, newest: int = FORMAT_VERSION) -> memoryview:
+        """Return the data after the version byte."""
         if len(data) > max_bytes:
-            raise _BadFormError(f"it is {len(data)} bytes long; at most {max_bytes} are accepted")
+            raise _MalformedError(f"it is {len(data)} bytes long; at most {max_bytes} are accepted")
         if not data:
-            raise _BadFormError("it is empty")
-        if not FORM_VERSION <= data[0] <= newest:
+            raise _MalformedError("it is empty")
+        if not FORMAT_VERSION <= data[0] <= newest:
             raise ClusterError(
                 "unknown-form",
-                f"a {self._what} is written in form {data[0]}, but this release of clussvc reads form {newest};"
-                " bring all nodes to the newest release that runs on any of them",
+                f"a {self._what} has format version {data[0]}, but this release of clussvc reads up to version "
+                f"{newest}; upgrade all nodes to the newest release that runs on any of them",
                 remote=True,
             )
         return memoryview(data)[1:]
 
-    def __enter__(self) -> _Guard:
+    def __enter__(self) -> _DecodeGuard:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: object) -> None:
-        # MessagePack from outside may be wrong in its form, its types or its texts, and nested without end.
-        if isinstance(error, (_BadFormError, msgspec.MsgspecError, ValueError, TypeError, RecursionError)):
-            detail = "it is nested too deep" if isinstance(error, RecursionError) else str(error)
+        # Untrusted MessagePack can have bad structure, types or strings, or unbounded nesting.
+        if isinstance(error, (_MalformedError, msgspec.MsgspecError, ValueError, TypeError, RecursionError)):
+            detail = "it is nested too deeply" if isinstance(error, RecursionError) else str(error)
             raise ClusterError(
                 f"malformed-{self._what}",
                 f"a {self._what} cannot be read: {detail[:300]}; it was refused and nothing was changed",
@@ -337,30 +317,32 @@ class _Guard:
             ) from error
 
 
-def _encoded(form: object, what: str, max_bytes: int, *, version: int = FORM_VERSION) -> bytes:
+def _encode(message: object, what: str, max_bytes: int, *, version: int = FORMAT_VERSION) -> bytes:
     buffer = bytearray([version])
     try:
-        _ENCODER.encode_into(form, buffer, 1)
+        _ENCODER.encode_into(message, buffer, 1)
     except (OverflowError, UnicodeError, RecursionError, TypeError) as error:
-        raise ClusterError("not-encodable", f"{what} cannot be written: {error}") from error
+        raise ClusterError("not-encodable", f"{what} cannot be encoded: {error}") from error
     if len(buffer) > max_bytes:
         raise ClusterError(
             "too-large",
-            f"{what} would be {len(buffer)} bytes long; at most {max_bytes} are possible: give shorter values",
+            f"{what} would be {len(buffer)} bytes long, but at most {max_bytes} are allowed; use shorter values",
         )
     return bytes(buffer)
 
 
-def _small(value: object) -> bool:
-    """Whether the database can keep all numbers; asked before they are in the log and must be kept by every node."""
+def _numbers_fit(value: object) -> bool:
+    """Return whether the database can store all integers in the value. This is checked before a proposal enters the
+    log, because every node must store a committed entry.
+    """
     if value is None or isinstance(value, str):
         return True
     if isinstance(value, int):
         return -_INT_MAX <= value <= _INT_MAX
     if isinstance(value, Mapping):
-        return all(map(_small, value.values()))
+        return all(map(_numbers_fit, value.values()))
     if isinstance(value, (tuple, list)):
-        return all(map(_small, value))
+        return all(map(_numbers_fit, value))
     if is_dataclass(value):
-        return all(_small(getattr(value, field.name)) for field in fields(value))
+        return all(_numbers_fit(getattr(value, field.name)) for field in fields(value))
     return True

@@ -1,7 +1,7 @@
-"""The ports: what the assembly expects of each adapter, and what it offers to those that serve people.
+"""Ports: the interfaces that the service requires of its adapters, and the one that it offers to the admin API.
 
-An adapter touches one piece of the world and takes no decision. Each port has a contract suite in ``tests/adapters``
-that runs on every implementation.
+An adapter talks to one external system and makes no decisions. Each port has a contract test suite in
+``tests/adapters`` that runs against every implementation.
 """
 
 from __future__ import annotations
@@ -11,71 +11,71 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Protocol
 
-from clussvc.model.config_check import ConfigCheck
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
+from clussvc.model.resources.config_check import ConfigCheck
 
-if TYPE_CHECKING:  # Small processes name a port too, and have no use for the ground floor.
+if TYPE_CHECKING:  # Small helper processes import ports too, and should not have to load the core.
     from clussvc.admin.console_sessions import ConsoleSessions
-    from clussvc.global_update.update import Update
+    from clussvc.global_update.updates import Update
     from clussvc.membership.timing_advice import TimingMeasured
     from clussvc.model.config import Config, FenceDevice
     from clussvc.model.ids import NodeId, RequestId, ResourceId
-    from clussvc.model.monitoring import PropertyValue
+    from clussvc.model.monitor_messages import PropertyValue
     from clussvc.model.quorum import Quorum
-    from clussvc.model.redaction import Redactor
     from clussvc.model.reports import Report
-    from clussvc.model.resource_type import TypeDeclaration
+    from clussvc.model.resources.resource_type import TypeDeclaration
+    from clussvc.model.security.redaction import Redactor
     from clussvc.model.view import LiveView
-    from clussvc.nlb.filter_table import Decision, FilterTable, Flow, Reason
     from clussvc.nlb.mac import Address
-    from clussvc.nlb.rule_counters import Packets
+    from clussvc.nlb.packets.filter_table import FilterTable, Flow, FrameDecision, Reason
+    from clussvc.nlb.packets.rule_counters import Packets
 
 
 class Clock(Protocol):
-    """Time, read by the assembly and handed to the ground floor as arguments."""
+    """Time source. The service reads it and passes the values to the core as arguments."""
 
     def now_ms(self) -> int:
-        """Milliseconds since boot (CLOCK_BOOTTIME); comparable only on the same machine and boot."""
+        """Return milliseconds since boot (CLOCK_BOOTTIME), comparable only on the same machine and boot."""
 
     def wall_ms(self) -> int:
-        """Milliseconds since 1970, for people and for failure histories; never for safety."""
+        """Return milliseconds since 1970, for display and failure histories. Safety never depends on it."""
 
 
 class ConfigStore(Protocol):
-    """Keeps the committed configuration and the event history of one node. Not the source of truth: the log is."""
+    """Local store of the committed configuration and the event history. The replicated log is the source of truth."""
 
     def load(self) -> tuple[int, Config] | None:
-        """The newest stored configuration with its log index; None for an empty store.
+        """Return the log index and the newest stored configuration, or None if the store is empty.
 
-        Raises ClusterError(``database-damaged``) that names the file and the way out.
+        Raises ClusterError(``database-damaged``), which names the file and the remedy.
         """
 
     def save(self, index: int, config: Config, entries: Sequence[HistoryEntry]) -> None:
-        """Store a configuration and the events up to its index in one transaction; older indexes are ignored."""
+        """Store a configuration and the events up to its index in one transaction. Older indexes are ignored."""
 
     def history(self, *, after: int, limit: int, only: Selection = EVERYTHING) -> list[HistoryEntry]:
-        """Events with a cursor greater than ``after``, oldest first, at most ``limit`` (1..1000)."""
+        """Return up to ``limit`` (1..1000) events with a cursor greater than ``after``, oldest first."""
 
     def last_cursor(self) -> int:
-        """The cursor of the newest event; 0 when there is none."""
+        """Return the cursor of the newest event, or 0 if there is none."""
 
     def close(self) -> None:
-        """Release the file."""
+        """Close the database file."""
 
 
 class OutcomeKind(Enum):
-    """What became of a proposal to the replicated log."""
+    """Result of a proposal to the replicated log."""
 
     COMMITTED = "committed"
     REFUSED = "refused"
-    """Certainly not applied, now and later."""
+    """Not applied, and it never will be."""
     UNKNOWN = "unknown"
-    """May have been applied or may be applied yet; proposing the same request again is safe and tells."""
+    """It may have been applied, or may still be. Proposing the same request again is safe and reveals the outcome."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outcome:
-    """Answer to a proposal; ``detail`` says why, for people."""
+    """Outcome of a proposal. ``detail`` is a human-readable reason."""
 
     kind: OutcomeKind
     result: bytes | None = None
@@ -87,113 +87,129 @@ Done = Callable[[Outcome], None]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Registrants:
-    """Whom a device with persistent reservations knows."""
+    """The registered keys and the reservation of a device with persistent reservations."""
 
     keys: tuple[int, ...]
     holder: int
-    """The key that holds a reservation of whatever type; 0: nobody does."""
+    """The key that holds a reservation of any type; 0 if there is none."""
     generation: int
-    """Every change of registrations raises it."""
+    """Counter that increases with every change of the registrations."""
 
     @property
     def all(self) -> frozenset[int]:
-        """Every key that means anything to the device."""
+        """All registered keys and the holder's key."""
         return frozenset(self.keys) | ({self.holder} if self.holder else frozenset())
 
 
 class QuorumDevice(Protocol):
-    """A shared disk, as the quorum log sees it: sectors of 4096 bytes, and reservations where it has them.
+    """A shared disk as the quorum disk log uses it: sectors of 4096 bytes and, optionally, persistent reservations.
 
-    Every call blocks until the device has answered; one thread uses a device. Whatever fails raises ClusterError with
-    one of the codes ``device-lost`` (it does not answer, or answers with an error; retryable), ``reservation-conflict``
-    (the device itself refuses this node) and ``device-unsuitable`` (it can never be used like this).
+    Every call blocks until the device responds. Only one thread may use a device. Failures raise ClusterError with one
+    of these codes:
+
+    * ``device-lost``: no response, or an I/O error; retryable.
+    * ``reservation-conflict``: the device rejects this node.
+    * ``device-unsuitable``: the device can never be used this way.
     """
 
     @property
     def sectors(self) -> int:
-        """Its size in sectors of 4096 bytes."""
+        """The size in sectors of 4096 bytes."""
 
     @property
     def reservations(self) -> bool:
-        """Whether the device enforces SCSI-3 persistent reservations; if not, the calls below are never made."""
+        """Whether the device enforces SCSI-3 persistent reservations. If not, the reservation methods are
+        never called.
+        """
 
     def read(self, sector: int, count: int) -> bytes:
-        """``count`` sectors from that one on, as the device has them now (no cache of this machine)."""
+        """Read ``count`` sectors from ``sector`` on, bypassing this machine's cache."""
 
     def write(self, sector: int, data: bytes) -> None:
-        """Write whole sectors; they are durable when this returns. After an error any of them may be written, or none,
-        or become written later."""
+        """Write whole sectors durably.
+
+        After an error, any subset of the sectors may have been written, or may still be written later.
+        """
 
     def register(self, key: int) -> None:
-        """Make this node a registrant with that key (1..2**64-1), in place of any earlier key of it."""
+        """Register this node with ``key`` (1..2**64-1), replacing its previous key."""
 
     def reserve(self, key: int) -> None:
-        """Take the reservation *Write Exclusive, Registrants Only* under the own key. Raises ``reservation-conflict``
-        when another key holds it; harmless when this one does."""
+        """Take the *Write Exclusive, Registrants Only* reservation, unless this key already holds it.
+
+        Raises ``reservation-conflict`` if another key holds it.
+        """
 
     def preempt(self, key: int, victim: int) -> None:
-        """Remove another key, whose every later write the device then refuses, and take over its reservation if it held
-        one. Raises ``reservation-conflict`` when the own key or the victim is not registered."""
+        """Remove the key ``victim`` and take over its reservation, if any. The device rejects the victim's later
+        writes.
+
+        Raises ``reservation-conflict`` if either key is not registered.
+        """
 
     def release(self, key: int) -> None:
-        """Give the reservation back; the registration stays. Harmless when another key holds it."""
+        """Release the reservation but stay registered. Does nothing if another key holds it."""
 
     def clear(self, key: int) -> None:
-        """Remove all keys and the reservation, whoever holds it. Raises ``reservation-conflict`` when the own key is no
-        registered one."""
+        """Remove all keys and any reservation. Raises ``reservation-conflict`` if ``key`` is not registered."""
 
     def unregister(self, key: int) -> None:
-        """End the registration of the own key."""
+        """Remove this node's registration."""
 
     def resume(self, key: int) -> None:
-        """Be the registrant again that this node was with that key before the device was opened anew; some devices take
-        a new session for a stranger. Raises ``reservation-conflict`` when that key is registered no more: another node
-        has taken over meanwhile, and nothing is changed."""
+        """Recover this node's registration after reopening; some devices treat a new session as a new initiator.
+
+        Raises ``reservation-conflict``, and changes nothing, if the key is no longer registered because another node
+        has taken over.
+        """
 
     def registrants(self) -> Registrants | None:
-        """Who has registered with the device; None: it does not tell, or has no reservations."""
+        """Return the registered keys, or None if the device does not report them or has no reservations."""
 
     def close(self) -> None:
-        """Let go of the device; registration and reservation stay."""
+        """Close the device. The registration and the reservation remain."""
 
 
 class PacketFilter(Protocol):
-    """Decides for the frames that one interface receives whether this host of a load-balanced cluster takes them.
+    """NLB packet filter: decides which of the frames arriving on one interface this host accepts.
 
-    One thread uses it. Everything that fails raises ClusterError (see ``clussvc.nlb.filter.binding``), and then nothing
-    has changed.
+    Only one thread may use it. A failed call raises ClusterError (see ``clussvc.nlb.filter.binding``) and changes
+    nothing.
     """
 
     def load(self, table: FilterTable) -> None:
-        """Decide by this table from now on; it replaces the former one whole."""
+        """Replace the whole filter table."""
 
     def keep_until(self, boot_time_ms: int | None) -> None:
-        """Accept nothing for the cluster after that moment of CLOCK_BOOTTIME, unless it is moved; None: no end."""
+        """Drop all cluster traffic after this CLOCK_BOOTTIME deadline, unless it is extended. None means no
+        deadline.
+        """
 
     def attach(self, interface: str, *, native: bool = False) -> None:
-        """Begin to decide what that interface receives. A table must be loaded."""
+        """Start filtering the interface. A table must be loaded first."""
 
     def detach(self) -> None:
-        """Let the interface receive everything again. Harmless when not attached."""
+        """Stop filtering, so that the interface receives everything again. Does nothing if not attached."""
 
     def attached(self) -> bool:
-        """Whether it is on an interface that still exists."""
+        """Return whether the filter is attached to an interface that still exists."""
 
     def close(self) -> None:
-        """Detach for good; harmless when repeated."""
+        """Detach permanently. May be called more than once."""
 
     def counters(self) -> Mapping[Reason, int]:
-        """Frames decided so far, by reason."""
+        """Return the number of frames decided so far, by reason."""
 
     def packets(self) -> Mapping[str, Packets]:
-        """Frames decided by each rule of the table, by its title, since it first came; the default rule's is
-        ``Default``."""
+        """Return the frames decided by each rule since it was first loaded, by title (``Default`` for the default
+        rule).
+        """
 
     def flows(self, limit: int = 1000) -> tuple[Flow, ...]:
-        """Connections and sessions that this host knows, at most ``limit``."""
+        """Return up to ``limit`` of the connections and sessions that this host tracks."""
 
     def occupied(self) -> Mapping[int, frozenset[int]]:
-        """For each rule the buckets of which this host has connections; others are idle here."""
+        """Return, for each rule, the buckets in which this host has connections. The other buckets are idle here."""
 
     def explain(
         self,
@@ -204,12 +220,12 @@ class PacketFilter(Protocol):
         client_port: int = 0,
         server_port: int = 0,
         opens: bool = True,
-    ) -> Decision:
-        """What would become of such a packet, and why; nothing is noted or counted."""
+    ) -> FrameDecision:
+        """Return the decision for such a packet and its reason, without recording or counting anything."""
 
 
 class AgentParameters(Protocol):
-    """What is used of an agent's metadata."""
+    """The parts of a fence agent's metadata that the admin API uses."""
 
     @property
     def parameters(self) -> frozenset[str]: ...
@@ -228,13 +244,13 @@ class AgentParameters(Protocol):
 
 
 class ClusterAccess(Protocol):
-    """What the service offers to its administration: the only way in. Every call may come from any thread."""
+    """The only interface between the admin API and the service. Every method may be called from any thread."""
 
     def config(self) -> Config:
-        """The configuration at the newest index that this node has applied."""
+        """Return the configuration at the newest index that this node has applied."""
 
     def view(self) -> LiveView:
-        """What this node knows besides."""
+        """Return this node's live state, which is not part of the configuration."""
 
     def execute(
         self,
@@ -244,113 +260,137 @@ class ClusterAccess(Protocol):
         author: Author = NOBODY,
         timeout_ms: int = 10_000,
     ) -> Report | None:
-        """Propose a change and wait for its outcome: None when it was made, else the refusal.
+        """Propose a change and wait for the outcome. Return None if it was applied, otherwise the refusal.
 
-        An outcome that stays unknown is the report ``outcome-unknown``; repeating the call with the same ``request``
-        is safe. Without quorum the answer is the report ``no-quorum`` and nothing is proposed.
+        If the outcome stays unknown, the report is ``outcome-unknown``, and it is safe to repeat the call with the same
+        ``request``. Without quorum the report is ``no-quorum`` and nothing is proposed.
         """
 
     def history(self, *, after: int, limit: int, wait_ms: int = 0, only: Selection = EVERYTHING) -> list[HistoryEntry]:
-        """Events after a cursor; waits up to ``wait_ms`` for the first one when there is none yet."""
+        """Return the events after a cursor. If there are none yet, wait up to ``wait_ms`` for the first."""
 
     def redactor(self) -> Redactor:
-        """What removes the present and former secrets of the cluster from a text."""
+        """Return the redactor that removes the cluster's current and former secrets from text."""
 
     def wait_for_index(self, index: int, timeout_ms: int) -> bool:
-        """Wait until this node has applied that index or more; False: the time is over, or the service ends."""
+        """Wait until this node has applied ``index``. Return False on timeout or if the service is stopping."""
 
     def make_join_token(self, *, node_name: str, valid_s: int) -> str | Report:
-        """Make a one-time token in text form and commit its hash."""
+        """Create a one-time join token, commit its hash and return its text."""
 
     def make_admin_certificate(self, *, name: str, role: str) -> Mapping[str, str]:
-        """PEM texts ``certificate``, ``key`` and ``ca`` for remote administration with that role."""
+        """Issue an administrator certificate for a role. Return ``certificate``, ``key`` and ``ca`` as PEM."""
 
     def renew_admin_certificate(self, certificate: str) -> Mapping[str, str]:
-        """PEM texts ``certificate`` and ``ca``: the same certificate with a later end. Raises ClusterError for one that
-        the cluster's authority has not issued."""
+        """Reissue a certificate with a later expiry date. Return ``certificate`` and ``ca`` as PEM.
 
-    def certificate_ends(self) -> Mapping[str, str]:
-        """The day on which certificates end: the ``authority``'s, this node's, and those of the nodes that it has
-        reached, by name."""
-
-    def statistics(self) -> Mapping[str, int | str]:
-        """Counters of the adapters, for diagnosis."""
-
-    def round_trips_ms(self) -> Mapping[str, int]:
-        """The typical round trip between each pair of nodes that hear each other, by a text that names both."""
-
-    def measure_timing(self) -> TimingMeasured:
-        """How late heartbeats and the core were at most since the last call."""
-
-    def choose_quorum(self, *, place: str, max_log_kb: int, hold_ms: int, force: bool) -> Quorum:
-        """The quorum that is asked for, for a running cluster: of the next generation, its disk prepared by this node;
-        or the present one, if it is that already. ``place`` is ``majority``, ``local``, ``auto`` or where the disk is.
-
-        Raises ClusterError when the disk cannot be used; a change that would be refused for another reason is said to
-        be (``quorum-change-refused``) before anything is written."""
-
-    def shortcomings(self) -> tuple[str, ...]:
-        """What this node's machine does not permit its service, and what follows, in sentences."""
-
-    def installed_types(self) -> Sequence[TypeDeclaration]:
-        """The resource types that this node's release and its installed packages have. Raises ClusterError
-        (``types-unknown``) when the packages cannot be looked at."""
-
-    def value_problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """What the type itself says against complete private properties, in sentences.
-
-        Raises ClusterError when it cannot be asked on this node (``type-not-installed``, ``type-broken``,
-        ``type-stuck``)."""
-
-    def check_config(self, check: ConfigCheck, node: str) -> Sequence[str]:
-        """The objections of the server's own checker on the named node. Raises ClusterError if it cannot judge."""
-
-    def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> Mapping[str, Mapping[str, Any]]:
-        """What these nodes, or all, say of themselves, by their names; see :mod:`clussvc.service.inquiries`."""
-
-    def backup(self) -> bytes:
-        """The file of :mod:`clussvc.setup.backup`."""
-
-    def audit(self, action: str, message: str, author: Author, *, warning: bool = False) -> None:
-        """Record the event ``audit.ACTION``; see :mod:`clussvc.service.audit`."""
-
-    def clocks_ms(self, max_age_ms: int) -> Sequence[int]:
-        """The time of day on each node whose clock is known, from readings that are at most about that old."""
-
-    def console_sessions(self) -> ConsoleSessions:
-        """The console sessions and links of this node."""
-
-    def console_link(self, link_id: str, who: str) -> Mapping[str, str]:
-        """A ``link`` for one use into this node's console, and its certificate's ``fingerprint``; or ClusterError."""
-
-    def fence_agent(self, agent: str) -> AgentParameters:
-        """What a fence agent on this node says of its parameters. Raises ClusterError."""
-
-    def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
-        """Have this node use a device now, and wait for the outcome; raises ClusterError when it failed.
-
-        ``monitor``: see whether it answers and knows the machine (``fence-says-off``: which is off). ``validate-all``:
-        have the agent look at the parameters (``fence-parameters``: they will not do).
+        Raises ClusterError if the cluster's certificate authority did not issue it.
         """
 
-    def fence_level(self, devices: Sequence[FenceDevice], why: str) -> None:
-        """Switch a node off with all devices of one level, and record that; those that reboot switch on again later.
+    def certificate_ends(self) -> Mapping[str, str]:
+        """Return certificate expiry dates: of the ``authority``, and by name of this node and the nodes it
+        has reached.
+        """
 
-        Raises ClusterError if any device failed, or if this node does not hold quorum.
+    def statistics(self) -> Mapping[str, int | str]:
+        """Return the adapters' diagnostic counters."""
+
+    def round_trips_ms(self) -> Mapping[str, int]:
+        """Return the typical round-trip time of each pair of connected nodes, keyed by a text that names both."""
+
+    def measure_timing(self) -> TimingMeasured:
+        """Return the worst delays of heartbeats and of the core since the last call."""
+
+    def choose_quorum(self, *, place: str, max_log_kb: int, hold_ms: int, force: bool) -> Quorum:
+        """Prepare a quorum change in a running cluster, and return the new quorum.
+
+        ``place`` is ``majority``, ``local``, ``auto`` or the path or URL of a disk, which this node then initializes.
+        The result has the next generation, or is the current quorum if that already matches. Raises ClusterError if the
+        disk is unusable. A change that would be refused for another reason raises ``quorum-change-refused`` before
+        anything is written.
+        """
+
+    def shortcomings(self) -> tuple[str, ...]:
+        """Return sentences that describe the privileges which the service lacks on this machine, and the
+        consequences.
+        """
+
+    def installed_types(self) -> Sequence[TypeDeclaration]:
+        """Return the resource types of this node's release and installed packages.
+
+        Raises ClusterError(``types-unknown``) if the packages cannot be inspected.
+        """
+
+    def value_problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Return the resource type's own objections to a complete set of private properties, as sentences.
+
+        Raises ClusterError if the type cannot be queried on this node (``type-not-installed``, ``type-broken``,
+        ``type-stuck``).
+        """
+
+    def check_config(self, check: ConfigCheck, node: str) -> Sequence[str]:
+        """Run the server's own configuration checker on a node and return its objections.
+
+        Raises ClusterError if the check cannot be run.
+        """
+
+    def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> Mapping[str, Mapping[str, Any]]:
+        """Query the given nodes (default: all) and return their replies by name.
+
+        See :mod:`clussvc.service.queries.node_query`.
+        """
+
+    def backup(self) -> bytes:
+        """Return the content of a backup file; see :mod:`clussvc.setup.backup`."""
+
+    def audit(self, action: str, message: str, author: Author, *, warning: bool = False) -> None:
+        """Record the event ``audit.ACTION``; see :mod:`clussvc.service.workers.audit`."""
+
+    def clocks_ms(self, max_age_ms: int) -> Sequence[int]:
+        """Return the wall-clock time of each node whose clock is known, from readings at most about
+        ``max_age_ms`` old.
+        """
+
+    def console_sessions(self) -> ConsoleSessions:
+        """Return this node's console sessions and login links."""
+
+    def console_link(self, link_id: str, who: str) -> Mapping[str, str]:
+        """Return a single-use login ``link`` to this node's console and its certificate's ``fingerprint``.
+
+        Raises ClusterError.
+        """
+
+    def fence_agent(self, agent: str) -> AgentParameters:
+        """Return the metadata of a fence agent on this node. Raises ClusterError."""
+
+    def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
+        """Run a fence device action from this node and wait for it. Raises ClusterError on failure.
+
+        ``monitor`` checks that the device responds and knows the machine (``fence-says-off`` if it reports the machine
+        as off). ``validate-all`` has the agent check the parameters (``fence-parameters`` if they are invalid).
+        """
+
+    def fence_level(self, devices: Sequence[FenceDevice], reason: str) -> None:
+        """Power off a node with all devices of one fencing level, and record it. Rebooting devices power it on later.
+
+        Raises ClusterError if any device fails or this node has no quorum.
         """
 
     def ask_balancer(self, resource: ResourceId, question: Mapping[str, object]) -> Mapping[str, Any]:
-        """Ask this node's host of a load-balanced cluster; the questions stand in :mod:`clussvc.balancer.main`.
+        """Send a request to this node's NLB host process; :mod:`clussvc.balancer.main` lists the requests.
 
-        Raises ClusterError: ``balancer-not-here`` when the resource is not online on this node.
+        Raises ClusterError, with the code ``balancer-not-here`` if the resource is not online on this node.
         """
 
     def prepare_witness(self, path: str, token: str, *, force: bool) -> None:
-        """Make the folder of a file share witness, as this node sees the share, and try it. Raises ClusterError with
-        the reason if it cannot be one; ``force``: also if it is not known that no node serves the share."""
+        """Create and test the directory of a file share witness from this node. Raises ClusterError if it is
+        unsuitable.
+
+        With ``force``, accept the share even if a cluster node might be serving it.
+        """
 
     def node_id(self) -> NodeId:
-        """Who this is."""
+        """Return this node's id."""
 
     def stop_service(self) -> None:
-        """Begin an orderly stop of this node's service; returns at once."""
+        """Begin a clean stop of this node's service, and return immediately."""

@@ -1,0 +1,1 @@
+"""The user interfaces: the commands ``cluster`` and ``nlb``, and the web console."""

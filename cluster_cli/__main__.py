@@ -1,18 +1,18 @@
-"""The start of the program ``cluster``. Loading is nearly all the time of a command, so it loads little."""
+"""Entry point of the ``cluster`` command. Imports take most of a command's run time, so it imports little."""
 
 import gc
 import sys
 
 LOADING_OBJECTS = 50_000
-"""More than loading makes, of which nothing is garbage."""
+"""Garbage collection threshold. It exceeds the number of objects that the imports create, none of which is garbage."""
 
 
 def start() -> None:
-    """Run the command line. click has nothing to do with one in which no word begins with a dash."""
+    """Run the command line. click is loaded only if an argument starts with a dash."""
     gc.set_threshold(LOADING_OBJECTS)
-    words = tuple(sys.argv[1:])
+    args = tuple(sys.argv[1:])
     try:
-        if any(word.startswith("-") for word in words):
+        if any(arg.startswith("-") for arg in args):
             from cluster_cli.main import main
 
             main()
@@ -20,9 +20,9 @@ def start() -> None:
             from cluster_cli import execution, streams
 
             streams.prepare()
-            sys.exit(execution.execute(words, json=False))
+            sys.exit(execution.execute(args, json=False))
     finally:
-        gc.freeze()  # Searching everything for garbage at the end takes a tenth of a short command.
+        gc.freeze()  # The final garbage collection would take a tenth of a short command's run time.
 
 
 if __name__ == "__main__":

@@ -1,4 +1,7 @@
-"""What may follow on a command line, for the completion of shells: ``cluster --complete -- WORD... BEGUN``."""
+"""Shell tab completion: ``cluster --complete -- WORD... PREFIX``.
+
+The shell completion scripts (bash completion, and those for zsh and fish) call it.
+"""
 
 from __future__ import annotations
 
@@ -8,26 +11,27 @@ from typing import Final
 
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.model.errors import ClusterError
-from cluster_cli.objects import CLUSTER, OBJECT_WORDS, OBJECTS
+from cluster_cli.grammar.objects import OBJECT_KEYWORDS, OBJECTS
+from cluster_cli.grammar.objects.cluster import CLUSTER
 
 NAMED: Final = {"node": "Node", "group": "Group", "resource": "Resource", "network": "Network", "fence": "Fence"}
-OF_GROUPS: Final = ("explain", "validate", "stress")
+GROUP_COMMANDS: Final = ("explain", "validate", "stress")
 
 
-def candidates(words: Sequence[str], socket_path: str | None) -> list[str]:
-    """Whole words for the last one. Names are asked of this machine's service, if that answers at once."""
-    *before, begun = [word.replace("\\", "").replace('"', "").replace("'", "") for word in words] or [""]
-    spec = next((OBJECT_WORDS[word.casefold()] for word in before[:2] if word.casefold() in OBJECT_WORDS), None)
-    head, colon, _ = begun.partition(":")
-    if begun.startswith("/") and colon:
+def candidates(args: Sequence[str], socket_path: str | None) -> list[str]:
+    """Return the completions of the last word. Object names come from the local service, if it answers promptly."""
+    *before, prefix = [arg.replace("\\", "").replace('"', "").replace("'", "") for arg in args] or [""]
+    spec = next((OBJECT_KEYWORDS[arg.casefold()] for arg in before[:2] if arg.casefold() in OBJECT_KEYWORDS), None)
+    head, colon, _ = prefix.partition(":")
+    if prefix.startswith("/") and colon:
         option = (spec or CLUSTER).option(head[1:])
-        kind = option.shown.strip("[:").partition("[")[0].rstrip("]").casefold() if option else ""
+        kind = option.argument_help.strip("[:").partition("[")[0].rstrip("]").casefold() if option else ""
         found = [f"{head}:{name}" for name in _names(kind, socket_path)]
-    elif begun.startswith("/") or (spec is not None and before[-1].casefold() not in OBJECT_WORDS):
-        found = [f"/{each.name}" for each in (spec or CLUSTER).options if not each.idle]
+    elif prefix.startswith("/") or (spec is not None and before[-1].casefold() not in OBJECT_KEYWORDS):
+        found = [f"/{each.name}" for each in (spec or CLUSTER).options if not each.windows_only]
     else:
-        found = _names("group" if spec.name in OF_GROUPS else spec.name, socket_path) if spec else list(OBJECTS)
-    return [each for each in found if each.casefold().startswith(begun.casefold())]
+        found = _names("group" if spec.name in GROUP_COMMANDS else spec.name, socket_path) if spec else list(OBJECTS)
+    return [each for each in found if each.casefold().startswith(prefix.casefold())]
 
 
 def _names(kind: str, socket_path: str | None) -> list[str]:

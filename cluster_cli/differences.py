@@ -1,4 +1,7 @@
-"""What a change would change, as people read it."""
+"""Formats configuration changes as a diff.
+
+The config diff shows what applying or restoring a configuration would change.
+"""
 
 from __future__ import annotations
 
@@ -14,18 +17,18 @@ SHOWN_MAX: Final = 100
 
 
 def lines(values: Iterable[Mapping[str, Any]]) -> Iterator[str]:
-    """A line for each object (``+`` new, ``-`` deleted, ``~`` changed) and one for each value below it."""
+    """Yield a line for each object (``+`` new, ``-`` deleted, ``~`` changed), followed by one for each value."""
     for (kind, name), group in groupby(values, key=lambda each: (each["kind"], each["object"])):
         changes = list(group)
         named = next((each for each in changes if each["name"] in _NAMES), {"old": name, "new": name})
         sign = "+" if named["old"] is None else "-" if named["new"] is None else "~"
-        yield f"{sign} {render.KIND_WORDS.get(kind, kind)} {name}"
+        yield f"{sign} {render.KIND_NAMES.get(kind, kind)} {name}"
         if sign != "-":
-            yield from (_line(each) for each in changes if sign == "~" or _worth_telling(kind, each))
+            yield from (_line(each) for each in changes if sign == "~" or _is_notable(kind, each))
 
 
-def _worth_telling(kind: str, change: Mapping[str, Any]) -> bool:
-    """Whether a value of a new object is more than its name and the defaults."""
+def _is_notable(kind: str, change: Mapping[str, Any]) -> bool:
+    """Return whether a value of a new object is neither its name nor a default."""
     known = find_property(kind, change["name"])
     default = known.default if known is not None else ""
     new = tuple(change["new"]) if isinstance(change["new"], list) else change["new"]
@@ -33,13 +36,17 @@ def _worth_telling(kind: str, change: Mapping[str, Any]) -> bool:
 
 
 def _line(change: Mapping[str, Any]) -> str:
-    name, old, new = change["name"].removeprefix("Parameters/"), _shown(change["old"]), _shown(change["new"])
+    name, old, new = (
+        change["name"].removeprefix("Parameters/"),
+        _format_value(change["old"]),
+        _format_value(change["new"]),
+    )
     if change["old"] is None:
         return f"    {name}: {new}"
     return f"    {name}: {old} -> {new if change['new'] is not None else '(removed)'}"
 
 
-def _shown(value: object) -> str:
+def _format_value(value: object) -> str:
     if isinstance(value, int):
         return "-1" if value == 2**32 - 1 else str(value)
     items = value if isinstance(value, Sequence) and not isinstance(value, str) else None

@@ -1,9 +1,9 @@
-"""One command of ``cluster``: its words go to :mod:`cluster_cli.syntax`, and the result to the module of its object in
+"""Runs one ``cluster`` command: parses it (:mod:`cluster_cli.grammar.syntax`) and dispatches it to
 :mod:`cluster_cli.commands`.
 
-The exit code is the Win32 status that cluster.exe would return, as far as an exit code can be: its low eight bits, or 1
-where they are zero. 0 is success; 229 (997) says that the operation goes on after the wait ended. The full status
-stands in the message and in ``--output json``.
+The exit code is the low eight bits of the Win32 status that cluster.exe would return, or 1 if those are zero for a
+failure. 0 is success, and 229 (status 997) means that the operation continues after the wait ended. The full status is
+in the message and in ``--output json``.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from typing import Final, Protocol, cast
 from clussvc.admin.client import CommandRefused, certificate_folder
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
-from clussvc.model.secrets import masked_text
+from clussvc.model.security.secrets import masked_text
 from cluster_cli import render, secret_options, streams
-from cluster_cli.objects import OBJECT_WORDS
-from cluster_cli.session import Enough, Failed, Session, report_of_error
-from cluster_cli.syntax import Invocation, SyntaxProblem, nearest, parse, split_list, usage
-from cluster_cli.windows import without_windows
+from cluster_cli.grammar.objects import OBJECT_KEYWORDS
+from cluster_cli.grammar.syntax import Invocation, SyntaxProblem, parse, split_list, suggestion, usage
+from cluster_cli.grammar.windows import without_windows_options
+from cluster_cli.session import CommandFailed, Session, WhatIfStop, report_of_error
 
 _MODULES: Final = {
     "cluster": "cluster",
@@ -38,18 +38,18 @@ _MODULES: Final = {
     "validate-timing": "insight",
     "monitor": "monitor",
     "events": "insight",
-    "validate": "examining",
-    "diagnose": "examining",
+    "validate": "validate",
+    "diagnose": "validate",
     "stress": "stress",
     "log": "logs",
     "import": "importing",
     "admincert": "certificates",
 }
-"""The module of ``cluster_cli.commands`` for each object; only the one that is used is loaded."""
+"""The module in ``cluster_cli.commands`` for each object. Only the one that is needed is imported."""
 
 BAD_SYNTAX = 87
 
-_AT_ONCE: Final = {
+_WITHOUT_WHAT_IF: Final = {
     ("cluster", "create"),
     ("cluster", "join"),
     ("cluster", "addnodes"),
@@ -61,9 +61,9 @@ _AT_ONCE: Final = {
     ("node", "forcecleanup"),
     ("resourcetype", "check"),
 }
-"""What does its work on this machine, or gives something away, and not by a change of the cluster."""
+"""Actions that /whatif cannot preview, because they act on this machine or issue credentials."""
 
-_OF_ONE: Final = (
+_SINGLE_CLUSTER_OPTIONS: Final = (
     "ipaddress",
     "nodes",
     "recover",
@@ -75,39 +75,45 @@ _OF_ONE: Final = (
     "folder",
     "follow",
 )
-"""Options by which the second cluster would overwrite what the first has made, or never be asked."""
+"""Options that need a single cluster: a second would overwrite the first one's output, or never get its turn."""
 
 
 class _Commands(Protocol):
     def run(self, invocation: Invocation, session: Session) -> render.Screen: ...
 
 
-def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = None, yaml: bool = False) -> int:
-    """Run one command, print its screen, and give the exit code. ``json``: as data; with ``yaml`` in that form."""
-    written = _as_yaml if yaml else render.as_json if json else None
+def execute(args: tuple[str, ...], *, json: bool, socket_path: str | None = None, yaml: bool = False) -> int:
+    """Run one command, print its output, and return the exit code. ``json`` prints data; ``yaml`` formats it
+    as YAML.
+    """
+    formatter = _as_yaml if yaml else render.as_json if json else None
     try:
-        invocation = parse(words)
+        invocation = parse(args)
     except SyntaxProblem as problem:
         where = "" if problem.object == "cluster" else f" {problem.object}"
         hint = f"'cluster{where} /?' shows the syntax."
         return _show(
-            Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"), written
+            Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"), formatter
         )
     for warning in invocation.warnings:
-        streams.complain(f"Warning: {warning}")
+        streams.print_error(f"Warning: {warning}")
     sessions = [Session(target=each, socket_path=socket_path, json=json) for each in _clusters(invocation)]
     try:
         if invocation.wants_help:
             only = [each.name for each in invocation.options]
             general = invocation.object == "cluster" and not only
-            streams.say(usage(None) if not words else _general_usage() if general else usage(invocation.object, only))
+            streams.print_progress(
+                usage(None) if not args else _general_usage() if general else usage(invocation.object, only)
+            )
             return 0
         invocation = secret_options.with_files_read(invocation)
-        return _show(_of_several(invocation, sessions) if sessions[1:] else _outcome(invocation, *sessions), written)
-    except Failed as failed:
-        return _show(failed.report, written)
+        return _show(
+            _run_on_several(invocation, sessions) if sessions[1:] else _outcome(invocation, *sessions), formatter
+        )
+    except CommandFailed as failed:
+        return _show(failed.report, formatter)
     except BrokenPipeError:
-        # The reader (head, less) has seen enough; that is no failure, and nothing more can be written.
+        # The reader (head, less) closed the pipe. That is not a failure, but nothing more can be written.
         sys.stdout = None
         return 0
     except KeyboardInterrupt:
@@ -115,12 +121,16 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
     finally:
         for session in sessions:
             for note in session.notes:
-                streams.complain(f"Note on {session.target}: {note}" if sessions[1:] else f"Note: {note}")
+                streams.print_error(f"Note on {session.target}: {note}" if sessions[1:] else f"Note: {note}")
             session.close()
 
 
 def _clusters(invocation: Invocation) -> Sequence[str | None]:
-    """A name may have a comma itself; it is a list if a part of it is known here, and the whole is not."""
+    """Return the target clusters.
+
+    A name with commas is a list of clusters if one of its parts has a certificate directory and the whole name has
+    none.
+    """
     whole = invocation.cluster or ""
     parts = list(dict.fromkeys(filter(None, split_list(whole))))
     if (
@@ -136,27 +146,29 @@ def _outcome(invocation: Invocation, session: Session) -> render.Screen | Report
     session.reason = invocation.argument("reason") or ""
     session.whatif = invocation.has("whatif")
     try:
-        left = without_windows(invocation, session.remark)
-        return screen_of(left, session) if left else render.Screen(text="", data={"changed": False})
-    except (CommandRefused, Failed) as refused:
+        left = without_windows_options(invocation, session.note)
+        return run_command(left, session) if left else render.Screen(text="", data={"changed": False})
+    except (CommandRefused, CommandFailed) as refused:
         report = refused.report
     except ClusterError as error:
         report = report_of_error(error)
     if session.request and report.code in ("outcome-unknown", "connection-lost"):
-        return replace(report, message=f"{report.message}\nAny node can tell: cluster /outcome:{session.request}")
-    if report.code == "unknown-cluster" and (near := nearest(session.target or "", OBJECT_WORDS)):
+        return replace(
+            report, message=f"{report.message}\nCheck the outcome on any node with: cluster /outcome:{session.request}"
+        )
+    if report.code == "unknown-cluster" and (near := suggestion(session.target or "", OBJECT_KEYWORDS)):
         return replace(report, message=f"{report.message}\nOr {near}")
     return report
 
 
-def _of_several(invocation: Invocation, sessions: Sequence[Session]) -> render.Screen | Report:
-    """One after the other, whatever becomes of each; the status is that of the first that fails."""
-    if invocation.object == "monitor" or any(map(invocation.has, _OF_ONE)):
-        return Report(code="bad-syntax", status=BAD_SYNTAX, message="Give this command to one cluster at a time.")
+def _run_on_several(invocation: Invocation, sessions: Sequence[Session]) -> render.Screen | Report:
+    """Run the command on each cluster in turn, even after a failure. The status is that of the first failure."""
+    if invocation.object == "monitor" or any(map(invocation.has, _SINGLE_CLUSTER_OPTIONS)):
+        return Report(code="bad-syntax", status=BAD_SYNTAX, message="Run this command on one cluster at a time.")
     data, status = {}, 0
     for session in sessions:
         if not session.json:
-            session.say(f"=== {session.target} ===")
+            session.print_progress(f"=== {session.target} ===")
         found = _outcome(replace(invocation, cluster=session.target), session)
         if not session.json:
             _show(found, None)
@@ -164,26 +176,26 @@ def _of_several(invocation: Invocation, sessions: Sequence[Session]) -> render.S
     return render.Screen(text="", data=data, status=status)
 
 
-def screen_of(invocation: Invocation, session: Session) -> render.Screen:
-    """Let the module of the object do what the command says, or with /whatif tell what that would mean."""
-    if session.whatif and (invocation.object, invocation.action.name) in _AT_ONCE:
+def run_command(invocation: Invocation, session: Session) -> render.Screen:
+    """Run a parsed command, or with /whatif show what it would do."""
+    if session.whatif and (invocation.object, invocation.action.name) in _WITHOUT_WHAT_IF:
         message = f"/{invocation.action.name} does not support /whatif; nothing was done."
-        raise Failed(BAD_SYNTAX, message, "cannot-suppose")
+        raise CommandFailed(BAD_SYNTAX, message, "cannot-suppose")
     commands = cast(_Commands, importlib.import_module(f"cluster_cli.commands.{_MODULES[invocation.object]}"))
     try:
         screen = commands.run(secret_options.with_marks(invocation, session), session)
-    except Enough:
+    except WhatIfStop:
         pass
     else:
-        if not session.supposed:
+        if not session.collected:
             return screen
     from cluster_cli.commands import configuration
 
-    return configuration.supposed(session)
+    return configuration.what_if(session)
 
 
 def exit_code(status: int) -> int:
-    """A Win32 status as an exit code, which has eight bits; never 0 for a failure."""
+    """Convert a Win32 status to an eight-bit exit code, which is never 0 for a failure."""
     return status & 0xFF or (1 if status else 0)
 
 
@@ -191,12 +203,12 @@ def _general_usage() -> str:
     return usage(None) + "\n\n" + usage("cluster")
 
 
-def _show(found: render.Screen | Report, written: Callable[[object], str] | None) -> int:
-    if written:
-        print(written(_data(found)), flush=True)
+def _show(found: render.Screen | Report, formatter: Callable[[object], str] | None) -> int:
+    if formatter:
+        print(formatter(_data(found)), flush=True)
     elif isinstance(found, Report):
-        streams.complain(render.failure(found.status, found.message))
-    elif found.text:  # A change that went well says nothing.
+        streams.print_error(render.failure(found.status, found.message))
+    elif found.text:  # A successful change may print nothing.
         print(render.printable(found.text), flush=True)
     return exit_code(found.status)
 
@@ -213,5 +225,5 @@ def _as_yaml(data: object) -> str:
 
     import yaml
 
-    # Without allow_unicode nothing in it can command a terminal.
+    # Without allow_unicode the output contains no terminal control characters.
     return yaml.safe_dump(json.loads(json.dumps(data)), sort_keys=False, width=120).rstrip("\n")

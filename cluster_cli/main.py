@@ -1,6 +1,6 @@
-"""The command ``cluster``: speaks the language of cluster.exe to the cluster service.
+"""The ``cluster`` command, with the syntax of cluster.exe.
 
-click takes what is usual on this system (``--output``, ``--socket``, ``--version``); the rest goes to
+click handles the Unix-style options (``--output``, ``--socket``, ``--version``). Everything else goes to
 :mod:`cluster_cli.execution`.
 """
 
@@ -26,7 +26,7 @@ __all__ = ["BAD_SYNTAX", "execute", "exit_code", "main"]
 @click.version_option(package_name="clussvc", prog_name="cluster")
 @click.argument("words", nargs=-1, type=click.UNPROCESSED)
 def main(output: str, socket_path: str | None, complete: bool, words: tuple[str, ...]) -> None:
-    """Administer a cluster in the language of cluster.exe."""
+    """Administer a cluster with the syntax of cluster.exe."""
     streams.prepare()
     if complete:
         from cluster_cli.completion import candidates

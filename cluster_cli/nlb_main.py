@@ -1,8 +1,8 @@
-"""The command ``nlb``: speaks the language of nlb.exe to the load-balanced clusters of a failover cluster.
+"""The ``nlb`` command: controls network load balancing (NLB) clusters with the syntax of nlb.exe.
 
-As with ``cluster``, click takes what is usual on this system and the rest goes to :mod:`cluster_cli.nlb_syntax`. The
-exit code is 0 for success, also when a host was in the wanted state already; else the low eight bits of the status that
-stands in ``--output json`` (1003 to 1013 are the states of the original: 1004, not found, is 236).
+As with ``cluster``, click handles the Unix-style options and the rest goes to :mod:`cluster_cli.nlb.syntax`. The exit
+code is 0 for success, including when a host was already in the requested state. Otherwise it is the low eight bits of
+the status in ``--output json``. The statuses 1003 to 1013 are those of nlb.exe; 1004 (not found) gives 236.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from cluster_cli import render, streams
 from cluster_cli.execution import BAD_SYNTAX, exit_code
-from cluster_cli.nlb_syntax import parse, usage
-from cluster_cli.session import Failed, Session, report_of_error
-from cluster_cli.syntax import SyntaxProblem
+from cluster_cli.grammar.syntax import SyntaxProblem
+from cluster_cli.nlb.syntax import parse, usage
+from cluster_cli.session import CommandFailed, Session, report_of_error
 
 BANNER = "NLB Cluster Control Utility of clussvc"
 
@@ -32,15 +32,15 @@ BANNER = "NLB Cluster Control Utility of clussvc"
 @click.version_option(package_name="clussvc", prog_name="nlb")
 @click.argument("words", nargs=-1, type=click.UNPROCESSED)
 def main(output: str, socket_path: str | None, words: tuple[str, ...]) -> None:
-    """Control load-balanced clusters in the language of nlb.exe."""
+    """Control load-balanced clusters with the syntax of nlb.exe."""
     streams.prepare()
     sys.exit(execute(words, json=output == "json", socket_path=socket_path))
 
 
-def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = None) -> int:
-    """Run one command, print its screen, and give the exit code."""
+def execute(args: tuple[str, ...], *, json: bool, socket_path: str | None = None) -> int:
+    """Run one command, print its output, and return the exit code."""
     try:
-        invocation = parse(words)
+        invocation = parse(args)
     except SyntaxProblem as problem:
         message = f"{problem.message}\n'nlb help' shows the syntax."
         return _fail(Report(code="bad-syntax", status=BAD_SYNTAX, message=message), json=json)
@@ -49,11 +49,11 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
         return 0
     session = Session(target=invocation.target, socket_path=socket_path, json=json)
     for note in invocation.notes:
-        session.remark(note)
+        session.note(note)
     try:
-        from cluster_cli.commands import nlb
+        from cluster_cli.nlb import commands
 
-        screen = nlb.run(invocation, session)
+        screen = commands.run(invocation, session)
         print(
             render.as_json(screen.data) if json else render.printable("\n".join(filter(None, [BANNER, screen.text]))),
             flush=True,
@@ -61,19 +61,19 @@ def execute(words: tuple[str, ...], *, json: bool, socket_path: str | None = Non
         return exit_code(screen.status)
     except CommandRefused as refused:
         return _fail(refused.report, json=json)
-    except Failed as failed:
+    except CommandFailed as failed:
         return _fail(failed.report, json=json)
     except ClusterError as error:
         return _fail(report_of_error(error), json=json)
     except BrokenPipeError:
-        # The reader (head, less) has seen enough; that is no failure, and nothing more can be written.
+        # The reader (head, less) closed the pipe. That is not a failure, but nothing more can be written.
         sys.stdout = None
         return 0
     except KeyboardInterrupt:
         return 130
     finally:
         for note in session.notes:
-            streams.complain(f"Note: {note}")
+            streams.print_error(f"Note: {note}")
         session.close()
 
 
@@ -82,7 +82,7 @@ def _fail(report: Report, *, json: bool) -> int:
         error = {"code": report.code, "status": report.status, "message": report.message}
         print(render.as_json({"error": error}))
     else:
-        streams.complain(report.message)
+        streams.print_error(report.message)
     return exit_code(report.status)
 
 

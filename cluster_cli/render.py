@@ -1,8 +1,10 @@
-"""Screens: the classic tables with their exact widths, property listings, and JSON.
+"""Output formatting: the cluster.exe tables with their exact widths, property listings, and JSON.
 
-Tables of cluster.exe are parsed by scripts, column by column, so their form is fixed: a title line, a blank line, the
-header, dashes, rows; a name that is longer than its column pushes the rest of the row right and is never cut. The
-widths are those of captured sessions.
+Scripts parse cluster.exe tables by column, so their format is fixed: a title, a blank line, the header, dashes, and the
+rows. A name that is longer than its column is never cut; it pushes the rest of the row to the right. The widths come
+from captured sessions.
+
+The table format is the default output format.
 """
 
 from __future__ import annotations
@@ -11,17 +13,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
-from clussvc.model.text import acts, harmless, width
+from clussvc.model.user_input.text import is_control, sanitize, width
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Screen:
-    """What a command shows: the same as text for people and as data for programs."""
+    """The output of a command, both as text and as data."""
 
     text: str
     data: Any
     status: int = 0
-    """The Win32 status that the command ends with."""
+    """The command's Win32 status."""
 
 
 class Column(NamedTuple):
@@ -29,7 +31,7 @@ class Column(NamedTuple):
 
     header: str
     width: int
-    right: bool = False
+    align_right: bool = False
 
 
 class Table(NamedTuple):
@@ -38,7 +40,7 @@ class Table(NamedTuple):
     columns: tuple[Column, ...] = ()
 
     def lines(self, rows: Iterable[Sequence[object]]) -> list[str]:
-        """Header, dashes and rows, without blanks at the end of lines."""
+        """Return the header, dashes and rows, without trailing spaces."""
         shown = [self._line([column.header for column in self.columns], header=True)]
         shown.append(" ".join("-" * column.width for column in self.columns))
         shown.extend(self._line([str(cell) for cell in row]) for row in rows)
@@ -46,15 +48,15 @@ class Table(NamedTuple):
 
     def _line(self, cells: Sequence[str], *, header: bool = False) -> str:
         padded = [
-            _filled(cell, column.width, right=column.right and not header)
+            _padded(cell, column.width, align_right=column.align_right and not header)
             for cell, column in zip(cells, self.columns, strict=True)
         ]
         return " ".join(padded).rstrip()
 
 
-def _filled(text: str, columns: int, *, right: bool = False) -> str:
+def _padded(text: str, columns: int, *, align_right: bool = False) -> str:
     blanks = " " * (columns - width(text))
-    return blanks + text if right else text + blanks
+    return blanks + text if align_right else text + blanks
 
 
 def _table(*columns: tuple[str, int]) -> Table:
@@ -64,7 +66,7 @@ def _table(*columns: tuple[str, int]) -> Table:
 NODES: Final = Table(
     columns=(
         Column(header="Node", width=14),
-        Column(header="Node ID", width=7, right=True),
+        Column(header="Node ID", width=7, align_right=True),
         Column(header="Status", width=21),
     )
 )
@@ -77,7 +79,7 @@ SESSIONS: Final = _table(
     ("Session", 12), ("Name", 16), ("Role", 13), ("Node", 10), ("From", 15), ("By", 11), ("Since", 20)
 )
 RELEASES: Final = _table(("Node", 15), ("Runs", 15), ("Installed", 15))
-TRIAL: Final = _table(("Step", 22), ("Took", 10), ("Result", 40))
+RESOURCE_TEST: Final = _table(("Step", 22), ("Took", 10), ("Result", 40))
 RESOURCE_TYPES: Final = _table(("Resource Type", 20), ("Class", 10), ("Description", 40))
 NETWORKS: Final = _table(("Network", 20), ("Status", 11))
 INTERFACES: Final = _table(("Node", 14), ("Network", 20), ("Address", 15), ("Status", 11))
@@ -94,7 +96,7 @@ KIND_HEADERS: Final[Mapping[str, str]] = {
 }
 """The header of the second column of property listings."""
 
-KIND_WORDS: Final[Mapping[str, str]] = {
+KIND_NAMES: Final[Mapping[str, str]] = {
     "cluster": "cluster",
     "node": "node",
     "group": "resource group",
@@ -104,16 +106,16 @@ KIND_WORDS: Final[Mapping[str, str]] = {
     "network": "network",
     "netinterface": "network interface",
 }
-"""Kinds as sentences name them."""
+"""The name of each kind of object in messages."""
 
 
 def titled(title: str, lines: Iterable[str]) -> str:
-    """A table under its title."""
+    """Return a table under its title."""
     return "\n".join([title, "", *lines])
 
 
 def property_lines(kind: str, lines: Iterable[Mapping[str, Any]], owner: str) -> list[str]:
-    """A property listing: type letters, owner, name and value; lists of texts take one row each."""
+    """Format a property listing: type letters, owner, name and value. Each item of a list takes one row."""
     table = _table(("T", 2), (KIND_HEADERS[kind], 20), ("Name", 30), ("Value", 23))
     rows = []
     for line in lines:
@@ -126,7 +128,7 @@ def property_lines(kind: str, lines: Iterable[Mapping[str, Any]], owner: str) ->
 
 
 def value_texts(kind: str, value: object) -> list[str]:
-    """A property value as listings show it, one text for each row it takes."""
+    """Format a property value, with one string for each row that it takes."""
     if isinstance(value, list):
         return [_one_row(str(part)) for part in value] or [""]
     if kind == "D" and isinstance(value, int):
@@ -135,7 +137,7 @@ def value_texts(kind: str, value: object) -> list[str]:
 
 
 def _one_row(text: str) -> str:
-    """What would begin a row of its own is written as people type it."""
+    """Escape line breaks and tabs."""
     return "".join(_ROW_ENDS.get(char, char) for char in text)
 
 
@@ -143,47 +145,47 @@ _ROW_ENDS: Final[Mapping[str, str]] = {"\n": "\\n", "\r": "\\r", "\t": "\\t", "\
 
 
 def owner_lines(header: str, names: Iterable[str]) -> list[str]:
-    """A list of nodes under one header, as /listowners shows it."""
+    """Format a list of nodes under a header, as /listowners shows it."""
     return [header, "-" * len(header), *names]
 
 
 def key_lines(pairs: Iterable[tuple[str, object]]) -> list[str]:
-    """Pairs of words and values, the values in one column."""
+    """Format labels and values, with the values aligned."""
     listed = [(key, str(value)) for key, value in pairs]
     columns = max((len(key) for key, _ in listed), default=0)
     return [f"{key:<{columns}}  {_one_row(value)}".rstrip() for key, value in listed]
 
 
 def event_line(event: Mapping[str, Any]) -> str:
-    """One event as one line: time (UTC), number, severity, sentence."""
+    """Format an event as one line: time (UTC), number, severity and message."""
     number = event["event_id"] or "-"
     message = printable(event["message"]).replace("\n", " ")
     return f"{utc(event['at_ms'])}  {number!s:>5}  {event['severity'][:4].upper():<4}  {message}"
 
 
 def utc(at_ms: int) -> str:
-    """A wall clock time in milliseconds as a date with milliseconds, UTC."""
+    """Format a wall-clock time in milliseconds as a UTC date and time."""
     import time
 
     return f"{time.strftime('%Y-%m-%d %H:%M:%S', time.gmtime(at_ms // 1000))}.{at_ms % 1000:03d}"
 
 
 def as_json(data: object) -> str:
-    """Data for programs."""
+    """Format data as JSON."""
     import json
 
     text = json.dumps(data, ensure_ascii=False, indent=2)
     if text.isascii() and text.replace("\n", "").isprintable():
         return text
-    # Programs read the same, and a terminal is not commanded by what somebody wrote into a description.
-    return "".join(f"\\u{ord(char):04x}" if char != "\n" and acts(char) else char for char in text)
+    # Escape control characters: programs still parse the same data, and a description cannot control the terminal.
+    return "".join(f"\\u{ord(char):04x}" if char != "\n" and is_control(char) else char for char in text)
 
 
 def printable(text: str) -> str:
-    """Without control characters, which a resource's own words could carry to an administrator's terminal."""
-    return harmless(text)
+    """Remove control characters, which a resource's output could send to an administrator's terminal."""
+    return sanitize(text)
 
 
 def failure(status: int, message: str) -> str:
-    """The two lines with which cluster.exe reports a failure."""
+    """Format a failure in the two lines that cluster.exe uses."""
     return f"System error {status} has occurred (0x{status:08x}).\n{message}"

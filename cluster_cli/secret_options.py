@@ -1,4 +1,4 @@
-"""The options ``/secretfile``, which reads values from files or standard input, and ``/secret``, which marks them."""
+"""The options ``/secretfile`` (read values from files or standard input) and ``/secret`` (mark values as secret)."""
 
 from __future__ import annotations
 
@@ -8,17 +8,19 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.model.secrets import MARKS, looks_secret
+from clussvc.model.security.secrets import SECRET_PROPERTIES, looks_secret
 from clussvc.model.settings import PROPERTY_BYTES_MAX
-from cluster_cli.session import Failed, Session
-from cluster_cli.syntax import Assignment, Invocation, Option, split_list
+from cluster_cli.grammar.syntax import Assignment, Invocation, Option, split_list
+from cluster_cli.session import CommandFailed, Session
 
 MARKS_LEVEL: Final = 2
 _PRIVATE: Final = "privproperties"
 
 
 def with_files_read(invocation: Invocation) -> Invocation:
-    """The command as if the values of ``/secretfile`` had been typed and marked with ``/secret``. Raises Failed."""
+    """Return the command as if the values of ``/secretfile`` had been typed and marked with ``/secret``.
+    Raises CommandFailed.
+    """
     if not invocation.has("secretfile"):
         return invocation
     sources = [each.partition("=")[::2] for each in split_list(invocation.argument("secretfile") or "")]
@@ -42,7 +44,7 @@ def with_files_read(invocation: Invocation) -> Invocation:
 
 
 def _read(name: str, source: str) -> str:
-    """The content without its final line break. Errors do not quote the source, which may be the secret by mistake."""
+    """Read a value without its final line break. Errors do not quote the source, which may be the secret by mistake."""
     if source == "-" and sys.stdin.isatty():
         import getpass
 
@@ -58,9 +60,9 @@ def _read(name: str, source: str) -> str:
                 raise _bad(f"The value for {name} is longer than {PROPERTY_BYTES_MAX} bytes; check the file name.")
             text = content.decode("utf-8-sig").removesuffix("\n").removesuffix("\r")
         except (OSError, RuntimeError) as error:
-            why = getattr(error, "strerror", "no such home directory")
-            raise Failed(
-                2, f"The file for {name} cannot be read: {why}. Write /secretfile:{name}=FILE.", "no-file"
+            reason = getattr(error, "strerror", "no such home directory")
+            raise CommandFailed(
+                2, f"The file for {name} cannot be read: {reason}. Write /secretfile:{name}=FILE.", "no-file"
             ) from None
         except UnicodeDecodeError:
             raise _bad(f"The value for {name} is not UTF-8 text; encode a binary key first, as base64.") from None
@@ -70,12 +72,15 @@ def _read(name: str, source: str) -> str:
 
 
 def secret_names(invocation: Invocation) -> list[str]:
-    """The names that ``/secret`` lists."""
+    """Return the names that ``/secret`` lists."""
     return [each for each in split_list(invocation.argument("secret") or "") if each]
 
 
 def with_marks(invocation: Invocation, session: Session) -> Invocation:
-    """The command with ``/secret`` turned into an action and the properties that it has to set. Raises Failed."""
+    """Return the command with ``/secret`` rewritten as the property changes that it stands for.
+
+    Raises CommandFailed.
+    """
     names = secret_names(invocation)
     if not names or invocation.has("template"):
         return invocation
@@ -91,7 +96,7 @@ def with_marks(invocation: Invocation, session: Session) -> Invocation:
     if not invocation.has("create"):
         return _with_option(invocation, private)
     common = invocation.find("properties") or Option(name="properties")
-    typed = [each for each in common.assignments if each.name.casefold() == MARKS.casefold()]
+    typed = [each for each in common.assignments if each.name.casefold() == SECRET_PROPERTIES.casefold()]
     marks = marks_assignment([*(name for each in typed for name in each.parts), *names])
     others = (each for each in common.assignments if each not in typed)
     return _with_option(invocation, replace(common, assignments=(*others, marks)))
@@ -109,7 +114,11 @@ def _require_properties(invocation: Invocation, session: Session, names: Sequenc
 
 
 def _require_recognised(invocation: Invocation, session: Session, names: Sequence[str], private: Option) -> None:
-    """Refuse what would stay visible in a cluster that cannot store marks."""
+    """Below functional level 2, refuse a property that would stay visible.
+
+    Such a cluster cannot store marks. It hides only properties that their type declares as secret or that look like
+    secrets.
+    """
     declared = set()
     if invocation.object == "resource":
         type_ = invocation.argument("type") or session.call("Resource", "status", invocation.name)[0]["type"]
@@ -122,19 +131,19 @@ def _require_recognised(invocation: Invocation, session: Session, names: Sequenc
 
 
 def marks_assignment(names: Iterable[str]) -> Assignment:
-    """The common property that marks these names, each once."""
+    """Return the assignment of the common property that marks these names as secret, without duplicates."""
     parts = tuple({name.casefold(): name for name in names}.values())
-    return Assignment(name=MARKS, text=",".join(parts), parts=parts)
+    return Assignment(name=SECRET_PROPERTIES, text=",".join(parts), parts=parts)
 
 
 def marked_by_value(changes: Sequence[Sequence[Any]], values: Sequence[str]) -> list[Sequence[Any]]:
-    """The changes of a template, with a mark on each property that has received one of these values."""
+    """Return a template's changes with every property marked as secret that contains one of these values."""
     marked: list[Sequence[Any]] = []
     for change in changes:
         given = change[-1] if tuple(change[:2]) == ("Resource", "create") else ()
         holding = (each for each in given if any(value in each["text"] for value in values))
         names = [each["name"] for each in holding if not looks_secret(each["name"], each["text"])]
-        marks = {"name": MARKS, "text": ",".join(names), "parts": names, "format": None}
+        marks = {"name": SECRET_PROPERTIES, "text": ",".join(names), "parts": names, "format": None}
         marked.append((*change[:-2], [*change[-2], marks], given) if names else change)
     return marked
 
@@ -143,5 +152,5 @@ def _with_option(invocation: Invocation, option: Option) -> Invocation:
     return replace(invocation, options=(*(each for each in invocation.options if each.name != option.name), option))
 
 
-def _bad(message: str) -> Failed:
-    return Failed(87, message, "bad-argument")
+def _bad(message: str) -> CommandFailed:
+    return CommandFailed(87, message, "bad-argument")

@@ -1,4 +1,4 @@
-"""What every command works with: the connection, made when first needed, and how to wait for an outcome."""
+"""The state of one command run: the lazily opened connection, notes, ``/whatif``, and waiting for outcomes."""
 
 from __future__ import annotations
 
@@ -12,37 +12,38 @@ from typing import Any
 from clussvc.admin.client import ClusterClient, CommandRefused, connect
 from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
+from clussvc.model.wording import plain_wording
 from cluster_cli import streams
 
 STATUS_PENDING = 997
-"""The wait ended and the operation goes on (ERROR_IO_PENDING)."""
+"""The wait ended but the operation continues (ERROR_IO_PENDING)."""
 STATUS_RESOURCE_FAILED = 5038
 
 CHANGES_AT_ONCE = 500
-"""As many as the service takes in one request."""
-PORTION = 100
-"""Of more than that, which are several steps anyway; the log does nothing else while it applies one."""
+"""The service's limit for one request."""
+BATCH_SIZE = 100
+"""Batch size when the changes need several requests anyway. Batches are small, because each blocks the Raft log."""
 
 POLL_INTERVAL_S = 0.1
 FAILURE_CONFIRMED_S = 1.5
-"""How long a failure must stand before a wait believes it: a restart, or a failover, may be about to follow."""
+"""How long a failure must persist before a wait reports it: a restart or a failover may be about to follow."""
 
 
-class Enough(Exception):
-    """With /whatif a command ends where it would look at what it has changed."""
+class WhatIfStop(Exception):
+    """Ends a ``/whatif`` command at the point where it would read the results of its changes."""
 
 
-class Failed(Exception):
-    """A command ended without success for a reason that the command line found itself."""
+class CommandFailed(Exception):
+    """A command failed for a reason that the client detected itself."""
 
     def __init__(self, status: int, message: str, code: str = "failed") -> None:
         super().__init__(message)
-        self.report = Report(code=code, status=status, message=message)
+        self.report = Report(code=code, status=status, message=plain_wording(message))
 
 
 @unique
-class Progress(Enum):
-    """How far an operation is."""
+class WaitState(Enum):
+    """The state of an operation that a command waits for."""
 
     PENDING = "pending"
     DONE = "done"
@@ -57,124 +58,126 @@ class Session:
     socket_path: str | None = None
     json: bool = False
     reason: str = ""
-    """Why this command is given, for the event history."""
+    """The reason for this command, for the event history."""
     request: str = ""
-    """The id of the last change, by which its outcome can be asked for."""
+    """The request id of the last change, with which its outcome can be looked up."""
     whatif: bool = False
-    """Changes are only gathered, and none is made."""
-    supposed: list[Sequence[Any]] = field(default_factory=list)
-    """What was gathered, as ``Configuration.suppose`` takes it."""
-    say: Callable[[str], None] = streams.say
-    """Shows a progress line; nothing is said when the output is for programs."""
+    """Changes are only collected, not made."""
+    collected: list[Sequence[Any]] = field(default_factory=list)
+    """The collected changes, for ``Configuration.suppose``."""
+    print_progress: Callable[[str], None] = streams.print_progress
+    """Prints a progress line. It is not used with JSON output."""
     _client: ClusterClient | None = field(default=None)
-    _remarks: list[str] = field(default_factory=list)
+    _notes: list[str] = field(default_factory=list)
 
     @property
     def client(self) -> ClusterClient:
-        """The connection."""
-        if self.supposed:
-            raise Enough
+        """The connection, which is opened on first use."""
+        if self.collected:
+            raise WhatIfStop
         if self._client is None:
             self._client = connect(self.target, socket_path=self.socket_path, plain=True)
         return self._client
 
     def call(self, object_: str, method: str, *args: Any, **kwargs: Any) -> Any:
-        """Ask the cluster."""
+        """Run a query."""
         self._require(object_)
         return self.client.call(object_, method, *args, **kwargs)
 
     def _require(self, object_: str) -> None:
         if object_ in ("Insight", "Upkeep") and not self.has_insight:
-            raise Failed(50, "The node that was asked has an earlier release, which cannot say that.", "not-supported")
+            raise CommandFailed(
+                50, "The answering node runs an earlier release, which does not support this command.", "not-supported"
+            )
 
     @property
     def has_insight(self) -> bool:
-        """Whether the node has the object of that name."""
+        """Whether the node's release has the API objects Insight and Upkeep."""
         return "level" in self.client.call("Cluster", "version")
 
     def change(self, object_: str, method: str, *args: Any, **kwargs: Any) -> None:
-        """Change the cluster."""
+        """Make a change, or with /whatif collect it."""
         if self.whatif:
-            self.supposed.append((object_, method, *args, kwargs))
+            self.collected.append((object_, method, *args, kwargs))
             return
         self._require(object_)
         self._with_reason(self.client.change, object_, method, *args, **kwargs)
 
     def change_many(self, changes: Sequence[Sequence[Any]]) -> None:
-        """Change the cluster, in one step if these fit into one."""
+        """Make several changes, atomically if they fit into one request."""
         if self.whatif:
-            self.supposed += [(*each, {}) for each in changes]
+            self.collected += [(*each, {}) for each in changes]
             return
-        size = CHANGES_AT_ONCE if len(changes) <= CHANGES_AT_ONCE else PORTION
+        size = CHANGES_AT_ONCE if len(changes) <= CHANGES_AT_ONCE else BATCH_SIZE
         for start in range(0, len(changes), size):
             self._with_reason(self.client.change_many, changes[start : start + size])
 
-    def suppose(self) -> Any:
-        """What the gathered changes would change, and what would follow."""
-        gathered, self.supposed = self.supposed, []
+    def preview(self) -> Any:
+        """Return what the collected changes would change, and their consequences."""
+        gathered, self.collected = self.collected, []
         return self.call("Configuration", "suppose", [[one[0], one[1], [*one[2:-1]], one[-1]] for one in gathered])
 
     def _with_reason(self, change: Callable[..., None], *args: Any, **kwargs: Any) -> None:
-        """Say why, if that was given; a node of an earlier release refuses what it does not know, and keeps none."""
+        """Make a change with the reason. A node of an earlier release refuses that keyword, so retry without it."""
         self.request = kwargs["request"] = os.urandom(12).hex()
         try:
             change(*args, **kwargs, **({"reason": self.reason} if self.reason else {}))
         except CommandRefused as refused:
             if not self.reason or "unexpected keyword argument 'reason'" not in refused.report.message:
                 raise
-            self.remark("The node that was asked has an earlier release, which keeps no reason.")
+            self.note("The answering node runs an earlier release, which does not record reasons.")
             self.reason = ""
             change(*args, **kwargs)
 
     def progress(self, line: str) -> None:
-        """Say what is being done."""
+        """Print a progress line, except with JSON output or /whatif."""
         if not self.json and not self.whatif:
-            self.say(line)
+            self.print_progress(line)
 
-    def remark(self, sentence: str) -> None:
-        """Add what a table has no column for; programs find it in the data."""
+    def note(self, sentence: str) -> None:
+        """Add a note to the text output. With JSON output, the information is in the data."""
         if not self.json:
-            self._remarks.append(sentence)
+            self._notes.append(sentence)
 
     @property
     def notes(self) -> list[str]:
-        """Remarks: those that came with the answers, and those of the command. They go beside the screen."""
-        return [*(self._client.notes if self._client else ()), *self._remarks]
+        """The notes from the answers and from the command. They are printed to standard error."""
+        return [*(self._client.notes if self._client else ()), *self._notes]
 
     def close(self) -> None:
-        """End the connection."""
+        """Close the connection."""
         if self._client is not None:
             self._client.close()
             self._client = None
 
-    def wait(self, look: Callable[[], Progress], limit_s: float | None) -> Progress:
-        """Look until it is done, has failed for good, or the time is over (PENDING); None: as long as it takes."""
+    def wait(self, poll: Callable[[], WaitState], limit_s: float | None) -> WaitState:
+        """Poll until done, permanently failed, or timed out (PENDING). A limit of None waits indefinitely."""
         start = time.monotonic()
         failed_since: float | None = None
         while True:
-            progress = look()
+            progress = poll()
             now = time.monotonic()
-            if progress is Progress.DONE:
+            if progress is WaitState.DONE:
                 return progress
-            if progress is Progress.FAILED:
+            if progress is WaitState.FAILED:
                 failed_since = now if failed_since is None else failed_since
                 if now - failed_since >= FAILURE_CONFIRMED_S:
                     return progress
             else:
                 failed_since = None
             if limit_s is not None and now - start >= limit_s:
-                return Progress.FAILED if progress is Progress.FAILED else Progress.PENDING
+                return WaitState.FAILED if progress is WaitState.FAILED else WaitState.PENDING
             time.sleep(POLL_INTERVAL_S)
 
 
 def wait_limit(argument: str | None, *, given: bool, default_s: float | None) -> float | None:
-    """The limit that ``/wait[:s]`` means; ``default_s`` when the option is not there."""
+    """Return the timeout of ``/wait[:s]``, or ``default_s`` if the option was not given."""
     if not given:
         return default_s
     if not argument:
         return None
     if not argument.isdecimal() or int(argument) > 86_400:
-        raise Failed(87, f"/wait:{argument} is not a number of seconds (0 to 86400).", "bad-argument")
+        raise CommandFailed(87, f"/wait:{argument} is not a number of seconds (0 to 86400).", "bad-argument")
     return float(argument)
 
 
@@ -189,9 +192,9 @@ STATUS_BY_ERROR = {
     "bad-backup": 13,
     "bad-request": 1783,
 }
-"""Win32 statuses for what goes wrong on the way: no endpoint, call failed, access denied, bad stub data."""
+"""Win32 statuses for connection errors: no endpoint, call failed, access denied, bad stub data."""
 
 
 def report_of_error(error: ClusterError) -> Report:
-    """An error of the connection as a report."""
-    return Report(code=error.code, status=STATUS_BY_ERROR.get(error.code, 1), message=error.message)
+    """Convert a connection error to a report."""
+    return Report(code=error.code, status=STATUS_BY_ERROR.get(error.code, 1), message=plain_wording(error.message))

@@ -1,4 +1,4 @@
-"""Where the programs write: what a terminal cannot show must not end a command, and both streams keep their order."""
+"""Standard output and standard error: tolerant of the terminal's encoding, and kept in order."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ from cluster_cli.render import printable
 
 
 def prepare() -> None:
-    """Show a question mark for what the terminal's encoding lacks, instead of ending with an error."""
+    """Print a question mark for characters that the terminal's encoding lacks, instead of failing."""
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="replace")
 
 
-def say(line: str) -> None:
-    """A line about what is going on, at once also in a pipe."""
+def print_progress(line: str) -> None:
+    """Print a progress line, and flush it so that it also appears at once in a pipe."""
     print(printable(line), flush=True)
 
 
-def complain(text: str) -> None:
-    """Write beside the screen, behind what it showed before."""
+def print_error(text: str) -> None:
+    """Print to standard error, after flushing standard output."""
     if sys.stdout is not None:
         sys.stdout.flush()
     print(printable(text), file=sys.stderr, flush=True)

@@ -1,9 +1,9 @@
-"""HAProxy with your own settings, in which the address of the group is "${CLUSSVC_ADDRESS}".
+"""HAProxy with your own configuration, in which the group's address is "${CLUSSVC_ADDRESS}".
 
-    ConfigFile  the settings
-    Port        one at which it listens there; servers behind it that are down are no failure of it
+    ConfigFile  the configuration file
+    Port        a port on which it listens at that address; backends that are down do not fail the resource
 
-A relative path begins at the disk on which the resource depends.
+A relative path is resolved against the disk on which the resource depends.
 """
 
 import os
@@ -18,15 +18,15 @@ masters: list[Any] = []
 
 
 def check(values: Any) -> str:
-    """What is wrong with the properties."""
+    """Validate the properties."""
     port = str(values.get("Port", DEFAULTS["Port"]))
     if not (port.isdecimal() and 0 < int(port) < 65_536):
-        return f"Port is {port!r}; it must lie in 1..65535"
+        return f"Port is {port!r}; it must be between 1 and 65535"
     return ""
 
 
 def ready(values: Any) -> str:
-    """What this node lacks."""
+    """Check the prerequisites on this node."""
     if not shutil.which("haproxy"):
         return "there is no haproxy on this node: install the package haproxy"
     path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
@@ -36,7 +36,7 @@ def ready(values: Any) -> str:
 
 
 def _config_file(values: Any, trial: Any) -> Any:
-    """The file to check, if any. While the resource is offline, its disk may not be mounted."""
+    """Return the file to check, if any. While the resource is offline, its disk may not be mounted."""
     name = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
     path = trial.path_on_disk(name) if name else None
     return path if path is not None and (trial.online or path.exists()) else None
@@ -55,27 +55,27 @@ def check_config(values: Any, trial: Any) -> str:
 
 
 def open(resource: Any) -> None:
-    """Show the properties to administrators."""
+    """Create the properties with their defaults, so that administrators can see them."""
     for name, value in DEFAULTS.items():
         resource.add_property(name, value)
 
 
 def online(resource: Any) -> None:
-    """Start it; by -dR it does not share its ports with one that runs already."""
-    words = ["haproxy", "-db", "-dR", "-f", resource.path_on_disk(resource.ConfigFile)]
-    masters.append(resource.start_process(words, environment={"CLUSSVC_ADDRESS": resource.address_of_group()}))
+    """Start HAProxy. With -dR it does not share its ports with an instance that is already running."""
+    argv = ["haproxy", "-db", "-dR", "-f", resource.path_on_disk(resource.ConfigFile)]
+    masters.append(resource.start_process(argv, environment={"CLUSSVC_ADDRESS": resource.address_of_group()}))
     resource.wait_until(lambda: is_alive(resource), every_ms=20)
 
 
 def offline(resource: Any) -> None:
-    """Requests that are under way have a moment to end."""
+    """Stop gracefully, giving active requests a few seconds to finish."""
     for master in masters:
         os.kill(master.pid, signal.SIGUSR1)
         master.wait(5_000)
 
 
 def is_alive(resource: Any) -> bool:
-    """Whether it listens. One that is stuck ends itself."""
+    """Check that HAProxy listens. A stuck one is killed by its own watchdog."""
     socket.create_connection((resource.address_of_group(), int(resource.Port)), 10).close()
     return True
 

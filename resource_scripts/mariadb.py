@@ -1,11 +1,11 @@
-"""MariaDB at the address of the group. On its node root gets in with 'mariadb -S FOLDER/mariadb.sock'.
+"""MariaDB at the group's address. On its node, root connects with 'mariadb -S FOLDER/mariadb.sock'.
 
-    Folder      of the data
-    ConfigFile  further settings; those in /etc/mysql are the machine's own, and are not read
+    Folder      the data directory
+    ConfigFile  further settings; those in /etc/mysql belong to the machine, and are not read
                 (the character set is utf8mb4 unless this file sets one)
-    Initialize  1: an empty folder is filled at the next online; then it becomes 0
+    Initialize  1: create a database in an empty directory at the next online; it then becomes 0
 
-A relative path begins at the disk on which the resource depends.
+A relative path is resolved against the disk on which the resource depends.
 """
 
 import glob
@@ -19,15 +19,15 @@ KNOWN_PROPERTIES = tuple(DEFAULTS)
 
 
 def check(values: Any) -> str:
-    """What is wrong with the properties."""
+    """Validate the properties."""
     port = str(values.get("Port", DEFAULTS["Port"]))
     if not (port.isdecimal() and 0 < int(port) < 65_536):
-        return f"Port is {port!r}; it must lie in 1..65535"
+        return f"Port is {port!r}; it must be between 1 and 65535"
     return ""
 
 
 def ready(values: Any) -> str:
-    """What this node lacks."""
+    """Check the prerequisites on this node."""
     if not shutil.which("mariadbd"):
         return "there is no mariadbd on this node: install the package mariadb-server"
     path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
@@ -37,7 +37,7 @@ def ready(values: Any) -> str:
 
 
 def _config_file(values: Any, trial: Any) -> Any:
-    """The file to check, if any. While the resource is offline, its disk may not be mounted."""
+    """Return the file to check, if any. While the resource is offline, its disk may not be mounted."""
     name = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
     path = trial.path_on_disk(name) if name else None
     return path if path is not None and (trial.online or path.exists()) else None
@@ -49,8 +49,8 @@ def check_config(values: Any, trial: Any) -> str:
         return ""
     user = str(values.get("User", DEFAULTS["User"]))
     trial.give_to(user)
-    words = ["mariadbd", f"--defaults-file={path}", f"--datadir={trial.folder}", "--help", "--verbose"]
-    done = trial.run(["sh", "-c", '"$@" >/dev/null', "sh", *words], user=user)
+    argv = ["mariadbd", f"--defaults-file={path}", f"--datadir={trial.folder}", "--help", "--verbose"]
+    done = trial.run(["sh", "-c", '"$@" >/dev/null', "sh", *argv], user=user)
     # Which plugins are installed is stored in the database, which this check must not open.
     plugins = [os.path.basename(each)[:-3].removeprefix("ha_") for each in glob.glob("/usr/lib*/m*/plugin/*.so")]
     unknown = re.search(r"unknown (?:variable|option) '-*([\w-]+)", done.output)
@@ -61,13 +61,13 @@ def check_config(values: Any, trial: Any) -> str:
 
 
 def open(resource: Any) -> None:
-    """Show the properties to administrators."""
+    """Create the properties with their defaults, so that administrators can see them."""
     for name, value in DEFAULTS.items():
         resource.add_property(name, value)
 
 
 def online(resource: Any) -> None:
-    """Start it, and wait until it has recovered."""
+    """Start MariaDB, and wait until it has recovered."""
     folder = resource.folder_on_disk(resource.Folder, resource.User)
     own = f"--defaults-file={resource.path_on_disk(resource.ConfigFile)}" if resource.ConfigFile else "--no-defaults"
     settings = [own, f"--datadir={folder}", "--skip-name-resolve"]
@@ -82,23 +82,24 @@ def online(resource: Any) -> None:
                 ["mariadb-install-db", *settings, "--skip-test-db"], user=resource.User, limit_ms=150_000
             )
             if made.status:
-                raise RuntimeError(f"no database could be made in {folder}: {made.output[:500]}")
+                raise RuntimeError(f"no database could be created in {folder}: {made.output[:500]}")
         resource.Initialize = 0
     if not (folder / "mysql").is_dir():
-        raise RuntimeError(f"there is no database in {folder}: correct Folder, or have one made with Initialize=1")
+        raise RuntimeError(f"there is no database in {folder}: correct Folder, or create one with Initialize=1")
     settings += [f"--bind-address={resource.address_of_group()}", f"--port={resource.Port}"]
-    settings += [f"--socket={folder}/mariadb.sock", "--log-basename=mariadb"]  # Else files are named after the node.
+    # Without --log-basename, some files would be named after the node.
+    settings += [f"--socket={folder}/mariadb.sock", "--log-basename=mariadb"]
     resource.start_process(["mariadbd", *settings], user=resource.User)
     resource.wait_until(lambda: is_alive(resource))
 
 
 def offline(resource: Any) -> None:
-    """A shutdown in order."""
+    """Shut down cleanly."""
     resource.stop_processes(resource.pending_timeout_ms * 3 // 4)
 
 
 def is_alive(resource: Any) -> bool:
-    """Whether it answers; to refuse root is an answer."""
+    """Check that the server answers. Refusing root counts as an answer."""
     where = resource.path_on_disk(resource.Folder) / "mariadb.sock"
     return not resource.run(["mariadb-admin", "--no-defaults", "--connect-timeout=10", "-S", where, "ping"]).status
 

@@ -1,9 +1,9 @@
-"""The MQTT broker Mosquitto at the address of the group; retained and waiting messages follow.
+"""The MQTT broker Mosquitto at the group's address. Retained and queued messages move with the group.
 
-    Folder      of its data, which it writes within a moment of each change; a crash in that moment loses the change
-    ConfigFile  further settings, without a listener; nobody gets in without 'password_file' or 'allow_anonymous true'
+    Folder      the data directory, written shortly after each change; a crash before that loses the change
+    ConfigFile  further settings, without a listener; clients need 'password_file' or 'allow_anonymous true'
 
-A relative path begins at the disk on which the resource depends.
+A relative path is resolved against the disk on which the resource depends.
 """
 
 import os
@@ -17,15 +17,15 @@ END = "clussvc_end_of_check"
 
 
 def check(values: Any) -> str:
-    """What is wrong with the properties."""
+    """Validate the properties."""
     port = str(values.get("Port", DEFAULTS["Port"]))
     if not (port.isdecimal() and 0 < int(port) < 65_536):
-        return f"Port is {port!r}; it must lie in 1..65535"
+        return f"Port is {port!r}; it must be between 1 and 65535"
     return ""
 
 
 def ready(values: Any) -> str:
-    """What this node lacks."""
+    """Check the prerequisites on this node."""
     if not shutil.which("mosquitto"):
         return "there is no mosquitto on this node: install the package mosquitto"
     path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
@@ -35,7 +35,7 @@ def ready(values: Any) -> str:
 
 
 def _config_file(values: Any, trial: Any) -> Any:
-    """The file to check, if any. While the resource is offline, its disk may not be mounted."""
+    """Return the file to check, if any. While the resource is offline, its disk may not be mounted."""
     name = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
     path = trial.path_on_disk(name) if name else None
     return path if path is not None and (trial.online or path.exists()) else None
@@ -61,13 +61,13 @@ def _configuration(port: Any, address: str, folder: Any, further: Any) -> str:
 
 
 def open(resource: Any) -> None:
-    """Show the properties to administrators."""
+    """Create the properties with their defaults, so that administrators can see them."""
     for name, value in DEFAULTS.items():
         resource.add_property(name, value)
 
 
 def online(resource: Any) -> None:
-    """Start it with settings that are written anew."""
+    """Write the configuration and start Mosquitto."""
     folder = resource.folder_on_disk(resource.Folder, resource.User)
     further = resource.path_on_disk(resource.ConfigFile) if resource.ConfigFile else None
     path = resource.runtime_folder(resource.User) / "mosquitto.conf"  # Not on the disk, which may be full.
@@ -79,15 +79,15 @@ def online(resource: Any) -> None:
 
 
 def offline(resource: Any) -> None:
-    """Let it write what it has."""
+    """Stop cleanly, so that the server saves its data."""
     resource.stop_processes(resource.pending_timeout_ms * 3 // 4)
 
 
 def is_alive(resource: Any) -> bool:
-    """Whether it answers a client that connects, with yes or no."""
-    with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as asking:
-        asking.sendall(b"\x10\x0c\x00\x04MQTT\x04\x02\x00\x0a\x00\x00")
-        return asking.recv(4).startswith(b"\x20")
+    """Check that the broker replies to CONNECT, whether it accepts the client or not."""
+    with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as connection:
+        connection.sendall(b"\x10\x0c\x00\x04MQTT\x04\x02\x00\x0a\x00\x00")
+        return connection.recv(4).startswith(b"\x20")
 
 
 looks_alive = is_alive

@@ -1,10 +1,10 @@
-"""nginx with your own settings, in which it listens at the address of the group.
+"""nginx with your own configuration, in which it listens at the group's address.
 
-    ConfigFile         without 'daemon'; each nginx of a node needs a 'pid' of its own in it
-    Port, Path         what is asked for, without TLS; a status of 500 or more, or a slow answer, is a warning
-    FailOnServerError  1: these are failures; do not set it for a proxy, which a restart gives no better backend
+    ConfigFile         without 'daemon'; each nginx on a node needs its own 'pid' in it
+    Port, Path         the health check, without TLS; a status of 500 or more, or a slow reply, is a warning
+    FailOnServerError  1: these are failures; do not set it for a proxy, because a restart fixes no backend
 
-A relative path begins at the disk on which the resource depends.
+A relative path is resolved against the disk on which the resource depends.
 """
 
 import os
@@ -19,17 +19,17 @@ masters: list[Any] = []
 
 
 def check(values: Any) -> str:
-    """What is wrong with the properties."""
+    """Validate the properties."""
     port = str(values.get("Port", DEFAULTS["Port"]))
     if not (port.isdecimal() and 0 < int(port) < 65_536):
-        return f"Port is {port!r}; it must lie in 1..65535"
+        return f"Port is {port!r}; it must be between 1 and 65535"
     if str(values.get("FailOnServerError", 0)) not in ("0", "1"):
         return "FailOnServerError must be 0 or 1"
     return ""
 
 
 def ready(values: Any) -> str:
-    """What this node lacks."""
+    """Check the prerequisites on this node."""
     if not shutil.which("nginx"):
         return "there is no nginx on this node: install the package nginx"
     path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
@@ -39,7 +39,7 @@ def ready(values: Any) -> str:
 
 
 def _config_file(values: Any, trial: Any) -> Any:
-    """The file to check, if any. While the resource is offline, its disk may not be mounted."""
+    """Return the file to check, if any. While the resource is offline, its disk may not be mounted."""
     name = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
     path = trial.path_on_disk(name) if name else None
     return path if path is not None and (trial.online or path.exists()) else None
@@ -49,7 +49,7 @@ def check_config(values: Any, trial: Any) -> str:
     """Run 'nginx -t'."""
     if (path := _config_file(values, trial)) is None:
         return ""
-    # Offline, a log that cannot be opened ends the test after parsing, before it creates logs or binds to addresses.
+    # While offline, name a log that cannot be opened: the test then ends before it creates logs or binds addresses.
     directives = "daemon off;" if trial.online else "daemon off; error_log /dev/null/none;"
     done = trial.run(["nginx", "-t", "-e", "stderr", "-c", path, "-g", directives])
     if not done.status or (not trial.online and ("syntax is ok" in done.output or "No such file" in done.output)):
@@ -58,27 +58,27 @@ def check_config(values: Any, trial: Any) -> str:
 
 
 def open(resource: Any) -> None:
-    """Show the properties to administrators."""
+    """Create the properties with their defaults, so that administrators can see them."""
     for name, value in DEFAULTS.items():
         resource.add_property(name, value)
 
 
 def online(resource: Any) -> None:
-    """Start it, and wait for its first answer."""
+    """Start nginx, and wait for its first reply."""
     settings = resource.path_on_disk(resource.ConfigFile)
     masters.append(resource.start_process(["nginx", "-e", "stderr", "-c", settings, "-g", "daemon off;"]))
     resource.wait_until(lambda: is_alive(resource), every_ms=20)
 
 
 def offline(resource: Any) -> None:
-    """Requests that are under way have a moment to end."""
+    """Stop gracefully, giving active requests a few seconds to finish."""
     for master in masters:
         os.kill(master.pid, signal.SIGQUIT)
         master.wait(5_000)
 
 
 def is_alive(resource: Any) -> bool:
-    """Whether nginx itself answers. Restarting it for a backend that is down would take its other sites down, too."""
+    """Check that nginx itself replies. Restarting it for a backend that is down would take its other sites down too."""
     strict = int(resource.FailOnServerError)
     try:
         answer = _status_line(resource, f"HEAD {resource.Path} HTTP/1.0", 10 if strict else 3)
@@ -88,7 +88,7 @@ def is_alive(resource: Any) -> bool:
         resource.clear_warning("path")
         return True
     problem = f"it answers {answer!r} for {resource.Path}" if answer else f"it does not answer for {resource.Path}"
-    # nginx refuses a request of version 1.1 without a Host header by itself.
+    # nginx rejects an HTTP/1.1 request without a Host header itself, so this reply does not depend on a backend.
     if strict or not (answer or _status_line(resource, "HEAD / HTTP/1.1", 10)).startswith("HTTP/"):
         raise RuntimeError(problem)
     resource.raise_warning("path", problem)
@@ -96,9 +96,9 @@ def is_alive(resource: Any) -> bool:
 
 
 def _status_line(resource: Any, request: str, limit_s: int) -> str:
-    with socket.create_connection((resource.address_of_group(), int(resource.Port)), limit_s) as asking:
-        asking.sendall(f"{request}\r\n\r\n".encode())
-        return asking.recv(4_096).decode(errors="replace").partition("\r")[0]
+    with socket.create_connection((resource.address_of_group(), int(resource.Port)), limit_s) as connection:
+        connection.sendall(f"{request}\r\n\r\n".encode())
+        return connection.recv(4_096).decode(errors="replace").partition("\r")[0]
 
 
 looks_alive = is_alive

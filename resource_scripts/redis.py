@@ -1,12 +1,11 @@
-"""Redis or Valkey at the address of the group; every write is on the disk before it is answered.
+"""Redis or Valkey at the group's address. Every write is synced to disk before it is acknowledged.
 
-    Folder      of the data
+    Folder      the data directory
     ConfigFile  further settings; clients on other machines need one with 'requirepass'
     Program     redis-server, or valkey-server with User=valkey
 
-Redis reads only its append-only file (AOF). A snapshot (dump.rdb) in a folder without an AOF is converted to one.
-
-A relative path begins at the disk on which the resource depends.
+Redis reads only its append-only file (AOF). A snapshot (dump.rdb) in a directory without an AOF is converted to one. A
+relative path is resolved against the disk on which the resource depends.
 """
 
 import contextlib
@@ -27,15 +26,15 @@ INCLUDES_MAX = 8
 
 
 def check(values: Any) -> str:
-    """What is wrong with the properties."""
+    """Validate the properties."""
     port = str(values.get("Port", DEFAULTS["Port"]))
     if not (port.isdecimal() and 0 < int(port) < 65_536):
-        return f"Port is {port!r}; it must lie in 1..65535"
+        return f"Port is {port!r}; it must be between 1 and 65535"
     return ""
 
 
 def ready(values: Any) -> str:
-    """What this node lacks."""
+    """Check the prerequisites on this node."""
     program = values.get("Program", DEFAULTS["Program"])
     if not shutil.which(program):
         return f"there is no {program} on this node: install the package of that name"
@@ -46,7 +45,7 @@ def ready(values: Any) -> str:
 
 
 def _config_file(values: Any, trial: Any) -> Any:
-    """The file to check, if any. While the resource is offline, its disk may not be mounted."""
+    """Return the file to check, if any. While the resource is offline, its disk may not be mounted."""
     name = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
     path = trial.path_on_disk(name) if name else None
     return path if path is not None and (trial.online or path.exists()) else None
@@ -66,13 +65,13 @@ def check_config(values: Any, trial: Any) -> str:
 
 
 def open(resource: Any) -> None:
-    """Show the properties to administrators."""
+    """Create the properties with their defaults, so that administrators can see them."""
     for name, value in DEFAULTS.items():
         resource.add_property(name, value)
 
 
 def online(resource: Any) -> None:
-    """Start it, and wait until it has read its data."""
+    """Start the server, and wait until it has loaded its data."""
     folder = resource.folder_on_disk(resource.Folder, resource.User)
     _protect_snapshot(resource, folder)
     settings = [resource.path_on_disk(resource.ConfigFile)] if resource.ConfigFile else []
@@ -84,32 +83,32 @@ def online(resource: Any) -> None:
 
 
 def offline(resource: Any) -> None:
-    """Let it write what it has."""
+    """Stop cleanly, so that the server saves its data."""
     resource.stop_processes(resource.pending_timeout_ms * 3 // 4)
-    with contextlib.suppress(OSError):  # Without the stamp, the next start only keeps a spare link.
+    with contextlib.suppress(OSError):  # Without the stamp, the next start only makes a backup link.
         folder = resource.path_on_disk(resource.Folder)
         (folder / STAMP).symlink_to(_identity(folder / _file_names(resource)["dbfilename"]))
 
 
 def _protect_snapshot(resource: Any, folder: Path) -> None:
-    """With an AOF switched on, Redis ignores a snapshot and later overwrites it. So convert it, or keep it."""
+    """Convert or preserve a snapshot, which Redis would ignore and later overwrite while an AOF is enabled."""
     names = _file_names(resource)
     snapshot, aof = folder / names["dbfilename"], folder / names["appendfilename"]
     stamp = os.readlink(folder / STAMP) if (folder / STAMP).is_symlink() else None
     if not (aof.exists() or any((folder / names["appenddirname"]).glob("*"))):
         others = sorted(each.name for each in folder.glob("*.rdb") if not each.name.startswith("temp-"))
         if snapshot.exists():
-            # A snapshot is a valid AOF, of which it is the preamble.
+            # A snapshot is a valid AOF that consists only of an RDB preamble.
             copy = 'cp --reflink=auto "$1" "$2.new" && sync "$2.new" && mv "$2.new" "$2" && sync .'
-            words = ["sh", "-c", copy, "sh", snapshot, aof]
-            done = resource.run(words, user=resource.User, folder=folder, limit_ms=resource.pending_timeout_ms)
+            argv = ["sh", "-c", copy, "sh", snapshot, aof]
+            done = resource.run(argv, user=resource.User, folder=folder, limit_ms=resource.pending_timeout_ms)
             if done.status:
                 raise RuntimeError(f"{snapshot} cannot be converted to an append-only file: {done.output}")
             resource.report_event(f"the snapshot {snapshot} was converted to an append-only file")
         elif others:
             raise RuntimeError(f"Redis would not load {folder / others[0]}: rename it to {snapshot.name}, or remove it")
     elif snapshot.exists() and stamp is None:
-        with contextlib.suppress(OSError):  # After a crash nothing tells who has written it.
+        with contextlib.suppress(OSError):  # After a crash it is unknown what wrote the snapshot.
             Path(f"{snapshot}.previous").unlink(missing_ok=True)
             os.link(snapshot, f"{snapshot}.previous")
     elif snapshot.exists() and stamp != _identity(snapshot):
@@ -132,7 +131,7 @@ def _file_names(resource: Any) -> dict[str, str]:
 
 
 def _read_names(path: Path, depth: int = 0) -> dict[str, str]:
-    """The names of data files that a configuration file sets, also through 'include'."""
+    """Return the names of data files that a configuration file sets, also through 'include'."""
     found = {}
     for line in path.read_text(errors="replace").splitlines():
         directive = "".join(line.lower().split()[:1])
@@ -145,10 +144,10 @@ def _read_names(path: Path, depth: int = 0) -> dict[str, str]:
 
 
 def is_alive(resource: Any) -> bool:
-    """Whether it answers; to ask for a password is an answer."""
-    with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as asking:
-        asking.sendall(b"PING\r\n")
-        answer = asking.recv(300).decode(errors="replace")
+    """Check that the server replies to PING. A request for a password counts as a reply."""
+    with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as connection:
+        connection.sendall(b"PING\r\n")
+        answer = connection.recv(300).decode(errors="replace")
     if answer.startswith(("-MISCONF", "-ERR max number of clients")):  # A restart would not help.
         resource.raise_warning("refuses", f"it answers {answer.strip()!r}")
     elif answer.startswith(("+PONG", "-NOAUTH", "-NOPERM", "-DENIED")):

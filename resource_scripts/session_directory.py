@@ -1,13 +1,14 @@
-"""A directory of sessions: a gateway for remote desktops or SSH asks on which server a user has one.
+"""Session directory: tells a gateway for remote desktops or SSH on which server a user has a session.
 
-    Folder  of its data, where each change is before it is answered; the file 'token' there is what gateways must know
+    Folder  the data directory, synced before each reply; its file 'token' holds the secret for gateways
 
-    PUT /sessions/USER with a server's name: answers that of the session which there is, or notes and answers this one
-    GET /sessions/USER: the server, or 404        DELETE /sessions/USER: it is over
-    DELETE /servers/SERVER: all of its sessions are over
+    PUT /sessions/USER with a server's name: returns the user's server, recording this one if there is none
+    GET /sessions/USER: returns the server, or 404
+    DELETE /sessions/USER: ends the user's session
+    DELETE /servers/SERVER: ends all sessions on that server
 
-Each request has the header 'Authorization: Bearer TOKEN'. Names of users and servers ignore case.
-A relative path begins at the disk on which the resource depends.
+Each request needs the header 'Authorization: Bearer TOKEN'. Names of users and servers are case-insensitive. A relative
+path is resolved against the disk on which the resource depends.
 """
 
 import socket
@@ -18,41 +19,41 @@ from typing import Any
 DEFAULTS = {"Folder": "sessions", "Port": 3390}
 KNOWN_PROPERTIES = tuple(DEFAULTS)
 NAME_BYTES_MAX = 256
-AT_ONCE = 16
+WORKER_THREADS = 16
 
 
 def check(values: Any) -> str:
-    """What is wrong with the properties."""
+    """Validate the properties."""
     port = str(values.get("Port", DEFAULTS["Port"]))
     if not (port.isdecimal() and 0 < int(port) < 65_536):
-        return f"Port is {port!r}; it must lie in 1..65535"
+        return f"Port is {port!r}; it must be between 1 and 65535"
     return ""
 
 
 def ready(values: Any) -> str:
-    """What this node lacks."""
+    """Check the prerequisites on this node."""
     return "" if find_spec("_sqlite3") else "the Python of this node has no SQLite"
 
 
 def open(resource: Any) -> None:
-    """Show the properties to administrators."""
+    """Create the properties with their defaults, so that administrators can see them."""
     for name, value in DEFAULTS.items():
         resource.add_property(name, value)
 
 
 def online(resource: Any) -> None:
-    """Start the server below."""
+    """Start the server process that is defined below."""
     place = [resource.address_of_group(), resource.Port]
     resource.start_process([sys.executable, "-I", __file__, *place], folder=resource.folder_on_disk(resource.Folder))
     resource.wait_until(lambda: is_alive(resource), every_ms=20)
 
 
 def is_alive(resource: Any) -> bool:
-    """Whether it looks into its data for somebody who has no session."""
+    """Check that the server can look up a user who has no session."""
     token = (resource.path_on_disk(resource.Folder) / "token").read_text().strip()
-    with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as asking:
-        asking.sendall(f"GET /sessions/%00 HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n".encode())
-        return asking.recv(4_096).startswith(b"HTTP/1.0 404")
+    with socket.create_connection((resource.address_of_group(), int(resource.Port)), 10) as connection:
+        connection.sendall(f"GET /sessions/%00 HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n".encode())
+        return connection.recv(4_096).startswith(b"HTTP/1.0 404")
 
 
 looks_alive = is_alive
@@ -62,7 +63,7 @@ looks_alive = is_alive
 
 
 def answer(data: Any, method: str, kind: str, name: str, server: str) -> tuple[int, str]:
-    """Status and text."""
+    """Handle one request, and return the status and the body."""
     user = name.casefold()
     match method, kind:
         case "DELETE", "servers":
@@ -74,13 +75,13 @@ def answer(data: Any, method: str, kind: str, name: str, server: str) -> tuple[i
         case "GET", "sessions":
             pass
         case _:
-            return 400, "there are GET, DELETE and PUT (with a server's name) /sessions/USER, and DELETE /servers/NAME"
+            return 400, "use GET, DELETE or PUT (with a server's name) /sessions/USER, or DELETE /servers/NAME"
     found = data.execute("select server from sessions where user = ?", [user]).fetchone()
     return (200, found[0]) if found else (404, "no session")
 
 
 def serve(address: str, port: int) -> None:
-    """In its folder, until it is ended."""
+    """Serve from the current directory until the process is killed."""
     import contextlib
     import http.server
     import os
@@ -126,11 +127,11 @@ def serve(address: str, port: int) -> None:
                 try:
                     Request(connection, ("", 0), listener)
                 except sqlite3.Error as error:
-                    print(f"its data cannot be used: {error}", flush=True)
+                    print(f"the session database cannot be used: {error}", flush=True)
                     os._exit(1)
 
     listener = socket.create_server((address, port), family=socket.AF_INET6 if ":" in address else socket.AF_INET)
-    for _ in range(AT_ONCE):
+    for _ in range(WORKER_THREADS):
         threading.Thread(target=attend, args=(listener,)).start()
 
 

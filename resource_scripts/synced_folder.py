@@ -1,13 +1,13 @@
-"""A folder without a shared disk: its owner copies it to the other nodes, now and then and before each move.
+"""A directory without a shared disk: its owner copies it to the other nodes with rsync, periodically and before a move.
 
-    Folder    absolute, the same on all nodes; on the first owner make the empty file .synced in it
-    Nodes     their names, with commas between
-    Target    where rsync finds it on another node; by default through ssh, with root's key
+    Folder    absolute, the same on all nodes; on the first owner, create the empty file .synced in it
+    Nodes     the node names, separated by commas
+    Target    the rsync destination on another node; by default through ssh, with root's key
     Interval  seconds between two rounds
 
-A crash loses what was written since the last round. What a round overwrites or deletes on another node is kept there in
-.replaced, one version each. A node that has never got the folder refuses it, so an empty one is never spread; one that
-has only missed some rounds takes it as it has it.
+A crash loses what was written since the last round. Files that a round overwrites or deletes on another node are kept
+there in .replaced, one version each. A node that has never received the directory refuses to go online, so an empty one
+is never propagated. A node that has only missed some rounds uses the data that it has.
 """
 
 import os
@@ -25,7 +25,7 @@ behind: set[str] = set()
 
 
 def check(values: Any) -> str:
-    """What is wrong with the properties."""
+    """Validate the properties."""
     folder, interval = str(values.get("Folder", "")), str(values.get("Interval", 60))
     if folder and not re.match("/+[^/.]", folder):
         return f"Folder is {folder!r}; it must be an absolute path below /"
@@ -35,48 +35,50 @@ def check(values: Any) -> str:
 
 
 def ready(values: Any) -> str:
-    """What this node lacks."""
+    """Check the prerequisites on this node."""
     return "" if shutil.which("rsync") else "there is no rsync on this node: install the package rsync"
 
 
 def open(resource: Any) -> None:
-    """Show the properties to administrators."""
+    """Create the properties with their defaults, so that administrators can see them."""
     for name, value in DEFAULTS.items():
         resource.add_property(name, value)
 
 
 def online(resource: Any) -> None:
-    """Begin the rounds."""
+    """Start the synchronisation thread."""
     if not (resource.Folder and resource.Nodes):
         raise RuntimeError("set Folder and Nodes")
-    _must_have_it(resource)
-    keepers.append(threading.Thread(target=_keep, args=(resource,), daemon=True))
+    _require_marker(resource)
+    keepers.append(threading.Thread(target=_sync_loop, args=(resource,), daemon=True))
     keepers[0].start()
 
 
 def offline(resource: Any) -> None:
-    """A last round: what depends on the folder has stopped."""
+    """Run a last round, now that the resources which depend on the directory have stopped."""
     over.set()
-    _round(resource)
+    _sync_once(resource)
 
 
 def terminate(resource: Any) -> None:
-    """No further round."""
+    """Start no further round."""
     over.set()
 
 
-def _must_have_it(resource: Any) -> None:
+def _require_marker(resource: Any) -> None:
     if not os.path.exists(mark := f"{resource.Folder}/{MARK}"):
-        raise RuntimeError(f"this node has not got the folder; if what it has is right, say so with 'touch {mark}'")
+        raise RuntimeError(
+            f"this node has never received the directory; if its contents are correct, run 'touch {mark}'"
+        )
 
 
-def _keep(resource: Any) -> None:
+def _sync_loop(resource: Any) -> None:
     while not over.is_set():
-        _round(resource)
+        _sync_once(resource)
         over.wait(int(resource.Interval))
 
 
-def _round(resource: Any) -> None:
+def _sync_once(resource: Any) -> None:
     rsync = ["rsync", "--archive", "--fsync", "--timeout=20", "--modify-window=-1"]
     rsync += ["--delete-after", "--backup", "--backup-dir=.replaced", "--exclude=/.replaced"]
     ssh = {"RSYNC_RSH": "ssh -oBatchMode=yes -oConnectTimeout=5"}
@@ -84,7 +86,7 @@ def _round(resource: Any) -> None:
         for node in re.findall(r"\w[\w.-]*", str(resource.Nodes)):
             if node.casefold() == resource.node_name.casefold():
                 continue
-            _must_have_it(resource)
+            _require_marker(resource)
             target = resource.Target.replace("{node}", node).replace("{folder}", resource.Folder)
             for words in ([f"--exclude=/{MARK}", f"{resource.Folder}/"], [f"{resource.Folder}/{MARK}"]):
                 done = resource.run([*rsync, *words, f"{target}/"], environment=ssh, limit_ms=86_400_000)
@@ -98,8 +100,8 @@ def _round(resource: Any) -> None:
 
 
 def is_alive(resource: Any) -> bool:
-    """Whether the rounds go on."""
-    _must_have_it(resource)
+    """Check that the synchronisation thread runs."""
+    _require_marker(resource)
     return not over.is_set() and any(keeper.is_alive() for keeper in keepers)
 
 

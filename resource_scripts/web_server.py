@@ -1,16 +1,16 @@
-"""A web server as a resource: a small server of its own that serves the files of one folder.
+"""Example web server: a small built-in HTTP server that serves the files of one directory.
 
 Private properties:
 
-    Port          where it listens (default 80)
-    DocumentRoot  the folder with the files (default: an empty page is served)
-    Address       the address it listens on (default: all); set it to the address of the group's IP Address resource,
-                  and make this resource depend on that one, when several web servers share a node
+    Port          the port (default 80)
+    DocumentRoot  the directory with the files (default: an empty page is served)
+    Address       the address it listens on (default: all); if several web servers share a node, set it to the
+                  address of the group's IP Address resource, and make this resource depend on that one
 
-The path ``/whoami`` answers with the name of the node and of the resource, so that one can see who serves.
+The path ``/whoami`` returns the names of the node and of the resource, which shows where a request was served.
 
-The server runs as a process of its own: its end is noticed at once, and it is killed with the resource. looks_alive
-connects to the port; is_alive fetches ``/whoami`` and checks that this very resource answers.
+The server runs as a separate process. Its exit is detected at once, and it is killed with the resource. looks_alive
+connects to the port. is_alive fetches ``/whoami`` and checks that the reply comes from this resource.
 """
 
 import os
@@ -20,30 +20,30 @@ import time
 from typing import Any
 
 KNOWN_PROPERTIES = ("Port", "DocumentRoot", "Address")
-ASK_LIMIT_S = 5.0
-FIRST_ANSWER_LIMIT_S = 30.0
+REQUEST_TIMEOUT_S = 5.0
+START_TIMEOUT_S = 30.0
 LINE_BYTES_MAX = 8_192
 HEADERS_MAX = 30
 
 
 def open(resource: Any) -> None:
-    """Show the properties to administrators."""
+    """Create the properties with their defaults, so that administrators can see them."""
     resource.add_property("Port", 80)
     resource.add_property("DocumentRoot", "")
     resource.add_property("Address", "")
 
 
 def online(resource: Any) -> None:
-    """Start the server and wait for its first answer."""
+    """Start the server and wait for its first reply."""
     root = str(resource.DocumentRoot)
     if root and not os.path.isdir(root):
-        raise RuntimeError(f"DocumentRoot {root!r} is not a folder on this node")
+        raise RuntimeError(f"DocumentRoot {root!r} is not a directory on this node")
     _check_port(str(resource.Address), int(resource.Port))
     process = resource.start_process(
         [sys.executable, "-I", "-S", __file__, str(resource.Address), str(int(resource.Port)), root, resource.name]
     )
-    give_up = time.monotonic() + FIRST_ANSWER_LIMIT_S
-    while not _answers(resource):
+    give_up = time.monotonic() + START_TIMEOUT_S
+    while not _responds(resource):
         if process.ended is not None:
             raise RuntimeError(f"the web server did not start: {process.describe_end()}; see the log of the resource")
         if time.monotonic() > give_up:
@@ -52,9 +52,9 @@ def online(resource: Any) -> None:
 
 
 def _check_port(address: str, port: int) -> None:
-    """Say clearly who is in the way, before the server ends with a message that nobody sees."""
+    """Raise a clear error if the port cannot be used. The server's own error would appear only in its log."""
     with socket.socket() as probe:
-        # As the server itself does: connections of an earlier run that still linger are no hindrance.
+        # As the server does, so that connections of an earlier run in TIME_WAIT do not block the port.
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             probe.bind((address, port))
@@ -67,34 +67,34 @@ def _check_port(address: str, port: int) -> None:
 
 
 def offline(resource: Any) -> None:
-    """Let the server end by itself, and kill it if it does not."""
+    """Send SIGTERM to the server, and kill it if it does not exit."""
     resource.stop_processes(5_000)
 
 
 def looks_alive(resource: Any) -> bool:
-    """Whether the port takes connections."""
+    """Check that the port accepts connections."""
     try:
-        with socket.create_connection(_where(resource), timeout=ASK_LIMIT_S):
+        with socket.create_connection(_where(resource), timeout=REQUEST_TIMEOUT_S):
             return True
     except OSError:
         return False
 
 
 def is_alive(resource: Any) -> bool:
-    """Whether this very resource answers a request."""
-    return _answers(resource)
+    """Check that this resource's server replies to a request."""
+    return _responds(resource)
 
 
 def _where(resource: Any) -> tuple[str, int]:
     return str(resource.Address) or "127.0.0.1", int(resource.Port)
 
 
-def _answers(resource: Any) -> bool:
-    # Not http.client: importing it takes longer than a failover should wait.
+def _responds(resource: Any) -> bool:
+    # http.client is not used, because importing it would delay a failover.
     try:
-        with socket.create_connection(_where(resource), timeout=ASK_LIMIT_S) as asking:
-            asking.sendall(b"GET /whoami HTTP/1.0\r\n\r\n")
-            with asking.makefile("rb") as answer:
+        with socket.create_connection(_where(resource), timeout=REQUEST_TIMEOUT_S) as connection:
+            connection.sendall(b"GET /whoami HTTP/1.0\r\n\r\n")
+            with connection.makefile("rb") as answer:
                 status = answer.readline(LINE_BYTES_MAX).split()
                 lines = [answer.readline(LINE_BYTES_MAX).partition(b":") for _ in range(HEADERS_MAX)]
     except OSError:
@@ -104,7 +104,7 @@ def _answers(resource: Any) -> bool:
 
 
 def _header(name: str) -> str:
-    """A resource's name as it may stand in a header."""
+    """Escape a resource's name for use in an HTTP header."""
     return name.encode("ascii", "backslashreplace").decode().replace("\r", " ").replace("\n", " ")
 
 
@@ -140,7 +140,7 @@ def serve(address: str, port: int, root: str, name: str) -> None:
             self.wfile.write(body)
 
         def log_request(self, code: object = "-", size: object = "-") -> None:
-            """Errors are logged, requests are not: the polls alone would fill the log."""
+            """Do not log successful requests: the health checks alone would fill the log."""
 
     class Server(http.server.ThreadingHTTPServer):
         daemon_threads = True
@@ -148,7 +148,7 @@ def serve(address: str, port: int, root: str, name: str) -> None:
         request_queue_size = 128
 
         def server_bind(self) -> None:
-            # The library's own would ask the name service for this host's full name, and wait for the answer.
+            # The library's method would look up this host's full name in the DNS, and wait for the answer.
             socketserver.TCPServer.server_bind(self)
             self.server_name, self.server_port = address, port
 

@@ -1,14 +1,14 @@
-# What the commands in this folder share: find or name what the system must provide, and make .venv once.
+# shellcheck shell=bash
+# Functions shared by the scripts in this directory: check for system packages, and create .venv once.
 #
-# Sourced by bash with "set -euo pipefail". Everything that is made lives in .venv inside the clone. A stamp, written
-# last, holds a hash of all that .venv was made from; so an interrupted set-up is taken up again by the next command,
-# and a finished one costs a tenth of a second.
+# Source it from bash with "set -euo pipefail". Everything is built inside the clone. A stamp file, written last, holds a
+# hash of the inputs of .venv, so an interrupted setup is resumed by the next command and a finished one costs 0.1 s.
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 venv=$root/.venv
 stamp=$venv/.made-from
 
-# An ordinary user's PATH may lack the folders where ip(8) lives.
+# An ordinary user's PATH may lack the directories that contain ip(8).
 export PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin"
 
 say() { printf '%s\n' "$*" >&2; }
@@ -18,9 +18,9 @@ fail() {
     exit 1
 }
 
-# --- what the system must provide -----------------------------------------------------------------------------------
+# --- System packages ------------------------------------------------------------------------------------------------
 
-is_python() { # Is $1 a Python 3.11 or newer that runs?
+is_python() { # Succeeds if $1 is a working Python 3.11 or newer.
     "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null
 }
 
@@ -31,13 +31,14 @@ has_headers() {
 sys.exit(not os.path.exists(os.path.join(sysconfig.get_paths()["include"], "Python.h")))' 2>/dev/null
 }
 
-# Prints the Python to use: the first that has all we need, else the first that is new enough. CLUSSVC_PYTHON names
-# another one. The distribution's comes first: nodes run on it, and it is faster than one built without optimisations.
+# Prints the Python to use: the first with venv and headers, or else the first that is new enough. CLUSSVC_PYTHON
+# overrides the choice. The distribution's Python is preferred, because nodes run on it and it is built with optimisations.
 find_python() {
     local name found="" candidates=(/usr/bin/python3 python3 python3.14 python3.13 python3.12 python3.11)
     [[ -z ${CLUSSVC_PYTHON:-} ]] || candidates=("$CLUSSVC_PYTHON")
     for name in "${candidates[@]}"; do
-        name=$(command -v "$name") && is_python "$name" || continue
+        name=$(command -v "$name") || continue
+        is_python "$name" || continue
         if has_venv "$name" && has_headers "$name"; then
             printf '%s\n' "$name"
             return
@@ -51,7 +52,7 @@ has_compiler() {
     command -v "${CC:-gcc}" >/dev/null && printf '#include <stdio.h>\n' | "${CC:-gcc}" -E - >/dev/null 2>&1
 }
 
-# Each of the following prints missing Debian or Ubuntu packages, one a line: what running needs, what building needs.
+# The missing_* functions print the names of missing Debian or Ubuntu packages, one per line.
 missing_tools() {
     command -v ip >/dev/null || printf '%s\n' iproute2
     if ! { command -v unshare && command -v nsenter && command -v setpriv && command -v flock; } >/dev/null; then
@@ -59,10 +60,7 @@ missing_tools() {
     fi
 }
 
-# An iSCSI target, the library to reach it, a packet analyser, a firewall, a compiler for the kernel's packet filter, the
-# agents of fence devices, containers that systemd runs, file systems (8 MB), a DNS server (7 MB), file servers and their
-# clients (14 MB), Prometheus (19 MB), resource agents (3 MB, and 15 of libraries), the servers of further
-# types and scripts; without them tests are skipped.
+# The servers and tools that individual tests use. A test is skipped if its program is missing.
 missing_for_all_tests() {
     local each
     command -v tgtd >/dev/null || printf '%s\n' tgt
@@ -88,16 +86,16 @@ missing_for_all_tests() {
     for each in cupsd:cups lpstat:cups-client kea-dhcp4:kea-dhcp4-server busybox:busybox-static rabbitmqctl:rabbitmq-server \
         mosquitto:mosquitto mosquitto_sub:mosquitto-clients nginx:nginx haproxy:haproxy rsync:rsync podman:podman curl:curl \
         qemu-system-x86_64:qemu-system-x86 chromium:chromium krb5kdc:krb5-kdc kadmin.local:krb5-admin-server \
-        gss-server:krb5-gss-samples zsh:zsh fish:fish; do
+        gss-server:krb5-gss-samples zsh:zsh fish:fish shellcheck:shellcheck; do
         command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
     done
     command -v bc >/dev/null || printf '%s\n' bc
 }
 
-# What script/test-kernels needs: an emulator, the start of its machine, and what its tests build on disks and serve.
+# For script/test-kernels: an emulator, the tools to build an initramfs, and the storage tools that its tests use.
 missing_for_kernels() {
     command -v qemu-system-x86_64 >/dev/null || printf '%s\n' qemu-system-x86
-    # One that is linked to libraries does not run before there are any.
+    # A dynamically linked busybox cannot run in the initramfs.
     if ! command -v busybox >/dev/null || ldd "$(command -v busybox)" >/dev/null 2>&1; then
         printf '%s\n' busybox-static
     fi
@@ -117,7 +115,7 @@ missing_for_building() {
     python=$(find_python)
     if [[ -z $python ]]; then
         version=3
-        # The last distribution whose own Python is too old and that offers a newer one beside it.
+        # Ubuntu 22.04's default Python is too old, but it packages a newer one.
         grep -qs '^VERSION_ID="22.04"' /etc/os-release && version=3.11
         printf '%s\n' "python$version" "python$version-venv" "python$version-dev"
         return
@@ -127,10 +125,10 @@ missing_for_building() {
     has_headers "$python" || printf '%s\n' "python$version-dev"
 }
 
-need_packages() { # Ends with a message when packages are given: that they are missing, and how to install them.
+need_packages() { # If any packages are given, prints how to install them and exits.
     local missing=("$@")
     [[ ${#missing[@]} -gt 0 ]] || return 0
-    say "${0##*/}: these packages of the system are missing: ${missing[*]}"
+    say "${0##*/}: these system packages are missing: ${missing[*]}"
     say "Install them with"
     say "    sudo $root/script/setup-system"
     say "or by hand, on Debian and Ubuntu:"
@@ -138,13 +136,13 @@ need_packages() { # Ends with a message when packages are given: that they are m
     exit 1
 }
 
-# --- the virtual environment ----------------------------------------------------------------------------------------
+# --- The virtual environment ----------------------------------------------------------------------------------------
 
-made_from() { # A hash of everything that .venv is made from.
+made_from() { # Prints a hash of the inputs of .venv.
     {
         printf '%s\n' "$root"
         "$venv/bin/python" -c 'import sys; print(sys.version)' 2>/dev/null || printf 'no python\n'
-        (cd "$root" && sha256sum pyproject.toml clussvc/native/*.[ch] clussvc/nlb/filter/*.[ch] clussvc/nlb/filter/core/*.[ch])
+        (cd "$root" && sha256sum pyproject.toml requirements.lock clussvc/native/*.[ch] clussvc/nlb/filter/*.[ch] clussvc/nlb/filter/core/*.[ch])
     } | sha256sum | cut -d ' ' -f 1
 }
 
@@ -152,25 +150,25 @@ is_set_up() {
     [[ -r $stamp && $(<"$stamp") == "$(made_from)" ]] && compgen -G "$root/clussvc/native/_native*.so" >/dev/null
 }
 
-set_up() { # Make .venv and the extension, or bring them up to date.
+set_up() { # Creates or updates .venv and the C extension.
     make_venv
-    # As an installation does. Where Python may not keep what it compiles, every process would take twice as long to start.
-    (cd "$root" && "$venv/bin/python" -m compileall -qq clussvc cluster_cli laboratory) || true
+    # Compile as an installation does. With PYTHONDONTWRITEBYTECODE, every process would otherwise start twice as slowly.
+    (cd "$root" && "$venv/bin/python" -m compileall -qq clussvc cluster_cli) || true
 }
 
 make_venv() {
     local missing
     if [[ -n ${CLUSSVC_PYTHON:-} ]] && ! is_python "$CLUSSVC_PYTHON"; then
-        fail "CLUSSVC_PYTHON=$CLUSSVC_PYTHON is not a Python 3.11 or newer that runs; unset it or name another"
+        fail "CLUSSVC_PYTHON=$CLUSSVC_PYTHON is not a working Python 3.11 or newer; unset it or choose another"
     fi
     mapfile -t missing < <(missing_tools; is_set_up || missing_for_building)
     need_packages "${missing[@]}"
     is_set_up && return
-    [[ -w $root ]] || fail "$root is not writable for $(id -un), so nothing can be set up there; clone it as this user"
+    [[ -w $root ]] || fail "$root is not writable by $(id -un); clone the repository as this user"
     if [[ -e $venv && ! -w $venv ]]; then
-        fail "$venv belongs to another user (made by sudo?); remove it with: sudo rm -rf $venv"
+        fail "$venv belongs to another user (created with sudo?); remove it with: sudo rm -rf $venv"
     fi
-    # One set-up at a time; the lock is on the folder of the scripts, so it leaves nothing behind.
+    # Only one setup runs at a time. Locking the directory avoids a lock file.
     exec 9<"$root/script"
     flock 9
     if ! is_set_up; then
@@ -184,14 +182,15 @@ build_venv() {
     rm -f "$stamp"
     if ! { is_python "$venv/bin/python" && "$venv/bin/python" -m pip --version; } >/dev/null 2>&1; then
         python=$(find_python)
-        say "Making .venv with $python ($("$python" -V 2>&1)) ..."
-        "$python" -m venv --clear "$venv" || fail "cannot make $venv; the lines above say why"
+        say "Creating .venv with $python ($("$python" -V 2>&1)) ..."
+        "$python" -m venv --clear "$venv" || fail "cannot create $venv; see the errors above"
     fi
     say "Installing the Python packages and building the extension (once; a minute or two) ..."
-    # As a plain path, if pip can say so: the finder that setuptools makes otherwise costs every start of Python 20 ms.
+    # Prefer a plain .pth entry: setuptools' editable finder adds 20 ms to every start of Python.
     [[ $("$venv/bin/python" -m pip install --help) != *--config-settings* ]] || plain=(--config-settings editable_mode=compat)
-    (cd "$root" && "$venv/bin/python" -m pip install -qq --disable-pip-version-check --editable '.[dev]' "${plain[@]}") ||
-        fail "cannot install the Python packages; pip's lines above say why. Running the command again continues here"
+    (cd "$root" && "$venv/bin/python" -m pip install -qq --disable-pip-version-check --constraint requirements.lock \
+        --editable '.[dev]' "${plain[@]}") ||
+        fail "cannot install the Python packages; see pip's errors above, then run the command again"
     "$venv/bin/python" -c 'import clussvc.native' || fail "the extension was built but cannot be loaded"
     made_from >"$stamp.new"
     mv "$stamp.new" "$stamp"

@@ -1,4 +1,4 @@
-"""Options of all tests."""
+"""Options and fixtures of all tests."""
 
 from __future__ import annotations
 
@@ -9,34 +9,45 @@ from collections.abc import Iterator
 import pytest
 from hypothesis import HealthCheck, settings
 
-from clussvc.linux.cgroups import ControlGroup, own_group
+from clussvc.linux.process.cgroups import ControlGroup, own_group
 from clussvc.model.errors import ClusterError
-from laboratory.lab import Node
+from cluster_cli.lab.lab import Node
 from tests import preloaded
 
-Node.starter = preloaded.Started
+pytest_plugins = ("tests.parallel",)
 gc.set_threshold(20_000, 10, 10)
 
-# How long an example takes says something of the machine and nothing of the product.
-# Every run draws the same examples, so that a commit passes or fails by itself; --hypothesis-profile=anew draws others.
-settings.register_profile("anew", deadline=None, max_examples=50, suppress_health_check=[HealthCheck.too_slow])
-settings.register_profile("house", settings.get_profile("anew"), derandomize=True)
-settings.load_profile("house")
+# Examples have no deadline, because their duration depends on the load of the machine. Every run draws the same
+# examples, so that results are repeatable; --hypothesis-profile=random draws new ones.
+settings.register_profile("random", deadline=None, max_examples=50, suppress_health_check=[HealthCheck.too_slow])
+settings.register_profile("repeatable", settings.get_profile("random"), derandomize=True)
+settings.load_profile("repeatable")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """``--rewrite``: write what was observed into the expectation files; review the difference before committing it."""
-    parser.addoption("--rewrite", action="store_true", default=False, help="rewrite scenarios and screens as observed")
+    parser.addoption("--rewrite", action="store_true", help="write the observed output into scenario and screen files")
+    parser.addoption("--no-preload", action="store_true", help="start each lab service as a new Python process")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if not config.getoption("--no-preload"):
+        Node.starter = preloaded.Started
+
+
+def pytest_collection() -> None:
+    """Pause garbage collection, because collecting the tests creates many objects and almost no garbage."""
+    gc.disable()
 
 
 def pytest_collection_finish() -> None:
-    """Thousands of collected tests are no garbage; searching them again and again would slow every simulation down."""
+    """Exclude the collected tests from garbage collection, which would otherwise slow down every simulation."""
     gc.freeze()
+    gc.enable()
 
 
 @pytest.fixture(scope="session", autouse=True)
 def _own_control_group() -> Iterator[None]:
-    """Monitors that are killed for good leave their control groups behind; these go with that of the run."""
+    """Run in a control group that is removed at the end, with the child groups that killed monitors leave behind."""
     try:
         home = own_group()
     except ClusterError:
@@ -53,5 +64,5 @@ def _own_control_group() -> Iterator[None]:
 
 @pytest.fixture
 def rewrite(request: pytest.FixtureRequest) -> bool:
-    """Whether expectation files are to be rewritten."""
+    """Whether ``--rewrite`` was given."""
     return bool(request.config.getoption("--rewrite"))

@@ -1,8 +1,9 @@
-"""The program ``clussvc`` without the second that loading it takes; the tests start it several hundred times.
+"""Preloaded ``clussvc``: a fork server that saves the second of import time, because the tests start it hundreds of
+times.
 
-One process loads it and does nothing else. For each start that forks a *waiter*, which enters the machine as nsenter(1)
-does, forks the program and tells how it ended. From its first line on the program runs as ever, in a process of its own
-that can be stopped and killed. The start from nothing is left to the tests of commands, systemd and torture.
+One process imports the program and does nothing else. For each start it forks a *waiter*, which enters the machine as
+nsenter(1) does, forks the program, and reports its exit status. The program then runs normally from its first line, in
+its own process that can be stopped and killed. The command, systemd and torture tests still cover a cold start.
 """
 
 from __future__ import annotations
@@ -30,28 +31,28 @@ REQUEST_BYTES_MAX = 1 << 17
 
 
 class Started:
-    """As much of ``subprocess.Popen`` as the tests use. ``pid`` is the waiter; signals go to the ``program``."""
+    """The subset of ``subprocess.Popen`` that the tests use. ``pid`` is the waiter; signals go to ``program``."""
 
     def __init__(self, words, *, output, errors=None, machine=None, environment=None):
-        """``machine``: a process whose namespaces it enters."""
+        """``machine`` is the id of a process whose namespaces the program enters."""
         self.args, self.returncode = words, None
-        self._told, telling = os.pipe()
+        self._status_pipe, status_pipe = os.pipe()
         request = {"words": words, "machine": machine, "environment": environment or dict(os.environ)}
         socket.send_fds(
-            _loader(), [json.dumps(request).encode()], [output.fileno(), (errors or output).fileno(), telling]
+            _loader(), [json.dumps(request).encode()], [output.fileno(), (errors or output).fileno(), status_pipe]
         )
-        os.close(telling)
+        os.close(status_pipe)
         self.pid, self.program = self._number(), self._number()
         assert self.program, f"clussvc {words[0]} was not started"
 
     def _number(self):
-        return int.from_bytes(os.read(self._told, 4), signed=True)
+        return int.from_bytes(os.read(self._status_pipe, 4), signed=True)
 
     def poll(self, timeout=0):
-        if self.returncode is None and select.select([self._told], [], [], timeout)[0]:
-            ending = os.read(self._told, 4)
+        if self.returncode is None and select.select([self._status_pipe], [], [], timeout)[0]:
+            ending = os.read(self._status_pipe, 4)
             self.returncode = int.from_bytes(ending, signed=True) if ending else -signal.SIGKILL
-            os.close(self._told)
+            os.close(self._status_pipe)
         return self.returncode
 
     def wait(self, timeout=None):
@@ -71,7 +72,7 @@ class Started:
 
 
 def run(*words, timeout):
-    """As ``subprocess.run`` with the output as text."""
+    """Run ``clussvc`` like ``subprocess.run``, capturing its output as text."""
     with tempfile.TemporaryFile("w+") as output, tempfile.TemporaryFile("w+") as errors:
         started = Started(words, output=output, errors=errors)
         try:
@@ -84,7 +85,7 @@ def run(*words, timeout):
 
 @functools.cache
 def _loader():
-    from laboratory.lab import environment
+    from cluster_cli.lab.lab import environment
 
     ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
     with theirs:
@@ -94,41 +95,41 @@ def _loader():
     return ours
 
 
-# --- the process that has loaded it -----------------------------------------------------------------------------------
+# --- the fork server --------------------------------------------------------------------------------------------------
 
 
 def _load():
     gc.disable()
     sys.modules["rich"] = None  # As the program does.
-    import clussvc.service.assembly
-    import clussvc.setup.lifecycle  # noqa: F401
+    import clussvc.service.daemon
+    import clussvc.setup.bootstrap  # noqa: F401
     from clussvc.resources.types.catalogue import built_in_declarations
 
     built_in_declarations()
     __import__("sqlalchemy.dialects.sqlite")
-    assert threading.active_count() == 1, "no thread outlives a fork"
+    assert threading.active_count() == 1, "threads do not survive a fork"
     gc.freeze()
     gc.enable()
 
 
 def _serve():
-    """Returns in the process of a program only."""
+    """Serve start requests. Returns only in the forked process of a program."""
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
-    with socket.socket(fileno=os.dup(0)) as asked:
+    with socket.socket(fileno=os.dup(0)) as requests:
         while True:
-            request, files, _, _ = socket.recv_fds(asked, REQUEST_BYTES_MAX, 3)
+            request, files, _, _ = socket.recv_fds(requests, REQUEST_BYTES_MAX, 3)
             if not request:
                 os._exit(0)
             if not os.fork():
                 break
             for file in files:
                 os.close(file)
-    output, errors, telling = files
+    output, errors, status_pipe = files
     for number, file in enumerate((os.open(os.devnull, os.O_RDONLY), output, errors)):
         os.dup2(file, number)
         os.close(file)
     request = json.loads(request)
-    _wait_outside(request["machine"], telling)
+    _wait_outside(request["machine"], status_pipe)
     os.environ.clear()
     os.environ.update(request["environment"])
     sys.path[1:1] = [each for each in os.environ.get("PYTHONPATH", "").split(os.pathsep) if each not in ("", *sys.path)]
@@ -136,8 +137,8 @@ def _serve():
     sys.orig_argv = [sys.executable, "-m", PROGRAM, *request["words"]]
 
 
-def _wait_outside(machine, telling):
-    """Returns in a child."""
+def _wait_outside(machine, status_pipe):
+    """Enter the machine, fork, and report the child's exit status. Returns only in the child."""
     libc = ctypes.CDLL(None, use_errno=True)
     libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
@@ -145,10 +146,10 @@ def _wait_outside(machine, telling):
         assert not libc.setns(file, 0), os.strerror(ctypes.get_errno())
         os.close(file)
     if program := os.fork():
-        os.write(telling, os.getpid().to_bytes(4) + program.to_bytes(4))
-        os.write(telling, os.waitstatus_to_exitcode(os.waitpid(program, 0)[1]).to_bytes(4, signed=True))
+        os.write(status_pipe, os.getpid().to_bytes(4) + program.to_bytes(4))
+        os.write(status_pipe, os.waitstatus_to_exitcode(os.waitpid(program, 0)[1]).to_bytes(4, signed=True))
         os._exit(0)
-    os.close(telling)
+    os.close(status_pipe)
     os.setsid()
 
 

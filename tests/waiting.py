@@ -1,4 +1,4 @@
-"""Waiting for what another thread or process is about to do: never for a time, always for a condition with a limit."""
+"""Helpers for waiting on another thread or process: always for a condition with a timeout, never for a fixed time."""
 
 from __future__ import annotations
 
@@ -8,22 +8,25 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 LIMIT_S = 60.0
-"""On a machine that is busy with other tests everything takes long; whoever waits in vain has failed anyway."""
+"""Default timeout. It is generous because the host may be busy, and it only expires in a test that fails anyway."""
 
 
-def wait_until(holds: Callable[[], object], what: str = "it happens", *, limit_s: float = LIMIT_S) -> None:
-    """Look again and again until it holds. Fails with the words when it does not in time."""
-    deadline_s, asked_s = time.monotonic() + limit_s, time.monotonic()
+def wait_until(holds: Callable[[], object], what: str = "the condition is true", *, limit_s: float = LIMIT_S) -> None:
+    """Poll until the condition is true. On timeout, fail with the description ``what``."""
+    deadline_s, polled_s = time.monotonic() + limit_s, time.monotonic()
     while not holds():
-        assert time.monotonic() < deadline_s, f"waited in vain for {limit_s:g} s: {what}"
-        time.sleep(min(max(0.01, 3 * (time.monotonic() - asked_s)), 0.3))  # What costs much is asked seldom.
-        asked_s = time.monotonic()
+        assert time.monotonic() < deadline_s, f"timed out after {limit_s:g} s waiting until {what}"
+        time.sleep(min(max(0.01, 3 * (time.monotonic() - polled_s)), 0.3))  # Poll costly conditions less often.
+        polled_s = time.monotonic()
 
 
 @contextlib.contextmanager
 def ahead_of_other_tests(pid: int | str = "self") -> Iterator[None]:
-    """For what has a deadline of the product: Linux shares the processor among sessions first, whatever their
-    processes' priority, and the parts of script/test are sessions."""
+    """Raise the scheduling priority of a process's session, for work that must meet a deadline of the product.
+
+    Linux divides processor time among sessions before it considers process priorities, and each part of script/test is
+    a session.
+    """
     share = Path(f"/proc/{pid}/autogroup")
     with contextlib.ExitStack() as stack:
         with contextlib.suppress(OSError, IndexError):

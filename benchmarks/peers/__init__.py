@@ -1,1 +1,1 @@
-"""This cluster service beside others, on the same machines, with the same faults, the same client, the same server."""
+"""Comparisons with other cluster managers, on the same machines and with the same faults, client and server."""

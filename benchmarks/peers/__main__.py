@@ -1,19 +1,19 @@
-"""How long clients see nothing, beside other cluster services: ``python -m benchmarks.peers``.
+"""Failover time compared with Pacemaker and keepalived. Run ``python -m benchmarks.peers``.
 
-Every contender keeps one address and one web server alive on three machines made of namespaces, or on two if a disk or
-a third machine decides between them; one contender after the other, with the same faults, asked by the same client: a
-new connection every 5 ms, which counts as answered if the answer came within a quarter of a second. The outage is the
-longest gap between two answers that ends after the fault. Before each fault comes a random delay, so that faults meet
-periodic timers at any phase.
+Each contender keeps one address and one web server available on three lab machines, or on two if a disk or a third
+machine is the tie-breaker. The contenders run one after another with the same faults and the same client. The client
+opens a new connection every 5 ms, which succeeds if the response arrives within 250 ms. The outage is the longest gap
+between two responses that ends after the fault. A random delay precedes each fault, so that faults hit periodic timers
+at any phase.
 
 | fault | what happens |
 |---|---|
 | crash | the active machine's switch port goes down, then every process on it is killed |
-| leader | the same, to the machine that leads the log, which is made the active one before |
-| cut | the active machine's switch port goes down; it sees its link go |
-| mute | the switch forwards nothing from or to the active machine any more; it sees nothing. It heals later |
+| leader | the same for the Raft leader, which is first made the active machine |
+| cut | the active machine's switch port goes down; it sees its link go down |
+| mute | the switch drops all traffic from and to the active machine, whose link stays up; it is healed later |
 | server | the web server's process is killed |
-| daemon | the cluster service's process is killed, and what it runs is left |
+| daemon | the cluster service's process is killed, but not its resources |
 | move | a planned move to another machine |
 
 Contenders that are not installed are skipped (Debian: pacemaker, corosync, resource-agents, pacemaker-cli-utils,
@@ -42,15 +42,15 @@ from benchmarks.peers.clussvc import Clussvc
 from benchmarks.peers.contender import Contender, server_of
 from benchmarks.peers.keepalived import Keepalived
 from benchmarks.peers.pacemaker import Pacemaker
-from laboratory.lab import Lab, Node, Probe, eventually
-from laboratory.probe import longest_gap
+from cluster_cli.lab.lab import Lab, Node, Probe, eventually
+from cluster_cli.lab.probe import longest_gap
 
 RESULTS: Final = Path(__file__).parent.parent / "results"
 RATE_HZ: Final = 200
 SETTLED_ANSWERS: Final = RATE_HZ
-SETTLE_LIMIT_S: Final = 180.0
+SETTLE_TIMEOUT_S: Final = 180.0
 RETURN_S: Final = 3.0
-"""How long one looks for a gap after everything is back."""
+"""How long to watch for another gap after the recovery."""
 
 FAULTS: Final = ("crash", "leader", "cut", "mute", "server", "daemon", "move")
 
@@ -66,10 +66,10 @@ CONTENDERS: Final[dict[str, tuple[str, Callable[[Lab], Contender]]]] = {
     "keepalived-1": ("keepalived", lambda lab: Keepalived(lab, "1")),
     "keepalived-0.1": ("keepalived", lambda lab: Keepalived(lab, "0.1")),
 }
-"""Each with the program that must be there."""
+"""For each contender, the program that must be installed and a factory."""
 
 TWO_NODES: Final = frozenset({"clussvc-disk", "pacemaker-qdevice", "pacemaker-qdevice-tuned"})
-"""Contenders on two machines, and a third one that runs nothing but what decides between them; the rest has three."""
+"""Contenders that run on two machines, with a third that is only the tie-breaker. The others run on three."""
 
 PACKAGES: Final = {
     "tgtd": "tgt libiscsi7",
@@ -80,37 +80,37 @@ PACKAGES: Final = {
 
 
 class Round:
-    """One fault and the way back from it."""
+    """One fault and the recovery from it."""
 
-    def __init__(self, lab: Lab, contender: Contender, fault: str, chance: random.Random) -> None:
+    def __init__(self, lab: Lab, contender: Contender, fault: str, rng: random.Random) -> None:
         self._lab = lab
         self._contender = contender
         self._fault = fault
-        self._chance = chance
+        self._chance = rng
 
     def run(self) -> dict[str, Any]:
-        """The figures, in seconds."""
+        """Run the round and return its results. Times are in seconds."""
         contender = self._contender
         self._ready()
         victim = self._victim()
-        # A client for each round keeps the file that is read again and again short.
+        # A new probe for each round keeps its file short, which is reread at every poll.
         probe = self._lab.probe(rate_hz=RATE_HZ)
-        probe.wait_answered(since_s=time.monotonic(), answers=SETTLED_ANSWERS, timeout_s=SETTLE_LIMIT_S)
+        probe.wait_answered(since_s=time.monotonic(), answers=SETTLED_ANSWERS, timeout_s=SETTLE_TIMEOUT_S)
         time.sleep(self._chance.uniform(0, contender.phase_s))
         fault_s = time.monotonic()
-        self._strike(victim)
+        self._inject(victim)
         if self._fault == "move":
-            # A move that is slow to begin must not be taken for one without a gap.
+            # A move that is slow to start must not be mistaken for one without a gap.
             eventually(
-                lambda: contender.active() not in (None, victim), "the group has moved", timeout_s=SETTLE_LIMIT_S
+                lambda: contender.active() not in (None, victim), "the group has moved", timeout_s=SETTLE_TIMEOUT_S
             )
         probe.wait_answered(since_s=max(fault_s + 0.02, time.monotonic() - 1), answers=SETTLED_ANSWERS)
         over_s = time.monotonic()
         gap = longest_gap(probe.attempts(), since_s=fault_s, until_s=over_s)
         assert gap is not None
         time.sleep(max(0.0, fault_s + contender.hold_s - time.monotonic()) if self._fault in ("cut", "mute") else 0)
-        return_s = self._come_back(victim, probe)
-        probe.end()
+        return_s = self._recover(victim, probe)
+        probe.stop()
         return {
             "fault": self._fault,
             "outage_s": round(gap.length_s, 4),
@@ -120,7 +120,7 @@ class Round:
         }
 
     def _ready(self) -> None:
-        eventually(self._contender.ready, f"{self._contender.name} is ready", timeout_s=SETTLE_LIMIT_S)
+        eventually(self._contender.ready, f"{self._contender.name} is ready", timeout_s=SETTLE_TIMEOUT_S)
 
     def _victim(self) -> Node:
         contender = self._contender
@@ -136,7 +136,7 @@ class Round:
             return leader
         return victim
 
-    def _strike(self, victim: Node) -> None:
+    def _inject(self, victim: Node) -> None:
         match self._fault:
             case "crash" | "leader":
                 victim.crash()
@@ -155,8 +155,8 @@ class Round:
                 others = [node for node in self._lab.nodes if node is not victim]
                 self._contender.move(victim, self._chance.choice(others))
 
-    def _come_back(self, victim: Node, probe: Probe) -> float:
-        """Undo the fault; the longest gap meanwhile."""
+    def _recover(self, victim: Node, probe: Probe) -> float:
+        """Undo the fault, and return the longest gap during the recovery."""
         back_s = time.monotonic()
         match self._fault:
             case "crash" | "leader":
@@ -167,21 +167,21 @@ class Round:
         self._contender.after(victim)
         self._ready()
         time.sleep(RETURN_S)
-        probe.wait_answered(since_s=time.monotonic(), answers=SETTLED_ANSWERS, timeout_s=SETTLE_LIMIT_S)
+        probe.wait_answered(since_s=time.monotonic(), answers=SETTLED_ANSWERS, timeout_s=SETTLE_TIMEOUT_S)
         gap = longest_gap(probe.attempts(), since_s=back_s)
         assert gap is not None
         return gap.length_s
 
 
 def measure(tag: str, faults: list[str], rounds: int, seed: int) -> list[dict[str, Any]]:
-    """All rounds of one contender, the faults taking turns."""
+    """Run all rounds of one contender, alternating between the faults."""
     _, make = CONTENDERS[tag]
     found = []
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     nodes = 2 if tag in TWO_NODES else 3
     with (
         tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name,
-        Lab(folder=Path(name), nodes=nodes) as lab,
+        Lab(directory=Path(name), nodes=nodes) as lab,
         contextlib.ExitStack() as ends,
     ):
         contender = make(lab)
@@ -191,11 +191,11 @@ def measure(tag: str, faults: list[str], rounds: int, seed: int) -> list[dict[st
             for fault in faults:
                 if fault not in contender.faults:
                     continue
-                done = Round(lab, contender, fault, chance).run()
-                found.append({"contender": contender.name, "tag": tag, "round": number, **done})
+                row = Round(lab, contender, fault, rng).run()
+                found.append({"contender": contender.name, "tag": tag, "round": number, **row})
                 print(
-                    f"{contender.name:<40} {fault:<7} {done['outage_s']:8.3f} s  {done['from']} -> {done['to']}"
-                    f"   on return {done['gap_on_return_s']:.3f} s",
+                    f"{contender.name:<40} {fault:<7} {row['outage_s']:8.3f} s  {row['from']} -> {row['to']}"
+                    f"   on return {row['gap_on_return_s']:.3f} s",
                     flush=True,
                 )
         for one in found:
@@ -204,7 +204,7 @@ def measure(tag: str, faults: list[str], rounds: int, seed: int) -> list[dict[st
 
 
 def table(rounds: list[dict[str, Any]]) -> str:
-    """One line for each contender and fault."""
+    """Return a Markdown table with one row per contender and fault."""
     lines = [
         "| contender | fault | n | min s | median s | max s | on return, max s |",
         "|---|---|---|---|---|---|---|",
@@ -222,8 +222,8 @@ def table(rounds: list[dict[str, Any]]) -> str:
 
 
 def main() -> int:
-    """Measure, print, write."""
-    parser = argparse.ArgumentParser(prog="peers", description="Outages beside other cluster services.")
+    """Run the benchmark, print the results and save them."""
+    parser = argparse.ArgumentParser(prog="peers", description="Compare outages with other cluster managers.")
     parser.add_argument("--contenders", type=lambda text: text.split(","), default=list(CONTENDERS))
     parser.add_argument("--faults", type=lambda text: text.split(","), default=list(FAULTS))
     parser.add_argument("--rounds", type=int, default=5)
@@ -243,7 +243,7 @@ def main() -> int:
             continue
         rounds += measure(tag, arguments.faults, arguments.rounds, arguments.seed)
         path.write_text(json.dumps({"machine": machine(), "rounds": rounds}, indent=2) + "\n")
-    print(f"\n{table(rounds)}\n\nEvery round: {path}")
+    print(f"\n{table(rounds)}\n\nResults saved to {path}")
     return 0
 
 

@@ -1,26 +1,24 @@
-"""This cluster service as a contender, with a web server that it starts, or with the address alone."""
+"""clussvc as a contender, managing either an address and a web server or only the address."""
 
 from __future__ import annotations
 
 import subprocess
 
-from benchmarks.peers.contender import NETMASK_BITS, WEB_SERVER, server_of, server_words
+from benchmarks.peers.contender import NETMASK_BITS, WEB_SERVER, server_command, server_of
 from clussvc import __version__
-from clussvc.quorum_disk.layout import DISK_BYTES_MIN
-from laboratory.formation import Cluster
-from laboratory.lab import VIP, Lab, Node, environment
-from laboratory.storage import Storage
+from clussvc.quorum.disk.layout import DISK_BYTES_MIN
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import VIP, Lab, Node, environment
+from tests.lab.iscsi_target import IscsiTarget
 
 GROUP = "WEB"
 
 
 class Clussvc:
-    """An IP Address and a Generic Script in one group, with a timing profile.
+    """One group with an IP Address and a Generic Script, under a timing profile.
 
-    With ``disk`` the quorum is an iSCSI disk with reservations, on a machine beside the others.
-
-    With the address ``alone`` the group is just that, and the server runs on every machine all the time, as it does
-    beside keepalived.
+    With ``disk``, the quorum is an iSCSI disk with reservations on an additional machine. With ``alone``, the group
+    contains only the address, and the server always runs on every machine, as it does with keepalived.
     """
 
     phase_s = 1.0
@@ -30,7 +28,7 @@ class Clussvc:
         self.name = f"clussvc {profile}{', address alone' if alone else ''}"
         self.name += f", {len(lab.nodes)} nodes with a quorum disk" if disk else ""
         self._disk = disk
-        self._storage: Storage | None = None
+        self._storage: IscsiTarget | None = None
         faults = {"crash", "cut", "mute", "daemon", "move", "leader"}
         self.faults = frozenset(faults if alone else faults | {"server"})
         self._lab = lab
@@ -43,8 +41,8 @@ class Clussvc:
         """Form the cluster and bring the group online."""
         cluster = self._cluster
         if self._disk:
-            self._storage = Storage(self._lab, size_bytes=2 * DISK_BYTES_MIN)
-        cluster.form(self._profile, quorum=self._storage.place if self._storage else "majority")
+            self._storage = IscsiTarget(self._lab, size_bytes=2 * DISK_BYTES_MIN)
+        cluster.form(self._profile, quorum=self._storage.url if self._storage else "majority")
         cluster.command("group", GROUP, "/create")
         private = (f"Address={VIP}", f"SubnetMask={NETMASK_BITS}")
         cluster.command("res", "IP", "/create", f"/group:{GROUP}", "/type:IP Address", "/priv", *private)
@@ -60,7 +58,7 @@ class Clussvc:
     def _serve(self, node: Node) -> None:
         self._servers.append(
             subprocess.Popen(
-                node.enter(*server_words(GROUP)),
+                node.enter(*server_command(GROUP)),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
@@ -70,24 +68,24 @@ class Clussvc:
         )
 
     def ready(self) -> bool:
-        """Every node up, by the word of each."""
+        """Return whether every node reports that it is an active member, and the group is online."""
         nodes = self._lab.nodes
         if self._alone and not all(node.up and server_of(node) for node in nodes):
             return False
-        if not all(node.up and node.service() is not None and self._cluster.takes_part(node) for node in nodes):
+        if not all(node.up and node.service() is not None and self._cluster.is_active_member(node) for node in nodes):
             return False
         return set(self._cluster.node_states(nodes[0]).values()) == {"Up"} and self.active() is not None
 
     def active(self) -> Node | None:
-        """The owner of the group, if it is online."""
+        """Return the owner of the group if it is online."""
         for node in self._lab.nodes:
-            if node.up and self._cluster.takes_part(node):
+            if node.up and self._cluster.is_active_member(node):
                 group = self._cluster.group(GROUP, on=node)
                 return self._lab.named(group.node) if group is not None and group.state == "Online" else None
         return None
 
     def leader(self) -> Node | None:
-        """The node that leads the log."""
+        """Return the coordinator."""
         for node in self._lab.nodes:
             if node.up and (name := self._cluster.coordinator(node)):
                 return self._lab.named(name)
@@ -100,23 +98,23 @@ class Clussvc:
         node.start_service()
 
     def kill_daemon(self, node: Node) -> None:
-        """Kill the service; its monitors live."""
+        """Kill only the service. Its monitors keep running."""
         node.kill_service()
 
     def move(self, source: Node, target: Node) -> None:
-        """The command of an administrator."""
+        """Move the group with the administrator's command."""
         self._cluster.command("group", GROUP, f"/moveto:{target.name}", "/wait:60", on=source)
 
     def after(self, node: Node) -> None:
-        """A service that was killed is started again, as systemd would."""
+        """Restart a killed service, as systemd would."""
         if node.up and node.service() is None:
             node.start_service()
 
     def end(self) -> None:
-        """The machine with the disk ends."""
+        """Stop the iSCSI target."""
         if self._storage is not None:
             self._storage.close()
 
     def version(self) -> str:
-        """As ``cluster /version`` says."""
+        """Return the version that ``cluster /version`` prints."""
         return f"clussvc {__version__}"

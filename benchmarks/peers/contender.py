@@ -1,4 +1,4 @@
-"""What a contender has to do, and what contenders share."""
+"""Interface of the benchmark contenders, and their shared helpers."""
 
 from __future__ import annotations
 
@@ -6,75 +6,75 @@ import sys
 from pathlib import Path
 from typing import Final, Protocol
 
-from laboratory.lab import REPOSITORY, VIP, Lab, Node
+from cluster_cli.lab.lab import REPOSITORY, VIP, Lab, Node
 
 WEB_SERVER: Final = REPOSITORY / "resource_scripts" / "web_server.py"
 NETMASK_BITS: Final = 24
 
 
 class Contender(Protocol):
-    """A way to keep an address and a web server alive on three machines. ``begin`` is called once, on fresh ones."""
+    """A cluster manager that keeps an address and a web server available. ``begin`` is called once, on new machines."""
 
     name: str
     faults: frozenset[str]
-    """The faults that make sense for it."""
+    """The faults that apply to this contender."""
     phase_s: float
-    """A random delay of up to so long before each fault, so that faults meet its timers at any phase."""
+    """Maximum random delay before each fault, so that faults hit the contender's timers at any phase."""
     hold_s: float
-    """How long a cut lasts at least; the cut-off node must have had the time to give up by itself."""
+    """Minimum duration of a network cut, so that the isolated node has time to stop its resources."""
 
     def begin(self) -> None:
-        """Configure and start everything; returns when a client can be answered."""
+        """Configure and start everything. Returns when clients can be served."""
 
     def ready(self) -> bool:
-        """Whether every machine takes part, and nothing is under way."""
+        """Return whether every machine is a member and no transition is in progress."""
 
     def active(self) -> Node | None:
-        """The machine that serves."""
+        """Return the machine that serves clients."""
 
     def restart(self, node: Node) -> None:
         """Start the daemons of a machine that has just been booted."""
 
     def move(self, source: Node, target: Node) -> None:
-        """Have it moved, as an administrator would; may return before it is done."""
+        """Request a move as an administrator would. May return before the move has finished."""
 
     def after(self, node: Node) -> None:
-        """Undo what a fault or a move has left in its configuration."""
+        """Undo what a fault or a move has left in the contender's configuration."""
 
     def end(self) -> None:
-        """End what runs beside the machines."""
+        """Stop any helpers that run outside the nodes."""
 
     def version(self) -> str:
-        """Names and versions of its programs."""
+        """Return the names and versions of the contender's programs."""
 
 
-def server_words(name: str) -> tuple[str, ...]:
-    """The command line of the served program, the same for every contender."""
+def server_command(name: str) -> tuple[str, ...]:
+    """Return the command line of the web server, which is the same for every contender."""
     return (sys.executable, "-I", "-S", str(WEB_SERVER), "", "80", "", name)
 
 
 def server_of(node: Node) -> int | None:
-    """The number of the web server's process on a machine."""
-    return next((one.pid for one in node.processes() if str(WEB_SERVER) in one.words), None)
+    """Return the process id of the web server on a machine."""
+    return next((one.pid for one in node.processes() if str(WEB_SERVER) in one.argv), None)
 
 
-def holder_of_the_address(lab: Lab) -> Node | None:
-    """The machine that has the address; None if none has it, or two."""
+def address_owner(lab: Lab) -> Node | None:
+    """Return the machine that has the address, or None unless exactly one has it."""
     having = [node for node in lab.nodes if node.up and VIP in node.addresses()]
     return having[0] if len(having) == 1 else None
 
 
-def own_folders(node: Node, folders: tuple[str, ...]) -> None:
-    """Give a machine folders of its own where programs insist on theirs; what a disk would keep stays on the disk."""
+def mount_private_directories(node: Node, directories: tuple[str, ...]) -> None:
+    """Mount private directories over fixed paths on a machine. Their contents survive a crash."""
     node.run("mount", "-t", "tmpfs", "-o", "mode=1777", "tmpfs", "/dev/shm")
-    for folder in folders:
-        if not Path(folder).is_dir():
+    for directory in directories:
+        if not Path(directory).is_dir():
             continue
-        mine = node.folder / "disk" / folder.strip("/").replace("/", "-")
+        mine = node.directory / "disk" / directory.strip("/").replace("/", "-")
         mine.mkdir(parents=True, exist_ok=True)
-        node.run("mount", "--bind", str(mine), folder)
+        node.run("mount", "--bind", str(mine), directory)
 
 
 def processes_named(node: Node, *names: str) -> list[int]:
-    """The numbers of the processes of these programs."""
-    return [one.pid for one in node.processes() if one.words and Path(one.words[0]).name in names]
+    """Return the process ids of these programs on a machine."""
+    return [one.pid for one in node.processes() if one.argv and Path(one.argv[0]).name in names]

@@ -1,4 +1,4 @@
-"""keepalived (VRRP version 3): the server runs on every machine, the address follows VRRP."""
+"""keepalived (VRRP version 3) as a contender. The server runs on every machine, and VRRP moves the address."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from pathlib import Path
 
 from benchmarks.peers.contender import (
     NETMASK_BITS,
-    holder_of_the_address,
-    own_folders,
+    address_owner,
+    mount_private_directories,
     processes_named,
+    server_command,
     server_of,
-    server_words,
 )
-from laboratory.lab import VIP, Lab, Node, environment
+from cluster_cli.lab.lab import VIP, Lab, Node, environment
 
 CONFIGURATION = """global_defs {{
     router_id {name}
@@ -49,7 +49,7 @@ CHECK = "#!/bin/bash\nexec 3<>/dev/tcp/127.0.0.1/80\n"
 
 
 class Keepalived:
-    """One instance, the address and a script that looks whether the server answers."""
+    """One VRRP instance with the address, and a script that checks the server."""
 
     faults = frozenset({"crash", "cut", "mute", "server", "move"})
     phase_s = 1.5
@@ -63,7 +63,7 @@ class Keepalived:
 
     def begin(self) -> None:
         """Write the configurations and start everything."""
-        check = self._lab.folder / "answers"
+        check = self._lab.directory / "answers"
         check.write_text(CHECK)
         check.chmod(0o755)
         for node in self._lab.nodes:
@@ -81,10 +81,10 @@ class Keepalived:
 
     @staticmethod
     def _configuration(node: Node) -> Path:
-        return node.folder / "keepalived.conf"
+        return node.directory / "keepalived.conf"
 
     def _spawn(self, node: Node, *words: str) -> None:
-        with (node.folder / "daemons.out").open("ab") as log:
+        with (node.directory / "daemons.out").open("ab") as log:
             self._processes.append(
                 subprocess.Popen(
                     node.enter(*words), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"
@@ -92,36 +92,36 @@ class Keepalived:
             )
 
     def ready(self) -> bool:
-        """keepalived and the server on every machine, the address on one."""
+        """Return whether keepalived and the server run on every machine, and one machine has the address."""
         running = all(node.up and processes_named(node, "keepalived") and server_of(node) for node in self._lab.nodes)
-        return running and holder_of_the_address(self._lab) is not None
+        return running and address_owner(self._lab) is not None
 
     def active(self) -> Node | None:
-        """Who has the address."""
-        return holder_of_the_address(self._lab)
+        """Return the machine that has the address."""
+        return address_owner(self._lab)
 
     def restart(self, node: Node) -> None:
-        """The server first, then keepalived."""
-        own_folders(node, ())
+        """Start the server, and then keepalived."""
+        mount_private_directories(node, ())
         self.after(node)
 
     def move(self, source: Node, target: Node) -> None:
-        """It knows no move; the planned hand-over is an orderly stop."""
+        """Stop keepalived cleanly on the source, because it has no move command."""
         del target
         for pid in processes_named(source, "keepalived"):
             os.kill(pid, signal.SIGTERM)
 
     def after(self, node: Node) -> None:
-        """Start what does not run."""
+        """Start the server and keepalived if they are not running."""
         if server_of(node) is None:
-            self._spawn(node, *server_words("WEB"))
+            self._spawn(node, *server_command("WEB"))
         if not processes_named(node, "keepalived"):
             self._spawn(node, "keepalived", "-n", "-l", "-f", str(self._configuration(node)))
 
     def end(self) -> None:
-        """Nothing runs beside the machines."""
+        """Do nothing, because there are no helpers."""
 
     def version(self) -> str:
-        """As it says."""
-        done = subprocess.run(["keepalived", "--version"], capture_output=True, text=True, check=False)
-        return (done.stderr or done.stdout).splitlines()[0]
+        """Return the names and versions of the contender's programs."""
+        completed = subprocess.run(["keepalived", "--version"], capture_output=True, text=True, check=False)
+        return (completed.stderr or completed.stdout).splitlines()[0]

@@ -1,4 +1,4 @@
-"""Pacemaker on Corosync: a group of an IPaddr2 and the web server under an agent that is as cheap as one can be."""
+"""Pacemaker with Corosync as a contender: a group of an IPaddr2 and the web server under a minimal agent."""
 
 from __future__ import annotations
 
@@ -8,25 +8,20 @@ import time
 import xml.etree.ElementTree as ElementTree
 from typing import Final
 
-from benchmarks.peers.contender import (
-    NETMASK_BITS,
-    holder_of_the_address,
-    own_folders,
-    server_words,
-)
-from laboratory.lab import NETWORK, START_LIMIT_S, VIP, Lab, Node, environment, eventually
+from benchmarks.peers.contender import NETMASK_BITS, address_owner, mount_private_directories, server_command
+from cluster_cli.lab.lab import NETWORK, START_TIMEOUT_S, VIP, Lab, Node, environment, eventually
 
-FOLDERS: Final = (
+DIRECTORIES: Final = (
     "/var/lib/corosync",
     "/var/lib/pacemaker",
     "/var/log/corosync",
     "/var/log/pacemaker",
     "/etc/corosync",
 )
-FORM_LIMIT_S: Final = 120.0
+FORM_TIMEOUT_S: Final = 120.0
 QNETD_ADDRESS: Final = f"{NETWORK}.91"
 QNETD = "mount -t tmpfs tmpfs /run && mkdir /run/corosync-qnetd && exec corosync-qnetd -f -s off"
-"""With folders of its own, as it insists on fixed ones."""
+"""Command that starts qnetd with a private /run, because its paths are fixed."""
 
 COROSYNC = """totem {{
     version: 2
@@ -58,7 +53,7 @@ DEVICE = f"""    device {{
         }}
     }}
 """
-"""A third machine has the vote that decides between two halves (corosync-qdevice and corosync-qnetd)."""
+"""Quorum device: a third machine casts the deciding vote (corosync-qdevice and corosync-qnetd)."""
 TIMINGS = """    token: {token_ms}
     token_coefficient: 0
     consensus: {consensus_ms}
@@ -70,10 +65,10 @@ TIMINGS = """    token: {token_ms}
         knet_pong_count: 1
     }}
 """
-"""A low token alone would let knet, which derives its own timeouts from it, declare healthy links down."""
+"""Tuned timings. With only a low token timeout, knet would derive timeouts that declare healthy links down."""
 
 AGENT = """#!/bin/bash
-# The web server for Pacemaker; no library is sourced, and looking whether it runs is one connection.
+# Minimal agent for the web server. It sources no library, and its monitor action is one TCP connection.
 up() {{ (exec 3<>/dev/tcp/127.0.0.1/80) 2>/dev/null; }}
 case $1 in
 meta-data) cat <<X
@@ -110,9 +105,10 @@ RESOURCES = """<resources><group id="g">
 
 
 class Pacemaker:
-    """``token_ms`` None: Corosync's own timings. Fencing is off, as no device of the lab's machines can be reached.
+    """Pacemaker without fencing, because the lab's machines have no fence device.
 
-    ``qdevice``: for two machines; a third one, which runs nothing else, decides between them.
+    ``token_ms=None`` uses Corosync's default timings. ``qdevice`` is for two nodes, with a third machine that is only
+    the tie-breaker.
     """
 
     faults = frozenset({"crash", "cut", "mute", "server", "move"})
@@ -133,17 +129,17 @@ class Pacemaker:
         self._processes: list[subprocess.Popen[bytes]] = []
 
     def begin(self) -> None:
-        """Configure and start; the resources come when all nodes are online."""
-        agents = self._lab.folder / "agents" / "lab"
+        """Configure and start the cluster, and add the resources once all nodes are online."""
+        agents = self._lab.directory / "agents" / "lab"
         agents.mkdir(parents=True)
         agent = agents / "web"
-        agent.write_text(AGENT.format(server=" ".join(f"'{word}'" for word in server_words("WEB"))))
+        agent.write_text(AGENT.format(server=" ".join(f"'{word}'" for word in server_command("WEB"))))
         agent.chmod(0o755)
         if self._qdevice:
             self._start_qnetd()
         for node in self._lab.nodes:
             self.restart(node)
-        eventually(lambda: self._online() == len(self._lab.nodes), "all nodes are online", timeout_s=FORM_LIMIT_S)
+        eventually(lambda: self._online() == len(self._lab.nodes), "all nodes are online", timeout_s=FORM_TIMEOUT_S)
         first = self._lab[1]
         self._must(first, "crm_attribute", "-n", "stonith-enabled", "-v", "false")
         self._must(first, "crm_attribute", "-t", "rsc_defaults", "-n", "resource-stickiness", "-v", "1000")
@@ -151,54 +147,57 @@ class Pacemaker:
         self._must(first, "cibadmin", "-o", "resources", "--replace", "-X", resources)
 
     def _start_qnetd(self) -> None:
-        machine = self._lab.hold("qnetd")
+        machine = self._lab.add_machine("qnetd")
         self._lab.plug("qn", machine, address=QNETD_ADDRESS, mac="02:77:00:00:00:c9")
-        words = ("nsenter", "-t", str(machine.pid), "-n", "--", "unshare", "--mount", "sh", "-c", QNETD)
-        with (self._lab.folder / "qnetd.out").open("ab") as log:
+        args = ("nsenter", "-t", str(machine.pid), "-n", "--", "unshare", "--mount", "sh", "-c", QNETD)
+        with (self._lab.directory / "qnetd.out").open("ab") as log:
             self._qnetd = subprocess.Popen(
-                words, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"
+                args, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"
             )
 
     def end(self) -> None:
-        """The machine beside the others ends."""
+        """Stop qnetd."""
         if self._qnetd is not None:
             self._qnetd.kill()
-            self._qnetd.wait(START_LIMIT_S)
+            self._qnetd.wait(START_TIMEOUT_S)
 
-    def _must(self, node: Node, *words: str) -> str:
-        done = node.run(*words)
-        assert done.returncode == 0, f"{' '.join(words)} on {node.name}: {done.stdout}{done.stderr}"
-        return done.stdout
+    def _must(self, node: Node, *args: str) -> str:
+        completed = node.run(*args)
+        assert completed.returncode == 0, f"{' '.join(args)} on {node.name}: {completed.stdout}{completed.stderr}"
+        return completed.stdout
 
     def restart(self, node: Node) -> None:
-        """Folders of its own, the agent in its place, Corosync, Pacemaker."""
-        own_folders(node, FOLDERS)
-        for folder in ("/run/lock", "/run/crm", "/run/resource-agents", "/var/log/pacemaker", "/var/log/corosync"):
-            node.run("mkdir", "-p", folder)
-        for folder in ("blackbox", "cib", "cores", "pengine"):
-            node.run("mkdir", "-p", f"/var/lib/pacemaker/{folder}")
+        """Mount the private directories and the agent, and start Corosync and Pacemaker."""
+        mount_private_directories(node, DIRECTORIES)
+        for directory in ("/run/lock", "/run/crm", "/run/resource-agents", "/var/log/pacemaker", "/var/log/corosync"):
+            node.run("mkdir", "-p", directory)
+        for directory in ("blackbox", "cib", "cores", "pengine"):
+            node.run("mkdir", "-p", f"/var/lib/pacemaker/{directory}")
         node.run("chown", "-R", "hacluster:haclient", "/var/lib/pacemaker", "/var/log/pacemaker", "/run/crm")
         node.run("mkdir", "-p", "/run/ocf", "/run/ocf-work")
         node.run("mount", "-t", "overlay", "overlay", "-o",
-                 f"lowerdir={self._lab.folder}/agents:/usr/lib/ocf/resource.d", "/usr/lib/ocf/resource.d")  # fmt: skip
-        (node.folder / "corosync.conf").write_text(self._corosync())
-        node.run("cp", str(node.folder / "corosync.conf"), "/etc/corosync/corosync.conf")
+                 f"lowerdir={self._lab.directory}/agents:/usr/lib/ocf/resource.d",
+                 "/usr/lib/ocf/resource.d")  # fmt: skip
+        (node.directory / "corosync.conf").write_text(self._corosync())
+        node.run("cp", str(node.directory / "corosync.conf"), "/etc/corosync/corosync.conf")
         self._spawn(node, "corosync", "-f")
         eventually(
             lambda: node.run("corosync-cmapctl", "-g", "runtime.votequorum.this_node_id").returncode == 0,
-            f"Corosync of {node.name} answers",
+            f"Corosync on {node.name} responds",
         )
         if self._qdevice:
             node.run("mkdir", "-p", "/run/corosync-qdevice")
             self._spawn(node, "corosync-qdevice", "-f")
-            eventually(lambda: self._casts_its_vote(node), f"the qdevice of {node.name} votes", timeout_s=FORM_LIMIT_S)
+            eventually(
+                lambda: self._casts_its_vote(node), f"the qdevice of {node.name} votes", timeout_s=FORM_TIMEOUT_S
+            )
         self._spawn(node, "pacemakerd", "-f")
 
     @staticmethod
     def _casts_its_vote(node: Node) -> bool:
-        """Whether there is a vote more than there are nodes, as this one sees it."""
-        said = dict(re.findall(r"^(Nodes|Total votes): +(\d+)", node.run("corosync-quorumtool", "-s").stdout, re.M))
-        return len(said) == 2 and int(said["Total votes"]) == int(said["Nodes"]) + 1
+        """Return whether this node counts one more vote than there are nodes."""
+        output = dict(re.findall(r"^(Nodes|Total votes): +(\d+)", node.run("corosync-quorumtool", "-s").stdout, re.M))
+        return len(output) == 2 and int(output["Total votes"]) == int(output["Nodes"]) + 1
 
     def _corosync(self) -> str:
         nodes = "\n".join(
@@ -212,7 +211,7 @@ class Pacemaker:
         return COROSYNC.format(timings=timings, nodes=nodes, device=DEVICE if self._qdevice else "")
 
     def _spawn(self, node: Node, *words: str) -> None:
-        with (node.folder / "daemons.out").open("ab") as log:
+        with (node.directory / "daemons.out").open("ab") as log:
             self._processes.append(
                 subprocess.Popen(
                     node.enter(*words), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(), cwd="/"
@@ -223,9 +222,9 @@ class Pacemaker:
         for node in self._lab.nodes:
             if not node.up:
                 continue
-            done = node.run("crm_mon", "-1", "--output-as=xml")
+            completed = node.run("crm_mon", "-1", "--output-as=xml")
             try:
-                return ElementTree.fromstring(done.stdout)
+                return ElementTree.fromstring(completed.stdout)
             except ElementTree.ParseError:
                 continue
         return None
@@ -248,34 +247,34 @@ class Pacemaker:
         return "S_IDLE" in self._lab.named(name).run("crmadmin", "-S", name).stdout
 
     def ready(self) -> bool:
-        """All online, nothing under way, and the address where the server is said to be."""
+        """Return whether all nodes are online and idle, and the address is on the server's node."""
         return self._online() == len(self._lab.nodes) and self._idle() and self.active() is not None
 
     def active(self) -> Node | None:
-        """Where the server is started, if the address is there too."""
+        """Return the node on which the server is started, if it also has the address."""
         status = self._status()
         for resource in status.iter("resource") if status is not None else ():
             if resource.get("id") == self.served and resource.get("role") == "Started":
                 found = resource.find("node")
                 name = found.get("name") if found is not None else None
                 node = self._lab.named(name) if name else None
-                return node if node is not None and node is holder_of_the_address(self._lab) else None
+                return node if node is not None and node is address_owner(self._lab) else None
         return None
 
     def move(self, source: Node, target: Node) -> None:
-        """The command of an administrator."""
+        """Move the group with the administrator's command."""
         self._must(source, "crm_resource", "--move", "-r", "g", "--node", target.name)
 
     def after(self, node: Node) -> None:
-        """Remove the constraint that a move leaves, and failures."""
+        """Clear the constraint that a move leaves, and the failure counts."""
         node.run("crm_resource", "--clear", "-r", "g")
         node.run("crm_resource", "--cleanup")
         time.sleep(0.5)
 
     def version(self) -> str:
-        """As they say."""
-        said = [
+        """Return the names and versions of the contender's programs."""
+        output = [
             subprocess.run([name, option], capture_output=True, text=True, check=False).stdout.splitlines()[0]
             for name, option in (("pacemakerd", "--version"), ("corosync", "-v"))
         ]
-        return ", ".join(said)
+        return ", ".join(output)

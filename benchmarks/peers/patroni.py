@@ -1,6 +1,6 @@
-"""Patroni with etcd on the lab's machines, in the place of our replicated database.
+"""Patroni with etcd as a contender for the replicated database benchmark.
 
-It has no address that moves, so its clients try one machine after the other; that spares it the time of a proxy.
+Patroni has no floating address, so its clients try each machine in turn. That spares it the latency of a proxy.
 """
 
 from __future__ import annotations
@@ -8,17 +8,17 @@ from __future__ import annotations
 import json
 import subprocess
 
-from laboratory.commits import PROGRAMS, RULE
-from laboratory.database import FOLDER, SETTLE_LIMIT_S, Database
-from laboratory.lab import NETWORK, PREFIX, Lab, Node, environment, eventually
+from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, Node, environment, eventually
+from tests.lab.commit_client import PROGRAMS, RULE
+from tests.lab.replicated_database import MOUNT_POINT, SETTLE_TIMEOUT_S, Database
 
 TUNED = {"ttl": 5, "loop_wait": 1, "retry_timeout": 2, "synchronous_mode": True, "primary_start_timeout": 0}
-"""Quicker than later releases allow, whose least ttl is 20."""
-SETTINGS = f"{FOLDER}/patroni.yml"
+"""Tuned settings. They are faster than later Patroni releases allow, whose minimum ttl is 20."""
+SETTINGS = f"{MOUNT_POINT}/patroni.yml"
 
 
 class Patroni(Database):
-    """With these settings beside its defaults."""
+    """A Patroni cluster whose ``settings`` override the defaults."""
 
     def __init__(self, lab: Lab, settings: dict[str, object]) -> None:
         super().__init__(lab)
@@ -28,13 +28,13 @@ class Patroni(Database):
 
     def create(self, *values: str) -> None:
         for node in self.lab.nodes:
-            (node.folder / "sql/patroni.yml").write_text(json.dumps(self._of(node)))
-            node.run("chown", "-R", "postgres", FOLDER)
+            (node.directory / "sql/patroni.yml").write_text(json.dumps(self._config_for(node)))
+            node.run("chown", "-R", "postgres", MOUNT_POINT)
             self.start(node)
         self.settle()
-        self.fill()
+        self.create_tables()
 
-    def _of(self, node: Node) -> dict[str, object]:
+    def _config_for(self, node: Node) -> dict[str, object]:
         rules = ["local all all trust", RULE, f"host replication all {NETWORK}.0/{PREFIX} trust"]
         return {
             "scope": "sql",
@@ -49,11 +49,11 @@ class Patroni(Database):
             "postgresql": {
                 "listen": f"{node.address}:5432",
                 "connect_address": f"{node.address}:5432",
-                "data_dir": f"{FOLDER}/data",
+                "data_dir": f"{MOUNT_POINT}/data",
                 "bin_dir": str(PROGRAMS),
-                "pgpass": f"{FOLDER}/pgpass",
+                "pgpass": f"{MOUNT_POINT}/pgpass",
                 "pg_hba": rules,
-                "parameters": {"unix_socket_directories": FOLDER},
+                "parameters": {"unix_socket_directories": MOUNT_POINT},
                 "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "copies"}},
             },
         }
@@ -62,33 +62,33 @@ class Patroni(Database):
         clients, peers = f"http://{node.address}:2379", f"http://{node.address}:2380"
         members = ",".join(f"{each.name}=http://{each.address}:2380" for each in self.lab.nodes)
         etcd = (
-            f"etcd --name {node.name} --data-dir {FOLDER}/etcd --initial-cluster {members}"
+            f"etcd --name {node.name} --data-dir {MOUNT_POINT}/etcd --initial-cluster {members}"
             f" --listen-client-urls {clients} --advertise-client-urls {clients}"
             f" --listen-peer-urls {peers} --initial-advertise-peer-urls {peers}"
         )
         user = ("setpriv", "--reuid", "postgres", "--regid", "postgres", "--init-groups", "--")
-        words = node.enter(*user, "sh", "-c", f"{etcd} 2>{FOLDER}/etcd.log & patroni {SETTINGS}")
+        args = node.enter(*user, "sh", "-c", f"{etcd} 2>{MOUNT_POINT}/etcd.log & patroni {SETTINGS}")
         with node.log.open("ab") as log:
-            self._started.append(subprocess.Popen(words, stdout=log, stderr=log, env=environment(HOME=FOLDER)))
+            self._started.append(subprocess.Popen(args, stdout=log, stderr=log, env=environment(HOME=MOUNT_POINT)))
 
-    def _copies(self, leader: Node) -> list[str]:
-        """Those that follow, the synchronous one first."""
+    def _replicas(self, primary: Node) -> list[str]:
+        """Return the streaming replicas, the synchronous one first."""
         query = "select application_name, sync_state from pg_stat_replication where state = 'streaming' order by 2 desc"
-        return self.ask(leader, query).split()
+        return self.query(primary, query).split()
 
     def settle(self) -> None:
         def whole() -> bool:
-            leader = self.leader
-            if len(self._copies(leader)) < len(self.lab.nodes) - 1:
+            primary = self.primary
+            if len(self._replicas(primary)) < len(self.lab.nodes) - 1:
                 return False
-            members = json.loads(leader.run("patronictl", "-c", SETTINGS, "list", "-f", "json").stdout or "[]")
+            members = json.loads(primary.run("patronictl", "-c", SETTINGS, "list", "-f", "json").stdout or "[]")
             waited_for = any(each["Role"] == "Sync Standby" for each in members)
             states = [each["State"] in ("running", "streaming") for each in members]
             return sum(states) == len(self.lab.nodes) and waited_for == bool(self._settings.get("synchronous_mode"))
 
-        eventually(whole, "all copies of Patroni follow", timeout_s=SETTLE_LIMIT_S)
+        eventually(whole, "all Patroni replicas are streaming", timeout_s=SETTLE_TIMEOUT_S)
 
-    def move(self, leader: Node) -> None:
-        heir = self._copies(leader)[0].partition("|")[0]
-        done = leader.run("patronictl", "-c", SETTINGS, "switchover", "--candidate", heir, "--force")
-        assert "Successfully" in done.stdout, done.stdout + done.stderr
+    def move(self, primary: Node) -> None:
+        successor = self._replicas(primary)[0].partition("|")[0]
+        completed = primary.run("patronictl", "-c", SETTINGS, "switchover", "--candidate", successor, "--force")
+        assert "Successfully" in completed.stdout, completed.stdout + completed.stderr

@@ -1,10 +1,10 @@
-"""How long planning takes beside ``crm_simulate``: ``python -m benchmarks.peers.planning``.
+"""Planning time compared with ``crm_simulate``. Run ``python -m benchmarks.peers.planning``.
 
-1000 resources on 8 nodes: nothing placed yet, everything at rest, one node lost. Ours are 300 groups with owners,
-preferences and repulsions (see ``benchmarks.planning``); Pacemaker's are 1000 primitives of their own with a
-stickiness, and a status section as a running cluster would have it. ``crm_simulate`` also starts as a program and
-reads that file, which is part of its figure (a few hundredths of a second); ours is the planner alone, in the process
-that needs it.
+Both plan 1000 resources on 8 nodes in three situations: first placement, steady state, and one node lost. Ours are in
+300 groups with owners, preferences and anti-affinity (see ``benchmarks.planning``). Pacemaker's are 1000 independent
+primitives with a stickiness, and the status section of a running cluster. The time of ``crm_simulate`` includes
+starting the program and reading its file (a few hundredths of a second). Ours is only the planner, which runs
+in-process.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from typing import Any, Final
 
 from benchmarks.machine import machine
 from benchmarks.planning import NODES, NOW_MS, RESOURCES, cluster, without_node
-from clussvc.groups.planner import plan
+from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config
 
 RESULTS: Final = Path(__file__).parent.parent / "results"
@@ -39,14 +39,14 @@ ZERO: Final = "00000000-0000-0000-0000-000000000000"
 
 
 def operation(number: int, kind: str, name: str, *, expected: int, call: int, interval: int = 0) -> str:
-    """One line of the history of a resource."""
+    """Return one entry of a resource's operation history."""
     return OPERATION.format(
         number=number, id=kind, name=name, expected=expected, call=call, interval=interval, zero=ZERO
     )
 
 
 def status(*, lost: int | None, placed: bool) -> str:
-    """The status section: what ran where."""
+    """Return the status section, which records the operations on each node."""
     parts = []
     for node in range(1, NODES + 1):
         up = node != lost
@@ -70,7 +70,7 @@ def status(*, lost: int | None, placed: bool) -> str:
 
 
 def cib(*, lost: int | None = None, placed: bool = False) -> str:
-    """A whole configuration of Pacemaker."""
+    """Return a complete Pacemaker configuration (CIB)."""
     nodes = "".join(f'<node id="{number}" uname="n{number}"/>' for number in range(1, NODES + 1))
     resources = "".join(
         f'<primitive id="d{number}" class="ocf" provider="pacemaker" type="Dummy"><operations>'
@@ -87,37 +87,38 @@ def cib(*, lost: int | None = None, placed: bool = False) -> str:
     )
 
 
-def simulate(content: str, folder: Path) -> tuple[list[float], int]:
-    """The times of crm_simulate, in milliseconds, and how many actions it planned. Without ``--simulate`` it plans and
-    does no more."""
-    file, graph = folder / "cib.xml", folder / "graph"
+def simulate(content: str, directory: Path) -> tuple[list[float], int]:
+    """Return the run times of crm_simulate in ms and the number of planned actions. Without ``--simulate`` it only
+    plans.
+    """
+    file, graph = directory / "cib.xml", directory / "graph"
     file.write_text(content)
     taken_ms = []
     for _ in range(REPEATS):
-        begin_s = time.perf_counter()
+        start_s = time.perf_counter()
         subprocess.run(
             ["crm_simulate", "--xml-file", str(file), "--save-graph", str(graph), "--quiet"],
             check=True,
             stdout=subprocess.DEVNULL,
         )
-        taken_ms.append((time.perf_counter() - begin_s) * 1000)
+        taken_ms.append((time.perf_counter() - start_s) * 1000)
     return taken_ms, graph.read_text().count("<rsc_op ")
 
 
-def think(config: Config) -> tuple[list[float], int]:
-    """The times of our planner, in milliseconds, and how many decisions it made."""
+def time_planner(config: Config) -> tuple[list[float], int]:
+    """Return the run times of our planner in milliseconds, and the number of decisions."""
     taken_ms = []
     decisions = 0
     for _ in range(REPEATS):
-        begin_s = time.perf_counter()
+        start_s = time.perf_counter()
         decisions = len(plan(config, now_ms=NOW_MS).updates)
-        taken_ms.append((time.perf_counter() - begin_s) * 1000)
+        taken_ms.append((time.perf_counter() - start_s) * 1000)
     return taken_ms, decisions
 
 
 def main() -> int:
-    """Measure, print, write."""
-    parser = argparse.ArgumentParser(prog="planning", description="Planning beside crm_simulate.")
+    """Run the benchmark, print the results and save them."""
+    parser = argparse.ArgumentParser(prog="planning", description="Compare planning time with crm_simulate.")
     parser.add_argument("--output", type=Path)
     arguments = parser.parse_args()
     placed = cluster(placed=True)
@@ -140,21 +141,21 @@ def main() -> int:
         ("at rest", placed),
         ("one node lost", without_node(placed)),
     ):
-        note("clussvc", situation, think(config))
+        note("clussvc", situation, time_planner(config))
     if shutil.which("crm_simulate") is None:
         print("crm_simulate: skipped, since it is not installed (Debian: pacemaker-cli-utils)")
     else:
-        with tempfile.TemporaryDirectory() as folder:
+        with tempfile.TemporaryDirectory() as directory:
             for situation, content in (
                 ("first placement", cib()),
                 ("at rest", cib(placed=True)),
                 ("one node lost", cib(placed=True, lost=NODES)),
             ):
-                note("crm_simulate", situation, simulate(content, Path(folder)))
+                note("crm_simulate", situation, simulate(content, Path(directory)))
     path = arguments.output or RESULTS / f"planning-{time.strftime('%Y%m%dT%H%M%S')}.json"
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(json.dumps({"machine": machine(), "resources": RESOURCES, "nodes": NODES, "plans": found}) + "\n")
-    print(f"\nEverything: {path}")
+    print(f"\nResults saved to {path}")
     return 0
 
 

@@ -1,7 +1,9 @@
-"""The console sessions and unused console links of one node, and what ends them.
+"""Web console sessions and unused sign-in links of one node, and their expiry and revocation.
 
-The console process keeps the tokens that browsers hold. The service keeps this table, and looks a session up for each
-request, so that ending one here takes effect at once.
+The console process keeps the browsers' tokens. The service keeps this table and looks the session up for every request,
+so ending a session here takes effect at once.
+
+Session expiry (the session timeout) is therefore decided here.
 """
 
 from __future__ import annotations
@@ -18,12 +20,13 @@ from pathlib import Path
 from typing import Any, Final
 
 from clussvc.admin.roles import LINK_S, SESSION_S, Caller, caller_by_uid
-from clussvc.global_update.update import RevokeCertificate
+from clussvc.global_update.updates import RevokeCertificate
+from clussvc.linux.syscalls import boottime_s
 from clussvc.model.config import Config
 
 SESSIONS_MAX: Final = 1_000
-OF_ONE_MAX: Final = 100
-"""Sessions and links of one name; a further one ends the oldest of that name, and nobody else's."""
+PER_USER_MAX: Final = 100
+"""Limit of sessions and links per user. Exceeding it ends that user's oldest one, never another user's."""
 SHADOW: Final = Path("/etc/shadow")
 LINK: Final = "unused link"
 
@@ -35,23 +38,23 @@ class ConsoleSession:
     id: str
     caller: Caller
     method: str
-    """``link``, ``password``, ``certificate``, or LINK."""
+    """How the user signed in: ``link``, ``password`` or ``certificate``. LINK marks a link that is still unused."""
     began_ms: int
-    """Time of day, for listings."""
-    ends_s: float
-    """Time since boot."""
+    """When it began, by the wall clock. Used only in listings."""
+    expires_s: float
+    """When it expires, in seconds since boot."""
     account: object
-    """The state of the local account at the beginning; see :func:`account_state`."""
+    """The state of the local account at sign-in; see :func:`account_state`."""
 
-    def listed(self) -> dict[str, Any]:
-        """The session as a listing shows it."""
+    def as_row(self) -> dict[str, Any]:
+        """Return the session as a row of a listing."""
         role = self.caller.role.word if self.caller.role else ""
         shown = {"id": self.id, "who": self.caller.who, "role": role, "address": self.caller.address}
         return {**shown, "method": self.method, "began_ms": self.began_ms}
 
 
 class ConsoleSessions:
-    """All methods may be called from any thread."""
+    """The session table. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -59,40 +62,42 @@ class ConsoleSessions:
         self._config: Config | None = None
 
     def begin(self, caller: Caller, method: str) -> ConsoleSession:
-        """Add a session, or with the method LINK a link."""
+        """Add a session, or a link if the method is LINK."""
         session = ConsoleSession(
             id=secrets.token_hex(6),
             caller=replace(caller, local=False, certificate=""),
             method=method,
             began_ms=time.time_ns() // 1_000_000,
-            ends_s=_now_s() + (LINK_S if method == LINK else SESSION_S),
+            expires_s=boottime_s() + (LINK_S if method == LINK else SESSION_S),
             account=None if caller.key else account_state(caller.who),
         )
         with self._lock:
-            self._known = {key: each for key, each in self._known.items() if _now_s() < each.ends_s}
+            self._known = {key: each for key, each in self._known.items() if boottime_s() < each.expires_s}
             own = [key for key, each in self._known.items() if each.caller.who == caller.who]
-            if len(own) >= OF_ONE_MAX or len(self._known) >= SESSIONS_MAX:
+            if len(own) >= PER_USER_MAX or len(self._known) >= SESSIONS_MAX:
                 del self._known[next(iter(own or self._known))]
             self._known[session.id] = session
         return session
 
     def find(self, session_id: str) -> ConsoleSession | None:
-        """The session or link, unless it has ended or its account has changed since it began."""
+        """Return the session or link, unless it has ended or its account has changed since sign-in."""
         session = self._known.get(session_id)
         if session is None:
             return None
-        if _now_s() < session.ends_s and (session.caller.key or account_state(session.caller.who) == session.account):
+        if boottime_s() < session.expires_s and (
+            session.caller.key or account_state(session.caller.who) == session.account
+        ):
             return session
         self.end(session_id)
         return None
 
     def caller_of(self, session_id: str) -> Caller | None:
-        """Whose session it is; None if it has ended, or is only a link."""
+        """Return the user of a session; None if it has ended or is only a link."""
         session = self.find(session_id)
         return session.caller if session is not None and session.method != LINK else None
 
     def all(self) -> list[ConsoleSession]:
-        """Those that have not ended, oldest first."""
+        """Return the live sessions and links, oldest first."""
         return [found for key in [*self._known] if (found := self.find(key))]
 
     def end(self, session_id: str) -> ConsoleSession | None:
@@ -105,22 +110,24 @@ class ConsoleSessions:
         with self._lock:
             self._known = {key: each for key, each in self._known.items() if not links and each.method == LINK}
 
-    def answer(self, question: Mapping[str, Any]) -> dict[str, Any]:
-        """Answer an inquiry: list all sessions, or end and list those whose id or name is ``end``."""
+    def answer(self, request: Mapping[str, Any]) -> dict[str, Any]:
+        """Answer another node's query: list all sessions, or end and list those whose id or user is ``end``."""
         found = self.all()
-        if wanted := str(question.get("end", "")).casefold():
+        if wanted := str(request.get("end", "")).casefold():
             found = [each for each in found if wanted in (each.id, each.caller.who.casefold()) and self.end(each.id)]
-        return {"sessions": [each.listed() for each in found]}
+        return {"sessions": [each.as_row() for each in found]}
 
-    def follow(self, config: Config, update: object = None) -> None:
-        """End what a key rotation or a revocation ends. ``update`` is the accepted update that led to ``config``.
+    def on_config(self, config: Config, update: object = None) -> None:
+        """End the sessions that a key rotation or a revocation invalidates.
 
-        Sessions that rest on a certificate are judged by that certificate for each request.
+        ``update`` is the accepted update that led to ``config``. For sessions that were opened with a certificate, the
+        certificate is checked on every request.
         """
         before, self._config = self._config or config, config
         if config.key_exchanges != before.key_exchanges:
             self.end_all()
-        # The second revocation of a name changes no configuration, and a snapshot comes without its updates.
+        # Check both the update and the configuration: revoking a name a second time leaves the configuration unchanged,
+        # and a configuration that arrives as a snapshot comes without updates.
         names = {update.name} if isinstance(update, RevokeCertificate) and not update.key else set()
         if config.certificates is not before.certificates:
             names |= {each.name for each in {*config.certificates} - {*before.certificates} if not each.key}
@@ -131,7 +138,9 @@ class ConsoleSessions:
 
 
 def account_state(name: str) -> object:
-    """A value that changes when a local account is removed, locked, expired, or gets another password or role."""
+    """Return a value that changes when a local account is removed, locked or expired, or its password or role
+    changes.
+    """
     try:
         account = pwd.getpwnam(name)
     except KeyError:
@@ -141,7 +150,3 @@ def account_state(name: str) -> object:
         prefix = f"{name}:".encode(errors="surrogateescape")
         shadow = next((line for line in SHADOW.read_bytes().splitlines() if line.startswith(prefix)), b"")
     return account.pw_uid, caller_by_uid(account.pw_uid, account.pw_gid).role, hashlib.sha256(shadow).digest()
-
-
-def _now_s() -> float:
-    return time.clock_gettime(time.CLOCK_BOOTTIME)

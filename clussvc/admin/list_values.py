@@ -1,7 +1,7 @@
-"""Tells the commas between the items of a list property from those inside an item.
+"""Parsing of list properties: distinguishes commas between items from commas inside an item.
 
-The shell removes the quotation marks from ``Environment="A=x","NO_PROXY=a,b"`` before the command sees them. Where
-the items of a list begin in a known way, a piece that cannot begin an item belongs to the item before it.
+The shell removes the quotes from ``Environment="A=x","NO_PROXY=a,b"`` before the command sees them. If the items of a
+list start in a known way, a fragment that cannot start an item belongs to the previous item.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
-from clussvc.model.resource_type import TypeDeclaration
+from clussvc.model.resources.resource_type import TypeDeclaration
 
 if TYPE_CHECKING:
     from clussvc.admin.values import Assigned
@@ -31,37 +31,37 @@ _ITEM_STARTS: Final[Mapping[tuple[str, str], str]] = {
     ("PostgreSQL Copy", "Access"): r"(local|host\w*|include\w*)\s|#",
     ("PostgreSQL Copy", "Settings"): _ASSIGNMENT,
 }
-"""How an item begins, by type and property."""
+"""The pattern that starts an item, by type and property."""
 
 
 def how_to_quote(name: str) -> str:
-    """The remedy for an item that was split at a comma."""
+    """Return the remedy for an item that was split at a comma."""
     return f"""To keep a comma inside an item, quote it for both the shell and the command: '{name}="a,b","c"'"""
 
 
 def items_of(type_name: str, name: str, text: str, parts: tuple[str, ...]) -> tuple[str, ...]:
-    """The items of a list as typed. ``parts`` is ``text`` split at the commas outside quotation marks."""
+    """Return the items of a list. ``parts`` is ``text`` split at the commas outside quotes."""
     start, pieces = _ITEM_STARTS.get((type_name, name)), text.split(",")
     if start is None or tuple(each.strip() for each in pieces) != parts:
-        return parts  # Whoever used quotation marks or a list in a file has said where the items end.
+        return parts  # Quotes, or a list in a file, already mark where the items end.
     items = pieces[:1]
     for piece in pieces[1:]:
-        if re.match(start, piece.strip()) or not piece.strip() or not _may_go_on(name, items[-1]):
+        if re.match(start, piece.strip()) or not piece.strip() or not _may_contain_comma(name, items[-1]):
             items.append(piece)
         else:
             items[-1] += f",{piece}"
     return tuple(each.strip() for each in items)
 
 
-def _may_go_on(name: str, item: str) -> bool:
-    """Whether a comma can be part of this item. Otherwise the next piece is a bad item, and is refused as one."""
+def _may_contain_comma(name: str, item: str) -> bool:
+    """Return whether this item can contain a comma. If not, the next fragment is refused as a malformed item."""
     if name == "Volumes":
         return item.count(":") >= 2
     return name == "Access" or "=" in item
 
 
 def comma_notes(info: TypeDeclaration, assigned: Iterable[Assigned]) -> Iterator[str]:
-    """Say how a list was read wherever a comma could have been meant the other way. Values are never quoted."""
+    """Yield a note on how a list was parsed wherever a comma was ambiguous. The notes never contain values."""
     for one in assigned:
         known = info.property_named(one.name)
         if known is None or known.name not in ("Environment", "Settings") or known.kind != "M" or one.format:
@@ -74,6 +74,6 @@ def comma_notes(info: TypeDeclaration, assigned: Iterable[Assigned]) -> Iterator
 
 
 def _may_belong_together(first: str, second: str) -> bool:
-    """Whether ``second`` looks like the rest of the value of ``first``, as in ``OPTIONS=-Da=1,b=2``."""
+    """Return whether ``second`` looks like the rest of the value of ``first``, as in ``OPTIONS=-Da=1,b=2``."""
     name, _, value = first.partition("=")
     return "=" in value or (name.isupper() and not second.partition("=")[0].isupper())

@@ -1,10 +1,10 @@
-"""Many changes in one step of the log: for those who configure by program, or bring a whole cluster online.
+"""Batches: many changes in one atomic log entry, for example from a program or to bring all groups online.
 
-Each change of the list is prepared by the same servant method that a single one would call, with the same check of the
-caller's role and of its arguments, on the configuration *as it will be* after the changes before it. So a resource may
-be created in a group that stands earlier in the list. What any of them would be refused for refuses the whole list, and
-nothing is proposed. What somebody else changes at the same moment can still have the log refuse the list, as a whole
-too; below functional level 1 it refuses single ones, and says so for the first of them.
+Each change is prepared by the same handler method as a single call, with the same role and argument checks, on the
+configuration *as it will be* after the preceding changes. A resource can therefore be created in a group that is
+created earlier in the batch. If any change is refused, the whole batch is refused and nothing is proposed. A concurrent
+change can still make ``apply`` refuse the batch, also as a whole. Below functional level 1, ``apply`` refuses
+individual changes and reports the first.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final, cast
 
-from clussvc.admin.dto import Plain
+from clussvc.admin.views.dto import Plain
 from clussvc.admin.wire import CHANGES_MAX
 from clussvc.codec import encode_proposal
-from clussvc.global_update.apply import apply
-from clussvc.global_update.update import Batch, Proposal, Update
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.updates import Batch, Proposal, Update
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
@@ -27,10 +27,10 @@ from clussvc.model.reports import Report, bad_argument
 from clussvc.ports import ClusterAccess
 
 Change = tuple[str, str, list[Any], dict[str, Any]]
-"""Object, method, arguments, arguments by name; the request id, which comes first otherwise, is left out."""
+"""Object, method, arguments and keyword arguments. The request id, normally the first argument, is omitted."""
 
 
-_READING: Final = (
+_READ_ONLY_METHODS: Final = (
     "redactor",
     "view",
     "node_id",
@@ -43,27 +43,27 @@ _READING: Final = (
 )
 
 
-class Ahead:
-    """A way into the cluster on which changes are only thought: each sees what those before it would have done."""
+class DryRun:
+    """Cluster access that applies updates to a private copy of the configuration and collects them."""
 
     def __init__(self, access: ClusterAccess, *, restoring: bool = False) -> None:
         self._access = access
-        # What is proposed here was not proposed to anybody, and its ids would only fill the memory of the real ones.
+        # Leave out the recent requests: these updates are never proposed, and their ids would only displace real ones.
         self._config = replace(access.config(), recent={})
         self.restoring = restoring
-        """The changes bring back an earlier configuration, so objections to their values are only notes."""
+        """True if the changes restore an earlier configuration. Validation errors in their values then become notes."""
         self.updates: list[Update] = []
         self.notes: list[str] = []
-        """What the administrator should know of these changes."""
+        """Notes for the administrator about these changes."""
 
     def config(self) -> Config:
-        """The configuration as it will be."""
+        """Return the configuration after the updates so far."""
         return self._config
 
     def execute(
         self, update: Update, *, request: RequestId | None = None, author: Author = NOBODY, timeout_ms: int = 0
     ) -> Report | None:
-        """Apply in thought and keep the update, unless it would be refused."""
+        """Apply the update to the copy and collect it, unless it is refused."""
         del request, author, timeout_ms
         proposal = Proposal(
             request=RequestId("ahead"),
@@ -74,7 +74,7 @@ class Ahead:
         applied = apply(self._config, proposal)
         if applied.refusal is None:
             self._config = replace(applied.config, recent={})
-            # Some commands are several updates themselves, and a batch holds no other one.
+            # Some commands are batches themselves, and batches cannot be nested.
             self.updates += update.updates if isinstance(update, Batch) else [update]
         return applied.refusal
 
@@ -82,17 +82,17 @@ class Ahead:
         return getattr(self._access, name)
 
 
-class Supposed(Ahead):
-    """The same for changes that nobody wants yet: what would do something before it is proposed is refused."""
+class WhatIfRun(DryRun):
+    """A dry run for ``/whatif``. It also refuses calls that would have a side effect, such as preparing a disk."""
 
     def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
-        """Agents may look at their parameters, which reaches no machine."""
+        """Allow only parameter validation, which contacts no device."""
         if action != "validate-all":
             raise self._refused()
         self._access.use_fence_device(device, action, timeout_ms)
 
     def __getattr__(self, name: str) -> Any:
-        if name not in _READING:
+        if name not in _READ_ONLY_METHODS:
             raise self._refused()
         return getattr(self._access, name)
 
@@ -105,33 +105,37 @@ def prepare(
     changes: list[Change],
     identifier: str,
     find: Callable[[ClusterAccess, str, str], Any],
-    ahead: Ahead | None = None,
+    dry_run: DryRun | None = None,
 ) -> Batch | Report:
-    """The batch for these changes, or why one of them cannot be made.
+    """Return the batch for these changes, or the refusal of one of them.
 
-    ``find(access, object, method)`` is the bound method of a servant on that access, or None when there is no such
-    change. ``identifier`` makes the identifiers of new objects the same ones if the request is repeated. Raises
+    ``find(access, object, method)`` returns the handler method bound to that access, or None if there is no such
+    change. ``identifier`` gives new objects the same ids when the request is retried. Raises
     ClusterError(``too-large``).
     """
     if not 1 <= len(changes) <= CHANGES_MAX:
         return bad_argument(f"Give 1 to {CHANGES_MAX} changes at once, not {len(changes)}.")
-    ahead = ahead or Ahead(access)
+    dry_run = dry_run or DryRun(access)
     for position, (object_, method, args, kwargs) in enumerate(changes, start=1):
-        call = find(cast("ClusterAccess", ahead), object_, method)
+        call = find(cast("ClusterAccess", dry_run), object_, method)
         if call is None:
             return bad_argument(f"Change {position}: there is no change {object_[:40]}.{method[:40]}.")
         answer: Plain = call(f"{identifier}/{position}", *args, **kwargs)
         if "report" in answer:
-            return _which(answer["report"], position, f"{object_}.{method}", args)
-        ahead.notes += [note for note in answer["notes"] if note not in ahead.notes]
-    batch = Batch(updates=tuple(ahead.updates), whole=access.config().level >= 1)
-    # What is too long for an entry of the log is said now, and not after the time that a proposal may take.
+            return _batch_refusal(answer["report"], position, f"{object_}.{method}", args)
+        dry_run.notes += [note for note in answer["notes"] if note not in dry_run.notes]
+    batch = Batch(updates=tuple(dry_run.updates), whole=access.config().level >= 1)
+    # Reject a batch that is too large for a log entry now, instead of after the proposal timeout.
     encode_proposal(Proposal(request=RequestId(identifier), proposer=access.node_id(), at_ms=0, update=batch))
     return batch
 
 
-def _which(report: Plain, position: int, what: str, args: list[Any]) -> Report:
-    """The refusal of one change, as that of the list."""
+def _batch_refusal(report: Plain, position: int, what: str, args: list[Any]) -> Report:
+    """Turn the refusal of one change into the refusal of the batch."""
     about = f" {args[0][:60]!r}" if args and isinstance(args[0], str) else ""
     message = f"Change {position} ({what}{about}) would be refused, so none was made: {report['message']}"
     return Report(code=report["code"], status=report["status"], message=message)
+
+
+Ahead, Supposed = DryRun, WhatIfRun
+"""The names that these classes had in release 0.2.0. They stay importable."""

@@ -1,7 +1,7 @@
-"""The certificate of an administrator, in its folder: when it ends, and a later one in its place in time.
+"""Expiry and automatic renewal of an administrator's client certificate.
 
-Whoever uses a certificate renews it by that: a node signs a later end for the same key and the same role, which the
-holder proves to have by the connection. So only those end that nobody has used for years.
+Using a certificate renews it: a node signs a new certificate for the same key and role, and the TLS connection proves
+that the client has that key. Only certificates that are unused for years expire.
 """
 
 from __future__ import annotations
@@ -17,6 +17,8 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
+from clussvc.linux.files import replace_file
+
 CERTIFICATE: Final = "certificate.pem"
 AUTHORITY: Final = "ca.pem"
 
@@ -24,49 +26,50 @@ RENEW_BELOW: Final = timedelta(days=3 * 365)
 WARN_BELOW: Final = timedelta(days=90)
 
 
-def end_of(folder: Path) -> datetime:
-    """When the certificate in the folder ends. Raises OSError, or ValueError for a file that holds none."""
-    return _end((folder / CERTIFICATE).read_bytes())
+def expiry_of(directory: Path) -> datetime:
+    """Return when the certificate in the directory expires. Raises OSError, or ValueError if the file is invalid."""
+    return _expiry((directory / CERTIFICATE).read_bytes())
 
 
 def key_of(certificate: str) -> str:
-    """What stays of a certificate (PEM) when it is renewed. Raises ValueError."""
+    """Return the key id of a certificate (PEM), which stays the same on renewal. Raises ValueError."""
     key = x509.load_pem_x509_certificate(certificate.encode()).public_key()
     return hashlib.sha256(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).hexdigest()[:16]
 
 
-def end_ms_of(certificate: str) -> int:
-    """When a certificate (PEM) expires, in milliseconds since 1970. Raises ValueError."""
-    return max(1, int(_end(certificate.encode()).timestamp()) * 1000)
+def expiry_ms_of(certificate: str) -> int:
+    """Return when a certificate (PEM) expires, in milliseconds since 1970. Raises ValueError."""
+    return max(1, int(_expiry(certificate.encode()).timestamp()) * 1000)
 
 
-def renew(folder: Path, ask: Callable[[], Mapping[str, str]], node: bytes = b"") -> str:
-    """Put a later certificate into the folder, if it is time; ``ask`` gets one from the cluster. It is time as
-    well when the ``node`` has shown a certificate (DER) of a successor of the authority.
+def renew(directory: Path, request_renewal: Callable[[], Mapping[str, str]], node: bytes = b"") -> str:
+    """Renew the certificate in the directory if it is due, with one that ``request_renewal`` gets from the cluster.
 
-    The answer is what its holder has to know: that it ends soon and could not be renewed; else nothing.
+    Renewal is also due if the ``node`` certificate (DER) was issued by a newer certificate authority. Returns a warning
+    if the certificate expires soon and could not be renewed, and otherwise an empty string.
     """
-    end = end_of(folder)
+    end = expiry_of(directory)
     left = end - datetime.now(UTC)
-    is_behind = bool(node) and not _alone_signs((folder / AUTHORITY).read_bytes(), node)
+    is_behind = bool(node) and not _issued_by_all((directory / AUTHORITY).read_bytes(), node)
     if left >= RENEW_BELOW and not is_behind:
         return ""
     try:
-        made = ask()
-        if is_behind or _end(made["certificate"].encode()) > end + timedelta(days=1):
+        renewed = request_renewal()
+        if is_behind or _expiry(renewed["certificate"].encode()) > end + timedelta(days=1):
             for name, key in ((CERTIFICATE, "certificate"), (AUTHORITY, "ca")):
-                _exchange(folder / name, made[key])
+                temporary = directory / f".{name}.{os.getpid()}"  # Several commands may renew at the same time.
+                replace_file(directory / name, renewed[key].encode(), mode=0o600, durable=True, temporary=temporary)
         return ""
     except (OSError, ValueError, KeyError) as problem:
         if left >= WARN_BELOW:
             return ""
         return (
-            f"The certificate in {folder} ends on {end:%Y-%m-%d} and could not be renewed ({problem});"
-            " 'cluster admincert' on a member makes a new one."
+            f"The certificate in {directory} expires on {end:%Y-%m-%d} and could not be renewed ({problem}). Run "
+            "'cluster admincert' on a node to create a new one."
         )
 
 
-def _alone_signs(authorities: bytes, node: bytes) -> bool:
+def _issued_by_all(authorities: bytes, node: bytes) -> bool:
     try:
         for each in x509.load_pem_x509_certificates(authorities):
             x509.load_der_x509_certificate(node).verify_directly_issued_by(each)
@@ -75,16 +78,5 @@ def _alone_signs(authorities: bytes, node: bytes) -> bool:
     return True
 
 
-def _end(certificate: bytes) -> datetime:
+def _expiry(certificate: bytes) -> datetime:
     return x509.load_pem_x509_certificate(certificate).not_valid_after_utc
-
-
-def _exchange(path: Path, text: str) -> None:
-    """At once, and readable for its owner only."""
-    new = path.with_name(f".{path.name}.{os.getpid()}")
-    try:
-        with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
-            file.write(text)
-        new.replace(path)
-    finally:
-        new.unlink(missing_ok=True)

@@ -1,10 +1,10 @@
-"""Who may do what: the three roles, and how a caller's identity becomes one.
+"""Role-based access control (RBAC): the three roles, and how a caller's identity maps to one.
 
-* On the node itself (Unix socket) the kernel vouches for the caller. Uid 0 and the uid that the service runs as are
-  administrators; members of the group ``clussvc`` are operators; everyone else is refused.
-* From elsewhere (TCP) the caller's certificate, signed by the cluster's own authority, names cluster, role and person
-  in a URI: ``clussvc://CLUSTER_ID/admin/ROLE/NAME``. A node's certificate opens nothing here: nodes talk to each other
-  through their own streams, so a stolen node key is not an administrator's key as well.
+* On the Unix socket, the kernel supplies the caller's credentials. Uid 0 and the service's own uid are administrators,
+  members of the group ``clussvc`` are operators, and everyone else is refused.
+* Over TCP, the caller's certificate, signed by the cluster's certificate authority, names the cluster, role and user in
+  a URI: ``clussvc://CLUSTER_ID/admin/ROLE/NAME``. A node certificate gives no access here: nodes communicate over their
+  own connections, so a stolen node key is not also an administrator's key.
 """
 
 from __future__ import annotations
@@ -19,17 +19,17 @@ from urllib.parse import unquote
 
 OPERATORS_GROUP = "clussvc"
 LINK_S = 300
-"""How long a console link can be used."""
+"""How long a sign-in link for the web console is valid."""
 SESSION_S = 8 * 3_600
-"""How long a console session lasts at most."""
+"""The maximum duration of a console session."""
 
 
 @unique
 class Role(IntEnum):
-    """What a caller may do; each role may do what the smaller ones may."""
+    """What a caller may do. Each role includes the lower ones."""
 
     READ_ONLY = 1
-    """Look at everything, change nothing."""
+    """View everything, change nothing."""
     OPERATOR = 2
     """Bring online, take offline, move, pause, resume."""
     ADMINISTRATOR = 3
@@ -37,36 +37,36 @@ class Role(IntEnum):
 
     @property
     def word(self) -> str:
-        """As it is written in certificates and messages."""
+        """The role's name in certificates and messages."""
         return self.name.lower().replace("_", "-")
 
 
-def find_role(word: str) -> Role | None:
-    """The role of that name, whatever the case of its letters."""
-    return next((role for role in Role if role.word == word.casefold()), None)
+def find_role(name: str) -> Role | None:
+    """Return the role with that name, ignoring case."""
+    return next((role for role in Role if role.word == name.casefold()), None)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Caller:
-    """Somebody at the other end of a connection. ``role`` None: may do nothing; ``who`` names them in messages."""
+    """The identity of a client. ``who`` is its name in messages; a ``role`` of None permits nothing."""
 
     who: str
     role: Role | None
     local: bool = False
     address: str = ""
-    """From which they come, if it is another machine."""
+    """The client's address, if it is remote."""
     certificate: str = ""
-    """By which they are known (PEM), if they come from elsewhere."""
+    """The client's certificate (PEM), if it is remote."""
     key: str = ""
-    """That of their certificate, by which it may be revoked; also for who has entered the console by one."""
+    """The key id by which the certificate can be revoked. Also set for a console session opened with a certificate."""
     ends_ms: int = 0
     """When that certificate expires; 0 without one."""
     session: str = ""
-    """The console session in which they call."""
+    """The console session that the call belongs to."""
 
 
 def caller_by_uid(uid: int, gid: int) -> Caller:
-    """The role of a process on this machine, by the credentials that the kernel gives."""
+    """Return the caller for a local process, given the credentials that the kernel supplies."""
     try:
         name = pwd.getpwuid(uid).pw_name
         groups = set(os.getgrouplist(name, gid))
@@ -77,9 +77,13 @@ def caller_by_uid(uid: int, gid: int) -> Caller:
     return Caller(who=name, role=Role.OPERATOR if operators_gid() in groups else None, local=True)
 
 
-def on_behalf(caller: Caller, said: object, of_session: Callable[[str], Caller | None]) -> Caller:
-    """For whom a local administrator asks: a name, role, address and key, or a console session and an address."""
-    match said:
+def on_behalf(caller: Caller, behalf: object, of_session: Callable[[str], Caller | None]) -> Caller:
+    """Return the user on whose behalf a local administrator, such as the web console, makes a call.
+
+    ``behalf`` is either ``[name, role, address, key]`` or ``[console session, address]``. Any other value, or any other
+    caller, gets no role.
+    """
+    match behalf:
         case [str(who), str(role), str(address), str(key)] if caller.local and caller.role is Role.ADMINISTRATOR:
             return Caller(who=who, role=find_role(role), address=address[:100], key=key)
         case [str(session), str(address)] if caller.local and caller.role is Role.ADMINISTRATOR:
@@ -88,7 +92,7 @@ def on_behalf(caller: Caller, said: object, of_session: Callable[[str], Caller |
 
 
 def operators_gid() -> int | None:
-    """The number of the operators' group; None: this machine has none."""
+    """Return the id of the operators' group, or None if this machine has no such group."""
     try:
         return grp.getgrnam(OPERATORS_GROUP).gr_gid
     except KeyError:
@@ -96,7 +100,7 @@ def operators_gid() -> int | None:
 
 
 def caller_by_certificate(certificate: Mapping[str, object] | None, cluster_id: str) -> Caller:
-    """The role that a verified certificate gives, as ``ssl.SSLSocket.getpeercert`` describes it."""
+    """Return the caller for a verified certificate, given in the format of ``ssl.SSLSocket.getpeercert``."""
     uris = subject_uris(certificate)
     for uri in uris:
         scheme, _, rest = uri.partition("://")
@@ -111,7 +115,7 @@ def caller_by_certificate(certificate: Mapping[str, object] | None, cluster_id: 
 
 
 def subject_uris(certificate: Mapping[str, object] | None) -> list[str]:
-    """The URIs that a certificate was issued for."""
+    """Return the URIs that a certificate was issued for."""
     names = (certificate or {}).get("subjectAltName", ())
     assert isinstance(names, tuple)
     return [str(value) for kind, value in names if kind == "URI"]

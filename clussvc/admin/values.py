@@ -1,7 +1,7 @@
-"""Turns the property values of a command line into typed ones: by declaration, by what is there, or by the format.
+"""Conversion of command-line property values to typed values, by declaration, stored value or explicit format.
 
-A client sends a value as text (and split at its commas); whether it is a number, a text or a list is known here, where
-the declarations are. Whether the value is *allowed* is decided by ``apply``, for all clients alike.
+A client sends each value as text, and also split at its commas. Only the server has the declarations that say whether
+it is a number, a string or a list. ``apply`` decides whether the value is *allowed*, for all clients alike.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from dataclasses import dataclass, replace
 from clussvc.admin.list_values import items_of
 from clussvc.model import reports
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import as_number, find_property, kind_of
 from clussvc.model.reports import Report
-from clussvc.model.resource_type import DWORD_MAX, TypeDeclaration
-from clussvc.model.secrets import MASK, looks_secret, with_secrets_kept
+from clussvc.model.resources.resource_type import DWORD_MAX, TypeDeclaration
+from clussvc.model.security.secrets import MASK, looks_secret, with_secrets_kept
 
 _KINDS = {
     "dword": "D",
@@ -28,7 +28,10 @@ _KINDS = {
     "binary": "S",
     "security": "M",
 }
-"""Formats of cluster.exe by the letter of what they make; bytes are kept as a text, as it listed them."""
+"""The type letter (D number, S string, M list) for each cluster.exe format.
+
+Binary values are stored as text, in the form in which cluster.exe lists them.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,7 +49,7 @@ def common_changes(
     assigned: list[Assigned],
     reset: list[str],
 ) -> dict[str, PropertyValue | None]:
-    """Values for common properties; names that do not exist are left for ``apply`` to refuse with the list of them."""
+    """Convert values of common properties. Unknown names are passed on, and ``apply`` refuses them."""
     changes: dict[str, PropertyValue | None] = dict.fromkeys(reset)
     for one in assigned:
         definition = find_property(kind_of(owner), one.name)
@@ -58,9 +61,9 @@ def common_changes(
 
 
 _FLAGS = {"yes": 1, "true": 1, "on": 1, "no": 0, "false": 0, "off": 0}
-"""What people write for the numbers of a switch."""
+"""Accepted spellings of boolean values."""
 
-_OTHER_SYSTEMS_PATH = re.compile(r"[A-Za-z]:[\\/]|\\\\")
+_WINDOWS_PATH = re.compile(r"[A-Za-z]:[\\/]|\\\\")
 
 
 def private_changes(
@@ -71,28 +74,33 @@ def private_changes(
     reset: list[str],
     marked: Collection[str] = (),
 ) -> dict[str, PropertyValue | None] | Report:
-    """Values for private properties, under the spelling that is declared or already there; or what is wrong.
+    """Convert values of private properties, or return a refusal. Names get their declared or stored spelling.
 
-    A mask that was copied from a listing keeps the present secret. ``marked``: secret properties, in folded case.
+    A masked value that was copied from a listing leaves the stored secret unchanged. ``marked`` has the case-folded
+    names of the properties that are marked as secret.
     """
-    changes: dict[str, PropertyValue | None] = {_spelling(name, present, info): None for name in reset}
-    # Objects without a type may have any private property, so one that is not there has been reset already.
+    changes: dict[str, PropertyValue | None] = {_canonical_name(name, present, info): None for name in reset}
+    # Objects without a type may have any private property, so a missing one counts as already reset.
     there = [*dict.fromkeys((*(one.name for one in info.private), *present))] if info else [*changes]
     for name in changes:
         if name not in there:
-            why = f"there is no such property to reset; there are: {', '.join(there)}"
-            return reports.bad_property(owner, name, why)
+            reason = f"there is no such property to reset; there are: {', '.join(there)}"
+            return reports.bad_property(owner, name, reason)
     for one in assigned:
-        name = _spelling(one.name, present, info)
+        name = _canonical_name(one.name, present, info)
         if one.format is not None and one.format not in _KINDS:
             known = ", ".join(_KINDS)
             return reports.bad_property(owner, name, f"the format {one.format} is not supported; use one of {known}")
         if one.format == "security" and not (info and info.property_named(name)):
-            return reports.bad_property(owner, name, "it gives no rights here; the Security of a File Share does")
+            return reports.bad_property(
+                owner, name, "the format grants no permissions here; use the Security property of a File Share"
+            )
         if one.format == "binary":
             numbers = [as_number(part) for part in one.parts]
             if not all(each is not None and 0 <= each <= 255 for each in numbers):
-                return reports.bad_property(owner, name, "bytes are numbers from 0 to 255, with commas between")
+                return reports.bad_property(
+                    owner, name, "a binary value is a comma-separated list of numbers from 0 to 255"
+                )
             one = replace(one, text=" ".join(f"{each:02x}" for each in numbers))
         declared = info.property_named(name) if info else None
         kind: str
@@ -111,11 +119,11 @@ def private_changes(
         if value is None:
             return reports.bad_property(owner, name, f"{MASK} stands for a secret that is not stored; give the secret")
         quoted = "the value" if secret else repr(one.text)
-        if declared is not None and isinstance(value, str) and _OTHER_SYSTEMS_PATH.match(value):
-            why = f"{quoted} is a path of another system; give one of this system, such as /usr/local/lib/x"
-            return reports.bad_property(owner, name, why)
+        if declared is not None and isinstance(value, str) and _WINDOWS_PATH.match(value):
+            reason = f"{quoted} is a Windows path; give a Linux path, such as /usr/local/lib/x"
+            return reports.bad_property(owner, name, reason)
         if kind == "D" and not isinstance(value, int):
-            return reports.bad_property(owner, name, f"it holds a number, and {quoted} is none")
+            return reports.bad_property(owner, name, f"it must be a number, and {quoted} is not")
         changes[name] = value
     return changes
 
@@ -133,7 +141,7 @@ def _value(one: Assigned, kind: str) -> PropertyValue:
     return one.text
 
 
-def _spelling(name: str, present: Mapping[str, PropertyValue], info: TypeDeclaration | None) -> str:
+def _canonical_name(name: str, present: Mapping[str, PropertyValue], info: TypeDeclaration | None) -> str:
     declared = info.property_named(name) if info else None
     if declared is not None:
         return declared.name

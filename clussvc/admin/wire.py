@@ -1,7 +1,7 @@
-"""What both ends of the administration agree on: object names, limits, and the shape of every answer.
+"""Protocol constants shared by the API client and server: object names, limits, and the answer format.
 
-An answer is always a mapping: ``{"ok": value, "notes": [...]}`` or ``{"report": {...}}``. Refusals travel as values,
-unchanged; the Pyro level carries no exceptions of ours, so nothing has to be recreated from text at the other end.
+An answer is always a mapping: ``{"ok": value, "notes": [...]}`` or ``{"report": {...}}``. Refusals are sent as values,
+unchanged. Pyro5 never carries our exceptions, so the client does not have to rebuild any from text.
 """
 
 from __future__ import annotations
@@ -21,22 +21,23 @@ OBJECT_NAMES = (
     "Upkeep",
     "Nlb",
 )
-"""The Pyro object ids under which the servants are registered."""
+"""The Pyro5 object ids of the handlers."""
 
 SERIALIZER = "json"
 SERIALIZER_ID = 3
-"""Pyro's number for JSON. The other serializers are never decoded here."""
+"""Pyro5's id for JSON. Messages of other serializers are never decoded."""
 
 MESSAGE_BYTES_MAX = 4 * 1024 * 1024
-"""Either direction. The longest honest answer, the status of 8000 resources, is about 2 MiB."""
+"""Limit in either direction. The status of 8000 resources is about 2 MiB."""
 
 DEFAULT_SOCKET = "/run/clussvc/admin.sock"
 DEFAULT_PORT = 3344
-"""Where a node listens for administrators on other machines, unless its node file says otherwise."""
+"""The default port for remote administration; the node configuration file can override it."""
 POLL_WAIT_MS_MAX = 30_000
-"""The longest an event poll is held open."""
+"""The maximum wait of an event poll."""
 POLL_EVENTS_MAX = 1_000
 
 CHANGES_MAX = 500
-"""Changes in one ``Cluster.change_many``. Applying an entry holds the log up: these take some 90 ms with a thousand
-resources in the cluster, and the followers look for another leader after 300 ms."""
+"""Limit for one ``Cluster.change_many``. Applying an entry blocks the Raft log: this many changes take about 90 ms with
+a thousand resources in the cluster, and followers start an election after 300 ms.
+"""

@@ -1,1 +1,1 @@
-"""The host process of a load-balanced cluster, and what the service tells it."""
+"""The stable entry point of the NLB host process. The implementation is in :mod:`clussvc.nlb.host`."""

@@ -1,1 +1,1 @@
-"""Communication: streams over mutual TLS, authenticated heartbeats, and the certificates behind both."""
+"""Node-to-node communication: TCP with mutual TLS, authenticated heartbeats, and the certificates and keys for both."""

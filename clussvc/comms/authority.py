@@ -1,14 +1,14 @@
-"""The cluster's own certificate authority: who is a node, who is an administrator.
+"""The cluster's certificate authority (CA, PKI), which issues node and administrator certificates.
 
-Made with the cluster; every member keeps the authority's key, so that any of them can admit the next node. Identities
-stand in a URI of the certificate, which is what the other side checks; names and addresses may change freely:
+It is created with the cluster. Every member has its key, so any member can admit a node. The identity is a URI in the
+certificate, so names and addresses can change freely::
 
-```
-  clussvc://CLUSTER-ID/node/NUMBER
-  clussvc://CLUSTER-ID/admin/ROLE/NAME
-```
+    clussvc://CLUSTER-ID/node/NUMBER
+    clussvc://CLUSTER-ID/admin/ROLE/NAME
 
-Keys are ECDSA on P-256, which every TLS 1.3 library has.
+Keys are ECDSA on P-256, which every TLS 1.3 library supports.
+
+The authority's certificate is self-signed. A joining node sends a certificate signing request (CSR).
 """
 
 from __future__ import annotations
@@ -17,7 +17,6 @@ import datetime
 import hashlib
 import ipaddress
 import re
-import ssl
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -29,25 +28,25 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from clussvc import tls
 from clussvc.model.errors import ClusterError
 
 VALID_DAYS: Final = 3_652
 """Ten years from the day of issue."""
 
-BEGIN: Final = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
-"""When certificates begin to be valid. This release does not look (see :mod:`clussvc.tls`); earlier ones and other
-programs do, perhaps with a clock whose battery is empty."""
+VALID_FROM: Final = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
+"""Start of every certificate's validity. This release ignores the dates (see :mod:`clussvc.tls`), but earlier releases
+and other programs check them, possibly against a clock with a dead battery.
+"""
 
 EARLIEST: Final = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
-"""It is later than this, whatever a clock says: there was no such release before."""
+"""A lower bound for the current date, whatever the clock shows. No release is older."""
 
 ROLES: Final = ("read-only", "operator", "administrator")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeIdentity:
-    """A member, as its certificate says."""
+    """The identity in a node certificate."""
 
     cluster_id: str
     node_id: int
@@ -55,7 +54,7 @@ class NodeIdentity:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AdminIdentity:
-    """A person or program that administers, with one of ROLES."""
+    """The identity in an administrator certificate. ``role`` is one of ROLES."""
 
     cluster_id: str
     role: str
@@ -74,7 +73,7 @@ class Authority:
     """Issues certificates for one cluster."""
 
     def __init__(self, *, cluster_id: str, pair: KeyPair) -> None:
-        """Raises ClusterError(``authority-damaged``) if the texts are no certificate and key."""
+        """Raises ClusterError(``authority-damaged``) if the certificate or key is invalid."""
         self.cluster_id = cluster_id
         self.pair = pair
         try:
@@ -83,8 +82,8 @@ class Authority:
         except (ValueError, TypeError) as error:
             raise ClusterError(
                 "authority-damaged",
-                f"the certificate or key of the cluster's authority cannot be read ({error}); copy ca.pem and ca.key"
-                " from another node",
+                f"the certificate or key of the cluster's certificate authority cannot be read ({error}); copy ca.pem "
+                "and ca.key from another node",
             ) from error
         if not isinstance(key, ec.EllipticCurvePrivateKey):
             raise ClusterError("authority-damaged", "the authority's key is not an elliptic-curve key")
@@ -92,27 +91,32 @@ class Authority:
 
     @classmethod
     def create(cls, *, cluster_id: str, cluster_name: str) -> Authority:
-        """A new authority with a key of its own."""
+        """Create an authority with a new key."""
         key = ec.generate_private_key(ec.SECP256R1())
         return cls._certified(cluster_id, key, _name(f"clussvc cluster {cluster_name}"))
 
     @classmethod
     def _certified(cls, cluster_id: str, key: ec.EllipticCurvePrivateKey, name: x509.Name) -> Authority:
-        certificate = _of_authority(name, key.public_key(), key)
+        certificate = _authority_certificate(name, key.public_key(), key)
         return cls(cluster_id=cluster_id, pair=KeyPair(certificate=_pem(certificate), key=_key_pem(key)))
 
     def renewed(self) -> Authority:
-        """The same authority with a certificate that ends later.
+        """Return this authority with a certificate that expires later.
 
-        It keeps its key and its name. So whoever has the old certificate trusts what is signed under the new one, and
-        the other way round, and nobody has to change at the same time as others.
+        The key and name stay the same, so the old and new certificates verify the same signatures and nodes need not
+        switch at the same time.
         """
         return self._certified(self.cluster_id, self._key, self._certificate.subject)
 
     def successor(self) -> tuple[KeyPair, bytes]:
-        """One of the same name with a new key, and the link: its certificate (PEM) as this one signs it."""
+        """Create an authority with the same name and a new key.
+
+        Return its key pair and the *link*: its certificate (PEM) cross-signed by this authority.
+        """
         key, name = ec.generate_private_key(ec.SECP256R1()), self._certificate.subject
-        return self._certified(self.cluster_id, key, name).pair, _pem(_of_authority(name, key.public_key(), self._key))
+        return self._certified(self.cluster_id, key, name).pair, _pem(
+            _authority_certificate(name, key.public_key(), self._key)
+        )
 
     def renew(
         self,
@@ -122,26 +126,26 @@ class Authority:
         now: datetime.datetime | None = None,
         hosts: Sequence[str] = (),
     ) -> bytes:
-        """The same certificate (PEM) with a later end: for the same key, and for whom it was issued.
+        """Reissue a certificate (PEM) with the same key and identity and a later expiry date.
 
-        ``hosts`` are names and addresses for which it is to be valid as well.
-
-        Raises ClusterError(``bad-certificate``) for one that neither this authority nor one of the ``former`` issued.
+        ``hosts`` are names and addresses to add. Raises ClusterError(``bad-certificate``) unless this authority or one
+        in ``former`` issued the certificate.
         """
         old = _parse_one(certificate)
         key = old.public_key()
         names = old.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         ours = any(signed_by(certificate, each) for each in (self.pair.certificate, *certificates_in(former)))
         if not ours or not isinstance(key, ec.EllipticCurvePublicKey):
-            raise ClusterError("bad-certificate", "the certificate is not one of this cluster's authority", remote=True)
+            raise ClusterError(
+                "bad-certificate", "the certificate was not issued by this cluster's certificate authority", remote=True
+            )
         common_name = old.subject.get_attributes_for_oid(NameOID.COMMON_NAME)[0].value
         return self._issue(
             key, names.get_values_for_type(x509.UniformResourceIdentifier)[0], str(common_name), now, hosts
         )
 
     def is_succeeded_by(self, certificate: bytes) -> bool:
-        """Whether this is a later certificate (PEM) of the same authority. Of two with one end, everybody prefers the
-        same one."""
+        """Return whether a certificate (PEM) is a later one of this authority. The fingerprint breaks ties."""
         try:
             other = _parse_one(certificate)
         except ClusterError:
@@ -154,11 +158,11 @@ class Authority:
 
     @property
     def fingerprint(self) -> str:
-        """See :func:`fingerprint`."""
+        """The SHA-256 fingerprint of the authority's certificate."""
         return fingerprint(self.pair.certificate)
 
     def sign_node_request(self, request: bytes, *, node_id: int, node_name: str) -> bytes:
-        """A certificate for the key in a signing request (PEM); everything else in the request is ignored.
+        """Issue a node certificate for the key in a signing request (PEM), ignoring the rest of the request.
 
         Raises ClusterError(``bad-signing-request``).
         """
@@ -168,14 +172,13 @@ class Authority:
             raise ClusterError("bad-signing-request", f"not a signing request: {error}", remote=True) from error
         key = parsed.public_key()
         if not parsed.is_signature_valid or not isinstance(key, ec.EllipticCurvePublicKey):
-            raise ClusterError("bad-signing-request", "its signature or the kind of its key is wrong", remote=True)
+            raise ClusterError(
+                "bad-signing-request", "the signing request has an invalid signature or key type", remote=True
+            )
         return self._issue(key, f"clussvc://{self.cluster_id}/node/{node_id}", node_name)
 
     def issue_administrator(self, *, name: str, role: str, now: datetime.datetime | None = None) -> KeyPair:
-        """A new key and certificate for an administrator.
-
-        Raises ClusterError(``unknown-role``).
-        """
+        """Create a key and certificate for an administrator. Raises ClusterError(``unknown-role``)."""
         if role not in ROLES:
             raise ClusterError("unknown-role", f"there is no role {role!r}; the roles are {', '.join(ROLES)}")
         key = ec.generate_private_key(ec.SECP256R1())
@@ -207,43 +210,42 @@ class Authority:
 
 
 def today() -> datetime.datetime:
-    """The date, as far as this machine's clock can be believed."""
+    """Return the current time, but never earlier than EARLIEST."""
     return max(datetime.datetime.now(datetime.UTC), EARLIEST)
 
 
 def new_signing_request(node_name: str) -> tuple[bytes, bytes]:
-    """A new key (PEM) and a signing request for it (PEM); the key never leaves the machine."""
+    """Return a new key and a signing request for it, both as PEM. The key never leaves the machine."""
     key = ec.generate_private_key(ec.SECP256R1())
     request = x509.CertificateSigningRequestBuilder().subject_name(_name(node_name)).sign(key, hashes.SHA256())
     return _key_pem(key), request.public_bytes(serialization.Encoding.PEM)
 
 
 def fingerprint(certificate: bytes) -> str:
-    """SHA-256 over a certificate (PEM), as hex.
+    """Return the SHA-256 of a certificate (PEM) in hex.
 
-    Raises ClusterError(``bad-certificate``) unless the text holds exactly one certificate.
+    Raises ClusterError(``bad-certificate``) unless the text contains exactly one certificate.
     """
     return hashlib.sha256(_parse_one(certificate).public_bytes(serialization.Encoding.DER)).hexdigest()
 
 
 def only_certificate(text: bytes) -> bytes:
-    """The one certificate (PEM) that a text from a stranger holds, written anew and without anything around it.
+    """Re-encode the single certificate (PEM) in untrusted text, discarding everything around it.
 
-    TLS trusts *every* authority in the text that it is given. A text with a second certificate behind the expected one
-    would otherwise carry the expected fingerprint and make the second authority trusted.
-
-    Raises ClusterError(``bad-certificate``) unless there is exactly one.
+    TLS trusts *every* authority in the text that it is given. A second certificate appended to the expected one would
+    otherwise pass the fingerprint check and become trusted. Raises ClusterError(``bad-certificate``) unless there is
+    exactly one.
     """
     return _pem(_parse_one(text))
 
 
 def certificates_in(text: bytes) -> list[bytes]:
-    """Each by itself (PEM). Raises ClusterError(``bad-certificate``)."""
+    """Split PEM text into single certificates. Raises ClusterError(``bad-certificate``)."""
     return [_pem(each) for each in _parse_all(text)] if text else []
 
 
-def same_name(one: bytes, other: bytes) -> bool:
-    """Whether two certificates (PEM) have it, as all authorities of one cluster do."""
+def same_subject(one: bytes, other: bytes) -> bool:
+    """Return whether two certificates (PEM) have the same subject, as all authorities of one cluster do."""
     return _parse_one(one).subject == _parse_one(other).subject
 
 
@@ -257,21 +259,21 @@ def _parse_all(text: bytes) -> list[x509.Certificate]:
 def _parse_one(text: bytes) -> x509.Certificate:
     parsed = _parse_all(text)
     if len(parsed) != 1:
-        raise ClusterError("bad-certificate", f"{len(parsed)} certificates where one belongs", remote=True)
+        raise ClusterError("bad-certificate", f"expected one certificate, found {len(parsed)}", remote=True)
     return parsed[0]
 
 
-def ends(certificate: bytes) -> datetime.datetime:
-    """When a certificate (PEM or DER) ends. Raises ClusterError(``bad-certificate``)."""
+def expiry_of(certificate: bytes) -> datetime.datetime:
+    """Return the expiry time of a certificate (PEM or DER). Raises ClusterError(``bad-certificate``)."""
     if certificate.startswith(b"0"):
         return x509.load_der_x509_certificate(certificate).not_valid_after_utc
     return _parse_all(certificate)[0].not_valid_after_utc
 
 
 def identity_of(certificate_der: bytes) -> NodeIdentity | AdminIdentity:
-    """Who a certificate that TLS has verified stands for.
+    """Return the identity in a certificate that TLS has verified.
 
-    Raises ClusterError(``bad-certificate``) when it names nobody of this product.
+    Raises ClusterError(``bad-certificate``) if it has no clussvc identity.
     """
     try:
         parsed = x509.load_der_x509_certificate(certificate_der)
@@ -289,7 +291,7 @@ def identity_of(certificate_der: bytes) -> NodeIdentity | AdminIdentity:
 
 
 def signed_by(certificate: bytes, authority: bytes) -> bool:
-    """Whether the authority's certificate (PEM) signed the other one (PEM)."""
+    """Return whether ``authority`` (PEM) signed ``certificate`` (PEM)."""
     try:
         x509.load_pem_x509_certificate(certificate).verify_directly_issued_by(x509.load_pem_x509_certificate(authority))
     except (ValueError, TypeError, InvalidSignature):
@@ -297,23 +299,9 @@ def signed_by(certificate: bytes, authority: bytes) -> bool:
     return True
 
 
-def server_context(*, certificate: str, key: str, authority: str, require_client: bool) -> ssl.SSLContext:
-    """TLS 1.3 for listening; paths of PEM files. Without ``require_client`` a client may stay anonymous."""
-    context = tls.server_side(require_client=require_client)
-    context.load_cert_chain(certificate, key)
-    context.load_verify_locations(cafile=authority)
-    return context
-
-
-def client_context(*, certificate: str, key: str, authority: str) -> ssl.SSLContext:
-    """TLS 1.3 for dialling a member; the host name is not checked, the identity is (see :func:`identity_of`)."""
-    context = tls.client_side()
-    context.load_cert_chain(certificate, key)
-    context.load_verify_locations(cafile=authority)
-    return context
-
-
-def _of_authority(name: x509.Name, key: ec.EllipticCurvePublicKey, by: ec.EllipticCurvePrivateKey) -> x509.Certificate:
+def _authority_certificate(
+    name: x509.Name, key: ec.EllipticCurvePublicKey, by: ec.EllipticCurvePrivateKey
+) -> x509.Certificate:
     return (
         _builder(name, name, key)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
@@ -333,13 +321,13 @@ def _builder(
         .issuer_name(issuer)
         .public_key(key)
         .serial_number(x509.random_serial_number())
-        .not_valid_before(BEGIN)
+        .not_valid_before(VALID_FROM)
         .not_valid_after((max(now, EARLIEST) if now else today()) + datetime.timedelta(days=VALID_DAYS))
     )
 
 
 def _host_name(host: str) -> x509.GeneralName | None:
-    """An address or a DNS name; None for a text that is neither, as the name of a node may be."""
+    """Convert an IP address or DNS name. Return None for other text, which a node name can be."""
     try:
         return x509.IPAddress(ipaddress.ip_address(host.partition("%")[0]))
     except ValueError:
@@ -361,7 +349,7 @@ def _usage(*, signs_certificates: bool) -> x509.KeyUsage:
 
 
 def _name(common_name: str) -> x509.Name:
-    """X.509 has room for 64 bytes; what is cut off is told nowhere, since the identity is in the URI."""
+    """Build a subject, truncated to the 64 bytes that X.509 allows. That is harmless, since the identity is the URI."""
     short = common_name.encode()[:64].decode(errors="ignore")
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, short or "-")])
 

@@ -1,13 +1,15 @@
-"""Heartbeats on the network: the sockets, and the native thread that sends and receives through them.
+"""Heartbeat network adapter: the UDP sockets and the native thread that uses them.
 
-What arrives is checked (length, key, tag, replay) and counted by outcome in the extension, before anybody else sees it;
-the times of sending and of arrival are taken there too, so they are right however busy the interpreter is. Nothing is
-decided here.
+The C extension validates each datagram (length, key, tag, replay) and counts the outcome before anything else sees it.
+It also takes the send and arrival times, so they are accurate however busy the interpreter is. This module makes no
+decisions.
 
-Every heartbeat goes to every address of every peer on an internal network. Where that has more than two nodes it is
-also sent there by multicast, once; the peers say in their own heartbeats where that arrived, and as long as they do,
-they get no copies by unicast there. A network without multicast, or one that loses it, is so noticed within a few
-heartbeats.
+Every heartbeat goes to each address of each peer on an internal network. On a network with more than two nodes it is
+also sent once by multicast. Peers report in their heartbeats where multicast arrived, and get no unicast copies there
+while it does. A network that does not carry multicast, or stops doing so, is therefore noticed within a few heartbeats.
+
+The tag is a message authentication code (SipHash, not HMAC) under a shared secret, and sequence numbers defeat a
+replay attack. Several internal networks give redundant links, like Corosync's redundant rings.
 """
 
 from __future__ import annotations
@@ -23,13 +25,13 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from clussvc.actions import Vouch
-from clussvc.linux import rtnetlink
-from clussvc.linux.sockets import bind_early
-from clussvc.membership.heartbeat import Heard, Hearing, Heartbeat
+from clussvc.linux.net import rtnetlink
+from clussvc.linux.net.freebind import bind_early
+from clussvc.membership.heartbeat import Heartbeat, PeerReport, ReceivedHeartbeat
+from clussvc.membership.heartbeat_sender import SendHeartbeats
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
-from clussvc.model.states import Ailment, NodePhase
+from clussvc.model.states import HealthFault, NodePhase
 from clussvc.native import Heartbeats
 
 if TYPE_CHECKING:
@@ -37,34 +39,33 @@ if TYPE_CHECKING:
 
 KEY_BYTES = 16
 NETWORKS_MAX = 8
-"""Addresses of one node that carry heartbeats."""
+"""Maximum number of addresses per node that carry heartbeats."""
 
 RECEIVE_BUFFER_BYTES = 1024 * 1024
-"""Room for a second of heartbeats of 64 nodes at the fastest profile."""
+"""Room for one second of heartbeats from 64 nodes at the fastest profile."""
 
 MULTICAST_PEERS_MIN = 2
 """With one peer on a network, multicast saves nothing."""
 
 IP_MULTICAST_ALL = 49
 IPV6_MULTICAST_ALL = 29
-"""Linux: whether a socket hears what other sockets have joined, too. Python has no names for them."""
+"""Linux socket options that control whether a socket receives groups joined by other sockets. Python lacks them."""
 
 PHASES = tuple(NodePhase)
-"""Their places are their numbers on the network."""
-AILMENTS = tuple(Ailment)
-"""The same; there is room for eight."""
+"""A phase's position in this tuple is its number on the wire."""
+FAULTS = tuple(HealthFault)
+"""A fault's position in this tuple is its number on the wire. There is room for eight."""
 
 log = structlog.get_logger()
 
 
-def marks_of(action: Vouch) -> int:
-    """The bits that the service adds to its heartbeats: whether it is fit, and what ails it. A release that does not
-    know them leaves them empty."""
-    return int(action.fit) | AILMENTS.index(action.ailment) << 1
+def health_bits(action: SendHeartbeats) -> int:
+    """Encode the healthy flag and the fault for a heartbeat. Older releases leave these bits at zero."""
+    return int(action.healthy) | FAULTS.index(action.fault) << 1
 
 
-def as_heard(entry: HeartbeatTuple) -> Heard:
-    """What the extension says of one heartbeat, for the core."""
+def parse_heartbeat(entry: HeartbeatTuple) -> ReceivedHeartbeat:
+    """Convert a heartbeat tuple from the C extension for the core."""
     (
         received_ms,
         acknowledged_ms,
@@ -78,10 +79,10 @@ def as_heard(entry: HeartbeatTuple) -> Heard:
         voters_version,
         grants,
         level,
-        heard,
+        received,
         marks,
     ) = entry
-    return Heard(
+    return ReceivedHeartbeat(
         heartbeat=Heartbeat(
             sender=NodeId(sender),
             boot=boot,
@@ -92,10 +93,10 @@ def as_heard(entry: HeartbeatTuple) -> Heard:
             index=index,
             voters_version=voters_version,
             grants=grants,
-            fit=bool(marks & 1),
-            ailment=AILMENTS[marks >> 1] if marks >> 1 < len(AILMENTS) else Ailment.OTHER,
+            healthy=bool(marks & 1),
+            fault=FAULTS[marks >> 1] if marks >> 1 < len(FAULTS) else HealthFault.OTHER,
             level=level,
-            heard=tuple(map(Hearing._make, heard)),
+            reports=tuple(map(PeerReport._make, received)),
         ),
         received_ms=received_ms,
         acknowledged_ms=acknowledged_ms if acknowledged_ms >= 0 else None,
@@ -103,8 +104,10 @@ def as_heard(entry: HeartbeatTuple) -> Heard:
 
 
 class HeartbeatNetwork:
-    """Owns the sockets and the native thread of one node. ``on_news`` is called, on a thread of this object, when
-    something has arrived that the core should look at before its next regular turn."""
+    """Owns the heartbeat sockets and the native thread of one node.
+
+    ``on_news`` is called on this object's thread when the core should handle a heartbeat before its next regular tick.
+    """
 
     def __init__(
         self,
@@ -121,32 +124,32 @@ class HeartbeatNetwork:
         self._sockets: list[socket.socket] = []
         self._groups: list[socket.socket | None] = []
         self._joined: set[int] = set()
-        """Where the cluster's multicast can arrive."""
+        """The address positions at which the cluster's multicast group is joined."""
         self._peers: tuple[Mapping[NodeId, tuple[tuple[str, int], ...]], Collection[int] | None] = {}, None
-        self._aiming = threading.Lock()
+        self._targets_lock = threading.Lock()
         self._thread = threading.Thread(target=self._run, name="news", daemon=True)
         self.without_realtime = ""
         """Why the native thread has no real-time priority; empty if it has."""
 
-    # --- life -------------------------------------------------------------------------------------------------------
+    # --- lifecycle ----------------------------------------------------------------------------------------------------
 
     def start(self, *, realtime: bool = True) -> None:
-        """Bind and begin to send and receive.
+        """Bind the sockets and start sending and receiving.
 
-        Raises ClusterError(``address-unavailable``) that names the address.
+        Raises ClusterError(``address-unavailable``), which names the address.
         """
         for address, port in self._listen:
             self._sockets.append(_bound(address, port))
-            self._groups.append(_for_multicast(self._cluster_id, address, port))
-        for place in range(len(self._listen)):
-            self._join(place)
+            self._groups.append(_multicast_socket(self._cluster_id, address, port))
+        for position in range(len(self._listen)):
+            self._join(position)
         listeners = [(bound.fileno(), number, False) for number, bound in enumerate(self._sockets)]
         listeners += [(group.fileno(), number, True) for number, group in enumerate(self._groups) if group is not None]
         self.without_realtime = self._native.start(tuple(listeners), realtime)
         self._thread.start()
 
     def stop(self) -> None:
-        """End the threads and close the sockets."""
+        """Stop the threads and close the sockets."""
         self._native.stop()
         if self._thread.is_alive():
             self._thread.join(5)
@@ -158,7 +161,7 @@ class HeartbeatNetwork:
         while self._native.wait():
             self._on_news()
 
-    # --- use --------------------------------------------------------------------------------------------------------
+    # --- operation ----------------------------------------------------------------------------------------------------
 
     def set_peers(
         self,
@@ -166,42 +169,43 @@ class HeartbeatNetwork:
         now_ms: int,
         internal: Collection[int] | None = None,
     ) -> None:
-        """Send to these nodes at these addresses from now on, each from this node's address on the same network.
+        """Set the peers and their addresses. Each is sent to from this node's address on the same network.
 
-        ``internal`` are the places of the addresses to which heartbeats are sent; None: all of them. Addresses of a
-        family that this node does not have are left out.
+        ``internal`` lists the address positions that carry heartbeats; None means all. Addresses of a family that this
+        node does not have are skipped.
         """
         self._native.set_peers(tuple(peers), now_ms)
-        with self._aiming:
+        with self._targets_lock:
             self._peers = dict(peers), internal
-            self._aim()
+            self._update_targets()
 
-    def address_came(self, place: int) -> None:
-        """This machine has its address on that network from now on, or has it on another card. May be called from any
-        thread, and more often than that is so."""
-        with self._aiming:
-            if self._join(place):
-                self._aim()
+    def address_added(self, position: int) -> None:
+        """Rejoin multicast after an address has appeared or moved to another NIC. Thread-safe; extra calls are
+        harmless.
+        """
+        with self._targets_lock:
+            if self._join(position):
+                self._update_targets()
 
-    def _join(self, place: int) -> bool:
-        """Take part in the cluster's multicast on that network; whether that is new, and possible."""
-        group, address = self._groups[place], self._listen[place][0]
+    def _join(self, position: int) -> bool:
+        """Join the cluster's multicast group on a network. Return whether it was newly joined."""
+        group, address = self._groups[position], self._listen[position][0]
         if group is None:
             return False
         try:
-            _send_multicast_from(self._sockets[place], address)
+            _send_multicast_from(self._sockets[position], address)
             _join_group(group, self._cluster_id, address)
         except OSError as error:
             if error.errno != errno.EADDRINUSE:
                 # Unicast stays in use.
                 log.info("heartbeats.no-multicast", address=address, because=error.strerror, instead="unicast")
-                self._joined.discard(place)
+                self._joined.discard(position)
                 return False
-        new = place not in self._joined
-        self._joined.add(place)
+        new = position not in self._joined
+        self._joined.add(position)
         return new
 
-    def _aim(self) -> None:
+    def _update_targets(self) -> None:
         peers, internal = self._peers
         targets: list[tuple[int, int, int, bool, str, int]] = []
         on_network = [0] * len(self._sockets)
@@ -221,33 +225,36 @@ class HeartbeatNetwork:
         self._native.set_targets(tuple(targets))
 
     def _source_for(self, address: str) -> int | None:
-        """The number of the socket whose address has the longest beginning in common with the target's: the one on its
-        network.
+        """Return the index of the socket whose address shares the longest prefix with the target, so is on its network.
 
-        Sent from another network's address, a heartbeat would arrive through the wrong interface, or not at all where
-        hosts drop such packets.
+        From another network's address, a heartbeat would arrive on the wrong interface or be dropped by the receiver.
         """
         version = ":" in address
         found = [number for number, (own, _) in enumerate(self._listen) if (":" in own) == version]
         target = _as_number(address)
         return min(found, key=lambda number: (_as_number(self._listen[number][0]) ^ target).bit_length(), default=None)
 
-    def take(self) -> tuple[Heard, ...]:
-        """The heartbeats that have arrived since the last call, oldest first."""
-        return tuple([as_heard(entry) for entry in self._native.take()])
+    def take(self) -> tuple[ReceivedHeartbeat, ...]:
+        """Return the heartbeats that have arrived since the last call, oldest first."""
+        return tuple([parse_heartbeat(entry) for entry in self._native.take()])
 
     def ages(self, now_ms: int) -> Mapping[int, list[int]]:
-        """For each peer, the milliseconds since it was heard at each of this node's addresses; -1: not in this life."""
+        """Return, for each peer and local address, the milliseconds since its last heartbeat there, or -1 if
+        none came.
+        """
         return self._native.ages(now_ms)
 
     def statistics(self) -> Mapping[str, int]:
-        """Counters by name; what was dropped is counted by reason."""
+        """Return the counters by name. Dropped datagrams are counted by reason."""
         return self._native.statistics()
 
 
 def multicast_group(cluster_id: str, address: str) -> str:
-    """The multicast address of a cluster on the network of ``address``: within the organization's scope (RFC 2365) or
-    the site's (RFC 4291), so that clusters rarely meet, and not at all in their keys."""
+    """Return the cluster's multicast address for the family of ``address``.
+
+    It has organization scope (RFC 2365) or site scope (RFC 4291). Clusters rarely collide, and their keys differ if
+    they do.
+    """
     digest = hashlib.blake2b(cluster_id.encode(), digest_size=8, person=b"clussvc-mcast").digest()
     if ":" in address:
         scope = f"%{address.partition('%')[2]}" if "%" in address else ""
@@ -266,15 +273,15 @@ def _bound(address: str, port: int) -> socket.socket:
         bound.close()
         raise ClusterError(
             "address-unavailable",
-            f"cannot receive heartbeats on {address} port {port}: {error.strerror}; check 'addresses' and"
-            " 'port' in the node file",
+            f"cannot receive heartbeats on {address} port {port}: {error.strerror}; check 'addresses' and 'port' in "
+            "the node configuration file",
         ) from error
     bound.setblocking(False)
     return bound
 
 
 def _send_multicast_from(bound: socket.socket, address: str) -> None:
-    """Raises OSError: without this, multicast would leave through another interface, where nobody acknowledges it."""
+    """Send multicast through the interface of ``address``, where peers acknowledge it. Raises OSError."""
     if bound.family == socket.AF_INET:
         bound.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, socket.inet_aton(address))
         bound.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, 1)
@@ -285,16 +292,17 @@ def _send_multicast_from(bound: socket.socket, address: str) -> None:
         bound.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, 0)
 
 
-def _for_multicast(cluster_id: str, address: str, port: int) -> socket.socket | None:
-    """A socket for the cluster's multicast on the network of that address, which has not joined yet; None where that
-    does not work."""
+def _multicast_socket(cluster_id: str, address: str, port: int) -> socket.socket | None:
+    """Open a socket for the cluster's multicast on the network of ``address``, without joining. Return None
+    on failure.
+    """
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     opened = socket.socket(family, socket.SOCK_DGRAM)
     try:
         opened.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVE_BUFFER_BYTES)
         opened.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        # All networks have one multicast address. Without this, what came on one of them would be heard on all, and a
-        # network that is lost would go unnoticed.
+        # All networks use the same multicast address. Without this option a datagram from one network would be received
+        # for all, and the loss of a network would go unnoticed.
         if family == socket.AF_INET:
             opened.setsockopt(socket.IPPROTO_IP, IP_MULTICAST_ALL, 0)
         else:
@@ -310,7 +318,7 @@ def _for_multicast(cluster_id: str, address: str, port: int) -> socket.socket | 
 
 
 def _join_group(opened: socket.socket, cluster_id: str, address: str) -> None:
-    """Raises OSError; with EADDRINUSE when it has joined there before."""
+    """Join the multicast group. Raises OSError, with EADDRINUSE if it is already joined."""
     group = multicast_group(cluster_id, address)
     if opened.family == socket.AF_INET:
         request = socket.inet_aton(group) + socket.inet_aton(address)
@@ -323,10 +331,9 @@ def _join_group(opened: socket.socket, cluster_id: str, address: str) -> None:
 
 
 def _interface_of(address: str) -> int:
-    """The number of the interface that has this IPv6 address. Left to itself the system would take any, the same one
-    for all networks, and what came on one of them would be heard on another.
+    """Return the index of the interface that has this IPv6 address. Raises OSError if none has it.
 
-    Raises OSError when no interface has it.
+    By default the kernel would pick one interface for all networks, and their datagrams would be mixed up.
     """
     plain, _, scope = address.partition("%")
     if scope:

@@ -1,17 +1,17 @@
-"""The files in a node's folder of keys, and the three steps by which all keys are exchanged.
+"""Key ring: the files in a node's key directory, and the three steps of key rotation.
 
-==================  ====================================================================================================
-ca.pem, ca.key      the authority that signs
-node.pem, node.key  this node's certificate, followed by the links, and its key, which never leaves it
-heartbeat.key       the secret for heartbeats, also of load balancing, and for files that follow resources encrypted
-next.json           step 1, *trusted*: the next authority and secret
-other.pem, .key     steps 1 and 2: the authority and the secret that are accepted, but not used
-former.pem          earlier authorities: certificates of administrators that the log has noted outlive them
-links.pem           each authority, signed by the one before it, for administrators who know only that one
-former.key          earlier secrets, oldest first: what they have encrypted stays readable
-==================  ====================================================================================================
+Files::
 
-Nodes that are one step apart understand each other. See docs/decisions/keys.md.
+    ca.pem, ca.key      the signing authority
+    node.pem, node.key  this node's certificate followed by the links, and its key, which never leaves the node
+    heartbeat.key       the secret for cluster and NLB heartbeats, and for encrypted checkpoints
+    next.json           after step 1 (trust): the next authority and secret
+    other.pem, .key     after steps 1 and 2: the authority and secret that are accepted but not used
+    former.pem          earlier authorities; administrator certificates recorded in the log outlive them
+    links.pem           each authority signed by its predecessor, for administrators who know only the older one
+    former.key          earlier secrets, oldest first, so that data encrypted with them stays readable
+
+Nodes that are one step apart can communicate. See docs/decisions/keys.md.
 """
 
 from __future__ import annotations
@@ -26,67 +26,70 @@ from typing import Final
 
 from clussvc import tls
 from clussvc.comms.authority import Authority, KeyPair, certificates_in, new_signing_request
-from clussvc.linux.files import change_together, held
-from clussvc.membership.rotation import STEPS
+from clussvc.linux.files import locked_directory, replace_together
+from clussvc.membership.key_rotation import STEPS
 
 SECRET_BYTES: Final = 16
 FORMER_MAX: Final = 50
-"""An administrator's certificate that is not used outlives so many exchanges. OpenSSL follows 100 links."""
+"""Number of rotations that an unused administrator certificate survives. OpenSSL follows chains of up to 100."""
 
-HERITAGE: Final = ("former.pem", "links.pem", "former.key")
-"""What new nodes and backups get beside the keys in use."""
-NAMES: Final = ("ca.pem", "ca.key", "node.pem", "node.key", "heartbeat.key", "next.json", "other.pem", "other.key")
+HISTORY_FILES: Final = ("former.pem", "links.pem", "former.key")
+"""The files that new nodes and backups get in addition to the current keys."""
+KEY_FILES: Final = ("ca.pem", "ca.key", "node.pem", "node.key", "heartbeat.key", "next.json", "other.pem", "other.key")
 
 
 @dataclass(frozen=True, slots=True)
 class KeyRing:
-    """The content of each file; empty for one that is not there."""
+    """The content of each key file. A missing file is empty."""
 
     cluster_id: str
     files: Mapping[str, bytes]
 
     @classmethod
-    def read(cls, folder: Path, cluster_id: str) -> KeyRing:
-        """Raises OSError."""
-        with held(folder):
-            paths = [folder / name for name in (*NAMES, *HERITAGE)]
+    def read(cls, directory: Path, cluster_id: str) -> KeyRing:
+        """Read the key files. Raises OSError."""
+        with locked_directory(directory):
+            paths = [directory / name for name in (*KEY_FILES, *HISTORY_FILES)]
             return cls(cluster_id, {each.name: each.read_bytes() if each.exists() else b"" for each in paths})
 
-    def write(self, folder: Path, before: KeyRing) -> None:
-        """Raises ClusterError."""
-        change_together(folder, {name: new for name, new in self.files.items() if new != before.files[name]})
+    def write(self, directory: Path, before: KeyRing) -> None:
+        """Write the files that differ from ``before``, all of them or none. Raises ClusterError."""
+        replace_together(directory, {name: new for name, new in self.files.items() if new != before.files[name]})
 
     @property
     def steps(self) -> int:
-        """How many were taken since the cluster was made: a multiple of STEPS unless an exchange is under way."""
+        """The number of rotation steps taken since the cluster was created.
+
+        It is a multiple of STEPS unless a rotation is in progress.
+        """
         exchanges = len(self.files["former.key"]) // SECRET_BYTES
         return STEPS * exchanges + (1 if self.files["next.json"] else -1 if self.files["other.key"] else 0)
 
     @property
     def authority(self) -> Authority:
-        """Which signs."""
+        """The signing authority."""
         pair = KeyPair(certificate=self.files["ca.pem"], key=self.files["ca.key"])
         return Authority(cluster_id=self.cluster_id, pair=pair)
 
     @property
     def first_secret(self) -> bytes:
-        """For what must never change."""
+        """The cluster's original secret, for derived values that must never change."""
         return self.files["former.key"][:SECRET_BYTES] or self.files["heartbeat.key"]
 
     def next_keys(self) -> str:
-        """New ones, for :meth:`trusting`."""
+        """Generate new keys for :meth:`trusting`."""
         pair, link = self.authority.successor()
-        made = {"certificate": pair.certificate.decode(), "key": pair.key.decode(), "link": link.decode()}
-        return json.dumps({**made, "secret": secrets.token_hex(SECRET_BYTES)})
+        keys = {"certificate": pair.certificate.decode(), "key": pair.key.decode(), "link": link.decode()}
+        return json.dumps({**keys, "secret": secrets.token_hex(SECRET_BYTES)})
 
     def trusting(self, next_keys: str) -> KeyRing:
-        """Step 1."""
+        """Return the ring after step 1, which also accepts the new keys."""
         new = json.loads(next_keys)
         other = {"other.pem": new["certificate"].encode(), "other.key": bytes.fromhex(new["secret"])}
         return self._with({"next.json": next_keys.encode(), **other})
 
     def using(self, node_id: int, node_name: str) -> KeyRing:
-        """Step 2."""
+        """Return the ring after step 2, which uses the new keys and still accepts the old ones."""
         old, new = self.files, json.loads(self.files["next.json"])
         ring = self._with(
             {
@@ -106,24 +109,24 @@ class KeyRing:
         return ring._with({"node.pem": own + ring.files["links.pem"], "node.key": key})
 
     def forgetting(self) -> KeyRing:
-        """Step 3."""
+        """Return the ring after step 3, which no longer accepts the old keys."""
         return self._with({"other.pem": b"", "other.key": b""})
 
     def _with(self, files: Mapping[str, bytes]) -> KeyRing:
         return replace(self, files={**self.files, **files})
 
 
-def member_contexts(folder: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
-    """For who is called by other nodes, and for who calls them. Raises OSError."""
-    contexts = tls.server_side(require_client=False), tls.client_side()
+def member_contexts(directory: Path) -> tuple[ssl.SSLContext, ssl.SSLContext]:
+    """Return the server and the client TLS context for connections between nodes. Raises OSError."""
+    contexts = tls.server_context(require_client=False), tls.client_context()
     for each in contexts:
-        tls.load_keys(each, folder / "ca.pem", folder / "node.pem", folder / "node.key", for_people=False)
+        tls.load_keys(each, directory / "ca.pem", directory / "node.pem", directory / "node.key", for_people=False)
     return contexts
 
 
-def secrets_beside(in_use: Path) -> list[bytes]:
-    """The one in that file, and then all others under which something may have been encrypted. Raises OSError."""
-    with held(in_use.parent):
+def all_secrets(in_use: Path) -> list[bytes]:
+    """Return the secret in ``in_use``, followed by all others that may have encrypted something. Raises OSError."""
+    with locked_directory(in_use.parent):
         first, files = in_use.read_bytes(), KeyRing.read(in_use.parent, "").files
     others = files["other.key"] + files["former.key"]
     return [first, *(others[at : at + SECRET_BYTES] for at in range(0, len(others), SECRET_BYTES))]

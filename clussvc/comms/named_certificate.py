@@ -1,8 +1,8 @@
 """The node's certificate with host names and addresses added, for clients that verify them.
 
 The stored certificate names only the node's identity, because addresses change. Every node has the key of the
-certificate authority, so it derives a certificate with its present names in memory. Nothing stored has to be reissued
-after an upgrade, a change of address or an exchange of keys.
+certificate authority, so it derives a certificate with its current names in memory. Nothing stored has to be reissued
+after an upgrade, a change of address or a key rotation.
 """
 
 from __future__ import annotations
@@ -13,15 +13,15 @@ import ssl
 from pathlib import Path
 
 from clussvc.comms.authority import Authority, KeyPair, certificates_in
-from clussvc.linux.files import held
+from clussvc.linux.files import locked_directory
 
 
 def load_named_certificate(keys: Path, context: ssl.SSLContext, hosts: tuple[str, ...]) -> None:
-    """Have ``context`` present the certificate of the node in ``keys``, valid for these names and addresses.
+    """Make ``context`` present the node certificate from ``keys``, valid for these names and addresses.
 
     Raises OSError or ClusterError.
     """
-    with held(keys):
+    with locked_directory(keys):
         own, certificate, key = ((keys / name).read_bytes() for name in ("node.pem", "ca.pem", "ca.key"))
         # The ssl module reads certificates only from files.
         with open(os.memfd_create("certificate"), "wb", buffering=0) as file:

@@ -1,4 +1,4 @@
-"""TCP as nodes need it between them: listening, noticing the dead soon, closing at once, and troubles in words."""
+"""TCP helpers for connections between nodes: listening, keepalive, abortive close and error descriptions."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ import ssl
 import struct
 from typing import Any
 
-from clussvc.linux.sockets import bind_early
+from clussvc.linux.net.freebind import bind_early
 from clussvc.model.errors import ClusterError
 
 
 def listen(address: str, port: int, *, waiting_max: int) -> socket.socket:
-    """A socket that accepts there, ``waiting_max`` connections ahead. Raises ClusterError(``address-unavailable``)."""
+    """Return a listening socket with a backlog of ``waiting_max``. Raises ClusterError(``address-unavailable``)."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     listener = socket.socket(family, socket.SOCK_STREAM)
     try:
@@ -25,14 +25,15 @@ def listen(address: str, port: int, *, waiting_max: int) -> socket.socket:
         listener.close()
         raise ClusterError(
             "address-unavailable",
-            f"cannot listen on {address} port {port}: {error.strerror}; check 'addresses' and 'port' in the node file",
+            f"cannot listen on {address} port {port}: {error.strerror}; check 'addresses' and 'port' in the node "
+            "configuration file",
         ) from error
     listener.setblocking(False)
     return listener
 
 
 def tune(connection: socket.socket) -> None:
-    """Small messages leave at once; a peer that is dead is noticed within 5 seconds, also when nothing is sent."""
+    """Send small messages immediately, and detect a dead peer within 5 seconds even on an idle connection."""
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 2)
@@ -41,15 +42,15 @@ def tune(connection: socket.socket) -> None:
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 3_000)
 
 
-def this_task() -> asyncio.Task[Any]:
-    """The one that runs now."""
+def current_task() -> asyncio.Task[Any]:
+    """Return the running asyncio task."""
     task = asyncio.current_task()
     assert task is not None
     return task
 
 
 async def close(writer: asyncio.StreamWriter) -> None:
-    """Close without courtesy: a peer that is gone must not be waited for."""
+    """Abort the connection, so that a dead peer cannot delay the close."""
     connection = writer.get_extra_info("socket")
     if connection is not None:
         with contextlib.suppress(OSError):
@@ -59,14 +60,14 @@ async def close(writer: asyncio.StreamWriter) -> None:
         await writer.wait_closed()
 
 
-def in_words(address: str, port: int, error: Exception) -> str:
-    """Why a peer could not be reached, with the way out."""
+def describe_error(address: str, port: int, error: Exception) -> str:
+    """Describe why a peer is unreachable, with the remedy."""
     where = f"TCP port {port} of {address}"
     match error:
         case TimeoutError():
-            return f"{where} does not answer; open it in the firewalls between the nodes"
+            return f"{where} does not respond; open it in the firewalls between the nodes"
         case ConnectionRefusedError():
-            return f"{where} refuses connections: the service does not run there, or a firewall is in the way"
+            return f"{where} refuses connections: the service is not running there, or a firewall blocks the port"
         case ssl.SSLCertVerificationError():
             return f"the certificate at {where} is not accepted here: {error.verify_message}"
         case ssl.SSLError() if "ALERT" in (error.reason or ""):
@@ -75,7 +76,7 @@ def in_words(address: str, port: int, error: Exception) -> str:
 
 
 async def accept(listener: socket.socket) -> socket.socket:
-    """The next connection. The loop's own ``sock_accept`` drops one unclosed that comes while it is being cancelled."""
+    """Accept the next connection. The loop's ``sock_accept`` leaks one that arrives while it is being canceled."""
     loop, waits = asyncio.get_running_loop(), asyncio.Event()
     loop.add_reader(listener, waits.set)
     try:

@@ -1,85 +1,88 @@
-"""Bytes on a stream: frames of ``u32 length, u8 kind, payload`` (big-endian, the length counts kind and payload).
+"""Frames between nodes. The body of each frame (:mod:`clussvc.framing`) is one byte for its kind, then the payload.
 
-Malformed input raises :class:`ClusterError`, never more. (The datagram of a heartbeat is described and read in
-``clussvc/native/heartbeat_core.h``.)
+Malformed input raises only :class:`ClusterError`. The heartbeat datagram is described in
+``clussvc/native/heartbeat_core.h``.
 """
 
 from __future__ import annotations
 
-import struct
 from enum import IntEnum, unique
 
+from clussvc.framing import FrameSplitter, FrameTooLongError, frame
 from clussvc.model.errors import ClusterError
 
 FRAME_BYTES_MAX = 4 * 1024 * 1024
-"""The longest frame between members."""
+"""Maximum frame size between members."""
 
-STRANGER_FRAME_BYTES_MAX = 64 * 1024
-"""The longest frame of somebody who has not shown a certificate."""
+ANONYMOUS_FRAME_BYTES_MAX = 64 * 1024
+"""Maximum frame size for a client without a certificate."""
 
 
 @unique
-class Kind(IntEnum):
-    """What a frame is."""
+class FrameKind(IntEnum):
+    """The type of a frame."""
 
     RAFT = 1
-    """Of the log that is replicated among the nodes, if it is the cluster's first log."""
+    """A Raft message, if the Raft log is the cluster's first log."""
     AUTHORITY_REQUEST = 2
-    """A stranger asks for the authority's certificate, to compare it with the fingerprint in its token."""
+    """An anonymous request for the authority's certificate, to compare with the fingerprint in a join token."""
     AUTHORITY_REPLY = 3
     JOIN_REQUEST = 4
     JOIN_REPLY = 5
     DISK_LOG = 6
-    """Of the log on a quorum disk, if it is the cluster's first log."""
+    """A quorum disk log message, if that is the cluster's first log."""
     LATER_LOG = 7
-    """Of a log that the cluster has changed to; the generation of the quorum comes first."""
+    """A message of a log that the cluster has switched to, prefixed with the quorum generation."""
     QUORUM = 8
-    """About the generation of the quorum; see clussvc.quorum.news."""
+    """A quorum change notice; see clussvc.quorum.change_notice."""
     FORCE = 9
-    """Between nodes that are about to go on by force; see clussvc.setup.forced_start."""
-    WHEREABOUTS = 10
-    """A node says where it listens, and the answer; see clussvc.service.whereabouts. On a connection of its own, which
-    a release before functional level 1 closes."""
-    INQUIRY = 11
-    """A question about a node itself, and the answer; see clussvc.service.inquiries. On such a connection, too."""
+    """A message between nodes that are forcing quorum; see clussvc.setup.forced_start."""
+    ADDRESSES = 10
+    """An address announcement or its reply; see clussvc.service.workers.address_announcer. It uses a separate
+    connection, which releases before functional level 1 close.
+    """
+    NODE_QUERY = 11
+    """A query about a node or its reply, also on a separate connection; see clussvc.service.queries.node_query."""
 
 
-STRANGERS_MAY_SEND = frozenset((Kind.AUTHORITY_REQUEST, Kind.JOIN_REQUEST))
+ANONYMOUS_KINDS = frozenset((FrameKind.AUTHORITY_REQUEST, FrameKind.JOIN_REQUEST))
 
 
-def encode_frame(kind: Kind, payload: bytes) -> bytes:
-    """One frame. Payloads must be shorter than FRAME_BYTES_MAX; a longer one is a mistake of the caller."""
+def encode_frame(kind: FrameKind, payload: bytes) -> bytes:
+    """Encode one frame. The payload must be shorter than FRAME_BYTES_MAX."""
     assert len(payload) < FRAME_BYTES_MAX, len(payload)
-    return struct.pack(">IB", len(payload) + 1, kind) + payload
+    return frame(bytes((kind,)) + payload)
 
 
 class FrameDecoder:
-    """Takes bytes as they come and gives whole frames."""
+    """Splits a byte stream into frames."""
 
     def __init__(self, *, bytes_max: int = FRAME_BYTES_MAX) -> None:
         self._bytes_max = bytes_max
-        self._buffer = bytearray()
+        self._splitter = FrameSplitter(bytes_max)
 
-    def feed(self, data: bytes) -> list[tuple[Kind, bytes]]:
-        """The frames that are complete now.
+    def feed(self, data: bytes) -> list[tuple[FrameKind, bytes]]:
+        """Add received bytes and return the completed frames.
 
-        Raises ClusterError(``malformed-frame``) when a frame is too long, empty, or of unknown kind; the connection
-        must then be closed, since the place of the next frame is unknown.
+        Raises ClusterError(``malformed-frame``) if a frame is too long, empty or of unknown kind. The connection must
+        then be closed, because the start of the next frame is unknown.
         """
-        self._buffer += data
-        frames = []
-        at = 0
-        while len(self._buffer) - at >= 5:
-            length, kind = struct.unpack_from(">IB", self._buffer, at)
-            if not 1 <= length <= self._bytes_max:
-                raise ClusterError(
-                    "malformed-frame", f"a frame of {length} bytes (limit {self._bytes_max})", remote=True
-                )
-            if kind not in Kind.__members__.values():
-                raise ClusterError("malformed-frame", f"a frame of unknown kind {kind}", remote=True)
-            if len(self._buffer) - at < 4 + length:
-                break
-            frames.append((Kind(kind), bytes(self._buffer[at + 5 : at + 4 + length])))
-            at += 4 + length
-        del self._buffer[:at]
+        try:
+            frames = [(self._kind_of(body), body[1:]) for body in self._splitter.feed(data)]
+        except FrameTooLongError as error:
+            raise self._bad_length(error.length) from error
+        if start := self._splitter.peek(1):
+            # Reject an unknown kind right away, without waiting for the rest of the frame.
+            self._kind_of(start)
         return frames
+
+    def _kind_of(self, body: bytes) -> FrameKind:
+        if not body:
+            raise self._bad_length(0)
+        try:
+            return FrameKind(body[0])
+        except ValueError:
+            raise ClusterError("malformed-frame", f"a frame of unknown kind {body[0]}", remote=True) from None
+
+    def _bad_length(self, length: int) -> ClusterError:
+        return ClusterError("malformed-frame", f"a frame of {length} bytes (limit {self._bytes_max})", remote=True)

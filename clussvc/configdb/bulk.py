@@ -1,7 +1,7 @@
-"""Statements for many rows, compiled once: SQLAlchemy's own way spends three times longer on a row than SQLite does.
+"""Bulk SQL statements that are compiled once. SQLAlchemy's normal path takes three times longer per row than SQLite.
 
-The statement, the order of its parameters and the conversion of each value come from SQLAlchemy, at the first use; the
-rows then go straight to the driver.
+SQLAlchemy supplies the statement, the parameter order and the value conversions on first use. Rows then go directly to
+the driver.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ Convert = Callable[[Any], Any]
 
 _DIALECT: Final = sqlite.dialect(paramstyle="qmark")
 _WANTED: Final = "wanted"
-"""The parameter that names the row of an UPDATE."""
+"""The parameter that selects the row of an UPDATE."""
 
 
 class RowStatement:
@@ -34,7 +34,7 @@ class RowStatement:
         self._parameters = [(name, _converter(columns[name].type)) for name in positions]
 
     def run(self, connection: Connection, rows: Sequence[Mapping[str, Any]]) -> None:
-        """Execute it for these rows, each of which has a value for every column."""
+        """Execute the statement for these rows, each of which has a value for every column."""
         if rows:
             columns = [
                 [row[name] for row in rows] if convert is None else [convert(row[name]) for row in rows]
@@ -50,13 +50,13 @@ def _converter(kind: Any) -> Convert | None:
 
 @cache
 def inserting(table: Table, *, known: bool = False) -> RowStatement:
-    """INSERT of whole rows; with ``known`` those whose key exists already are passed over."""
+    """Return an INSERT of whole rows. With ``known``, rows whose key already exists are skipped."""
     statement = insert(table)
     return RowStatement(statement.on_conflict_do_nothing() if known else statement, table, table.c.keys())
 
 
 @cache
 def updating(table: Table, key: str) -> RowStatement:
-    """UPDATE of all columns but the key in the row whose key is ``wanted``."""
+    """Return an UPDATE of all non-key columns in the row whose key is the parameter ``wanted``."""
     names = [name for name in table.c.keys() if name != key]  # noqa: SIM118 -- iterating gives columns
     return RowStatement(update(table).where(table.c[key] == bindparam(_WANTED)), table, names, wanted=key)

@@ -1,7 +1,8 @@
-"""Objects of the configuration as rows, and back.
+"""Conversion between configuration objects and database rows.
 
-Each :class:`Section` stands for one mapping of the configuration and its table. The store compares and writes sections
-without knowing what is in them; what is particular to a kind of object is here and nowhere else.
+Each :class:`Section` describes one mapping of the configuration and its table. The store compares and writes sections
+generically. Everything specific to a kind of object is in this module. *Later fields* are fields added since release
+0.1.0, which have no columns; see :mod:`clussvc.configdb.tables`.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from sqlalchemy import Table
 
 from clussvc import codec
 from clussvc.configdb import tables
-from clussvc.global_update.forms import LATER_FIELDS, later_values
+from clussvc.global_update.format_versions import LATER_FIELDS, later_values
 from clussvc.model.config import (
     Checkpoint,
     Config,
@@ -36,22 +37,22 @@ from clussvc.model.witness import Witness
 
 Row = dict[str, Any]
 Lists = Mapping[str, tuple[Any, ...]]
-"""The lists of one object: by the name of their table, its members in order."""
+"""The lists of one object: the ordered members by table name."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ListTable:
-    """A list that belongs to the objects of a section."""
+    """The table of a list that belongs to the objects of a section."""
 
     table: Table
     owner: str
-    """The column that names the object."""
+    """The column that identifies the owning object."""
     member: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Section:
-    """One mapping of the configuration."""
+    """One mapping of the configuration and its table."""
 
     table: Table
     kind: type[Any]
@@ -60,21 +61,21 @@ class Section:
     """The column that holds the key of the mapping."""
     objects: Callable[[Config], Mapping[Any, Any]]
     row: Callable[[Any], Row]
-    """All columns but the key, the position and the lists."""
-    made: Callable[[Any, Row, Lists], Any]
-    """The object from its key, its row and its lists."""
+    """Returns all columns except the key, the position and the lists."""
+    from_row: Callable[[Any, Row, Lists], Any]
+    """Builds the object from its key, row and lists."""
     lists: tuple[ListTable, ...] = ()
     members: Callable[[Any], Lists] = lambda _: {}
-    """The members of each list of an object."""
+    """Returns the members of each list of an object."""
 
     @property
     def has_later_fields(self) -> bool:
-        """Whether its objects may say something that older releases have no columns for."""
+        """Whether the objects have fields for which older releases have no columns."""
         return find_tag(self.kind) in LATER_FIELDS
 
 
 def _plain_fields(table: Table, cls: type[Any]) -> tuple[str, ...]:
-    """The fields that are columns of the same name; the key is not among them."""
+    """Return the fields that have a column of the same name, except the key."""
     return tuple(field.name for field in fields(cls) if field.name in table.c and field.name != "id")
 
 
@@ -94,16 +95,16 @@ _QUORUM: Final = tuple(field.name for field in fields(Quorum))
 _WITNESS: Final = tuple(field.name for field in fields(Witness))
 
 
-def _taken(value: Any, names: tuple[str, ...]) -> Row:
+def _attributes(value: Any, names: tuple[str, ...]) -> Row:
     return {name: getattr(value, name) for name in names}
 
 
-def _given(row: Row, names: tuple[str, ...]) -> Row:
+def _columns(row: Row, names: tuple[str, ...]) -> Row:
     return {name: row[name] for name in names}
 
 
 def _group_row(group: Group) -> Row:
-    row = _taken(group, _GROUP)
+    row = _attributes(group, _GROUP)
     move, failover = group.move, group.failover
     row["move_to"] = move.to if move else None
     row["move_cause"] = move.cause if move else None
@@ -129,11 +130,11 @@ def _group(key: Any, row: Row, lists: Lists) -> Group:
             resource=row["failover_resource"], because=row["failover_because"], at_ms=row["failover_at_ms"]
         )
     preferred = lists["preferred_owners"]
-    return Group(id=key, preferred_owners=preferred, move=move, failover=failover, **_given(row, _GROUP))
+    return Group(id=key, preferred_owners=preferred, move=move, failover=failover, **_columns(row, _GROUP))
 
 
 def _resource_row(resource: Resource) -> Row:
-    return {**_taken(resource, _RESOURCE), "any_owner": resource.possible_owners is None}
+    return {**_attributes(resource, _RESOURCE), "any_owner": resource.possible_owners is None}
 
 
 def _resource(key: Any, row: Row, lists: Lists) -> Resource:
@@ -141,16 +142,16 @@ def _resource(key: Any, row: Row, lists: Lists) -> Resource:
         id=key,
         depends_on=lists["dependencies"],
         possible_owners=None if row["any_owner"] else lists["possible_owners"],
-        **_given(row, _RESOURCE),
+        **_columns(row, _RESOURCE),
     )
 
 
 def _request_row(refusal: Report | None) -> Row:
-    return dict.fromkeys(_REPORT) if refusal is None else _taken(refusal, _REPORT)
+    return dict.fromkeys(_REPORT) if refusal is None else _attributes(refusal, _REPORT)
 
 
 def _request(_key: Any, row: Row, _lists: Lists) -> Report | None:
-    return None if row["code"] is None else Report(**_given(row, _REPORT))
+    return None if row["code"] is None else Report(**_columns(row, _REPORT))
 
 
 SECTIONS: Final = (
@@ -159,8 +160,8 @@ SECTIONS: Final = (
         kind=Node,
         key="id",
         objects=lambda config: config.nodes,
-        row=lambda node: _taken(node, _NODE),
-        made=lambda key, row, _: Node(id=key, **_given(row, _NODE)),
+        row=lambda node: _attributes(node, _NODE),
+        from_row=lambda key, row, _: Node(id=key, **_columns(row, _NODE)),
     ),
     Section(
         table=tables.groups,
@@ -168,7 +169,7 @@ SECTIONS: Final = (
         key="id",
         objects=lambda config: config.groups,
         row=_group_row,
-        made=_group,
+        from_row=_group,
         lists=(ListTable(table=tables.preferred_owners, owner="group_id", member="node_id"),),
         members=lambda group: {"preferred_owners": group.preferred_owners},
     ),
@@ -178,7 +179,7 @@ SECTIONS: Final = (
         key="id",
         objects=lambda config: config.resources,
         row=_resource_row,
-        made=_resource,
+        from_row=_resource,
         lists=(
             ListTable(table=tables.dependencies, owner="resource_id", member="provider_id"),
             ListTable(table=tables.possible_owners, owner="resource_id", member="node_id"),
@@ -193,32 +194,32 @@ SECTIONS: Final = (
         kind=JoinToken,
         key="id",
         objects=lambda config: config.tokens,
-        row=lambda token: _taken(token, _TOKEN),
-        made=lambda key, row, _: JoinToken(id=key, **_given(row, _TOKEN)),
+        row=lambda token: _attributes(token, _TOKEN),
+        from_row=lambda key, row, _: JoinToken(id=key, **_columns(row, _TOKEN)),
     ),
     Section(
         table=tables.fence_devices,
         kind=FenceDevice,
         key="id",
         objects=lambda config: config.fence_devices,
-        row=lambda device: _taken(device, _FENCE),
-        made=lambda key, row, _: FenceDevice(id=key, **_given(row, _FENCE)),
+        row=lambda device: _attributes(device, _FENCE),
+        from_row=lambda key, row, _: FenceDevice(id=key, **_columns(row, _FENCE)),
     ),
     Section(
         table=tables.networks,
         kind=Network,
         key="id",
         objects=lambda config: config.networks,
-        row=lambda network: {**_taken(network, _NETWORK), "place": network.position},
-        made=lambda key, row, _: Network(id=key, position=row["place"], **_given(row, _NETWORK)),
+        row=lambda network: {**_attributes(network, _NETWORK), "place": network.position},
+        from_row=lambda key, row, _: Network(id=key, position=row["place"], **_columns(row, _NETWORK)),
     ),
     Section(
         table=tables.checkpoints,
         kind=Checkpoint,
         key="id",
         objects=lambda config: config.checkpoints,
-        row=lambda checkpoint: _taken(checkpoint, _CHECKPOINT),
-        made=lambda key, row, _: Checkpoint(id=key, **_given(row, _CHECKPOINT)),
+        row=lambda checkpoint: _attributes(checkpoint, _CHECKPOINT),
+        from_row=lambda key, row, _: Checkpoint(id=key, **_columns(row, _CHECKPOINT)),
     ),
     Section(
         table=tables.requests,
@@ -226,37 +227,38 @@ SECTIONS: Final = (
         key="request_id",
         objects=lambda config: config.recent,
         row=_request_row,
-        made=_request,
+        from_row=_request,
     ),
 )
 
 
-def later_row(thing: object) -> Row:
-    """What an object says in fields that older releases have no columns for, as JSON has it. What is in a table of its
-    own is not among them."""
-    row: Row = codec.to_plain({name: value for name, value in later_values(thing).items() if name != "checkpoints"})
+def later_row(obj: object) -> Row:
+    """Return an object's later fields as JSON values, except those that have their own table."""
+    row: Row = codec.to_plain({name: value for name, value in later_values(obj).items() if name != "checkpoints"})
     return row
 
 
-def with_later(thing: Any, row: Row) -> Any:
-    """The object with what later_row said of it. Raises ClusterError(``malformed-value``) for anything else."""
+def with_later(obj: Any, row: Row) -> Any:
+    """Return the object with the fields from :func:`later_row` set. Raises ClusterError(``malformed-value``) for bad
+    data.
+    """
     if not row:
-        return thing
-    kinds = get_type_hints(type(thing))
-    return replace(thing, **{name: codec.from_plain(kinds[name], value) for name, value in row.items()})
+        return obj
+    kinds = get_type_hints(type(obj))
+    return replace(obj, **{name: codec.from_plain(kinds[name], value) for name, value in row.items()})
 
 
 def cluster_row(config: Config) -> Row:
-    """What stands in the configuration beside its mappings."""
+    """Return the row for the configuration's fields other than its mappings."""
     quorum = {f"quorum_{name}": getattr(config.quorum, name) for name in _QUORUM}
     witness = {f"witness_{name}": getattr(config.witness, name) for name in _WITNESS}
-    return {**_taken(config, _CLUSTER), **_taken(config.timing, _TIMING), **quorum, **witness}
+    return {**_attributes(config, _CLUSTER), **_attributes(config.timing, _TIMING), **quorum, **witness}
 
 
 def make_config(row: Row, sections: Mapping[str, Mapping[Any, Any]]) -> Config:
-    """The configuration from the row of the cluster and its mappings, by the names of their tables."""
+    """Build the configuration from the cluster row and the mappings, which are keyed by table name."""
     return Config(
-        timing=Timing(**_given(row, _TIMING)),
+        timing=Timing(**_columns(row, _TIMING)),
         quorum=Quorum(**{name: row[f"quorum_{name}"] for name in _QUORUM}),
         witness=Witness(**{name: row[f"witness_{name}"] for name in _WITNESS}),
         nodes=sections["nodes"],
@@ -267,32 +269,32 @@ def make_config(row: Row, sections: Mapping[str, Mapping[Any, Any]]) -> Config:
         networks=sections["networks"],
         checkpoints=sections["checkpoints"],
         recent=sections["requests"],
-        **_given(row, _CLUSTER),
+        **_columns(row, _CLUSTER),
     )
 
 
 def event_row(entry: HistoryEntry) -> Row:
-    """An event as a row."""
-    return {"cursor": entry.cursor, "at_ms": entry.at_ms, **_taken(entry.record, _RECORD)}
+    """Return the row of an event."""
+    return {"cursor": entry.cursor, "at_ms": entry.at_ms, **_attributes(entry.record, _RECORD)}
 
 
 def detail_row(entry: HistoryEntry) -> Row | None:
-    """Who wanted it and what it changed; None if nothing is known of that."""
+    """Return the row with an event's author and changed values, or None if it has neither."""
     record = entry.record
     if record.author == NOBODY and not record.changes:
         return None
     return {
         "cursor": entry.cursor,
-        **_taken(record.author, _AUTHOR),
+        **_attributes(record.author, _AUTHOR),
         "changes": codec.to_plain(record.changes),
         "number": record.number,
     }
 
 
 def make_event(row: Row) -> HistoryEntry:
-    """The event of a row, with its details if it has any."""
-    record = Record(**_given(row, _RECORD))
+    """Build an event from its row, with its details if it has any."""
+    record = Record(**_columns(row, _RECORD))
     if row["changes"] is not None:
         changes = codec.from_plain(tuple[ValueChange, ...], row["changes"])
-        record = replace(record, author=Author(**_given(row, _AUTHOR)), changes=changes, number=row["number"])
+        record = replace(record, author=Author(**_columns(row, _AUTHOR)), changes=changes, number=row["number"])
     return HistoryEntry(cursor=row["cursor"], at_ms=row["at_ms"], record=record)

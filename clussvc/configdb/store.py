@@ -1,16 +1,18 @@
-"""The configuration database of one node, in SQLite.
+"""The SQLite configuration database of one node.
 
-It is not the source of truth: the log is. Therefore a commit is not flushed to the disk (``synchronous=NORMAL`` with a
-write-ahead log: after a loss of power the database is whole but may lack its newest commits, and the log tells them
-again), and a damaged file may simply be moved away.
+The replicated log, not this database, is the source of truth. Commits are therefore not flushed to disk
+(``synchronous=NORMAL`` in WAL mode). After a power loss the database is consistent but may lack its newest commits,
+which are replayed from the log. A damaged file can simply be moved away.
 
-Configurations never change in place, so ``save`` finds what to write by comparing objects by identity first and by
-value second: its cost is a look at every object and a row for each one that changed. Every object has a digest, and the
-digest over these, in the order of the objects, is stored with the log index. ``load`` refuses what does not agree with
-it, so a node never starts from a configuration that the cluster did not have.
+Configurations are immutable, so ``save`` finds changes by comparing objects by identity first and by value second. It
+visits every object and writes one row for each changed one. Every object has a digest, and a digest over all of them in
+order is stored with the log index. ``load`` refuses data that does not match it, so a node never starts from a
+configuration that the cluster did not have.
 
-One transaction for each save. Saving and reading events use a connection and a lock each; any method may be called
-from any thread, and readers never wait for a save.
+Each save is one transaction. Saving and reading events each have their own connection and lock. Any method may be
+called from any thread, and readers never wait for a save.
+
+History retention is by count: the newest EVENTS_MAX events are kept.
 """
 
 from __future__ import annotations
@@ -60,15 +62,15 @@ from clussvc.configdb.rows import (
     make_event,
     with_later,
 )
-from clussvc.global_update.forms import later_values
+from clussvc.global_update.format_versions import later_values
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import EVERYTHING, HistoryEntry, Selection
 
 EVENTS_MAX: Final = 100_000
-"""How many events are kept; the oldest are deleted, a hundredth of this number at a time."""
+"""The number of events kept. The oldest are deleted in steps of one hundredth of this number."""
 HISTORY_LIMIT_MAX: Final = 1_000
-"""How many events one call of ``history`` returns at most."""
+"""The maximum number of events that one call of ``history`` returns."""
 BUSY_MS: Final = 5_000
 """How long to wait for another process that uses the file, such as a backup."""
 _CURSOR_MAX: Final = 2**63 - 1
@@ -78,8 +80,8 @@ _DAMAGED: Final = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB})
 
 
 @dataclass(slots=True)
-class _Kept:
-    """What the store remembers of one section between saves, to write only what changed."""
+class _SectionCache:
+    """The stored state of one section, cached between saves so that only changes are written."""
 
     objects: Mapping[Any, Any] = field(default_factory=dict)
     positions: dict[Any, int] = field(default_factory=dict)
@@ -88,44 +90,44 @@ class _Kept:
 
 @dataclass(slots=True)
 class _Changes:
-    """What a save has to do to one section, and what is kept when it succeeded."""
+    """The changes that a save makes to one section, and the cache to keep if it succeeds."""
 
     section: Section
-    after: _Kept
+    after: _SectionCache
     gone: list[Any]
     changed: list[Any]
     new: list[Any]
     moved: list[Any]
-    """Unchanged objects that stand elsewhere in the order."""
+    """Unchanged objects whose position has changed."""
     relisted: list[Any]
-    """Changed objects whose lists have other members than before."""
+    """Changed objects whose lists have changed."""
     later: list[Any]
-    """New and changed objects that say something else in later fields than before."""
+    """New and changed objects whose later fields (those added since release 0.1.0) have changed."""
 
 
 class SqliteConfigStore:
-    """A ConfigStore on one SQLite file, which is made when it does not exist."""
+    """A ConfigStore in one SQLite file, which is created if it does not exist."""
 
     def __init__(self, path: Path, *, events_max: int = EVENTS_MAX) -> None:
-        """Open the file and bring its tables up to date.
+        """Open the file and migrate its tables.
 
-        Raises ClusterError: ``database-damaged`` when the file is no database of this product or cannot be read,
-        ``database-too-new`` when a newer release has written it, ``database-unusable`` when the system does not let us
-        (permissions, a full disk, a directory in its place).
+        Raises ClusterError: ``database-damaged`` if the file is unreadable or not a clussvc database,
+        ``database-too-new`` if a newer release wrote it, or ``database-unusable`` for a system error (permissions, a
+        full disk, a directory in its place).
         """
         assert events_max >= 100, events_max
         self._path = path
         self._events_max = events_max
         self._write_lock = threading.Lock()
         self._read_lock = threading.Lock()
-        self._kept: dict[str, _Kept] | None = None
-        """None: unknown, the next save writes everything."""
+        self._cache: dict[str, _SectionCache] | None = None
+        """None if the stored state is unknown. The next save then writes everything."""
         self._head: _Head | None = None
         self._engine = _engine(path)
         self._writer: Connection | None = None
         self._reader: Connection | None = None
         try:
-            with self._explained("opened"):
+            with self._translated_errors("opened"):
                 if not _is_database_or_empty(path):
                     raise self._damaged("it is not a database")
                 self._writer = self._engine.connect()
@@ -139,14 +141,15 @@ class SqliteConfigStore:
             self.close()
             raise
 
-    # --- the port -----------------------------------------------------------------------------------------------------
+    # --- The ConfigStore interface ------------------------------------------------------------------------------------
 
     def load(self) -> tuple[int, Config] | None:
-        """The newest stored configuration with its log index; None for an empty store.
+        """Return the stored log index and configuration, or None if the store is empty.
 
-        Raises ClusterError(``database-damaged``) when the file fails SQLite's check or the stored digest.
+        Raises ClusterError(``database-damaged``) if the file fails SQLite's integrity check or does not match its
+        digest.
         """
-        with self._write_lock, self._explained("read"):
+        with self._write_lock, self._translated_errors("read"):
             connection = self._open(self._writer)
             with connection.begin():
                 found = connection.exec_driver_sql("PRAGMA quick_check(1)").scalar()
@@ -155,12 +158,12 @@ class SqliteConfigStore:
                 mark = connection.execute(select(tables.applied)).mappings().one_or_none()
                 if mark is None:
                     return None
-                config, kept, row = self._read_config(connection)
+                config, cached, row = self._read_config(connection)
                 head = _head_of(config, row)
-            # A migration that changes what a configuration holds empties the digest; the next save writes a new one.
-            if mark["digest"] not in ("", _digest(head, kept)):
-                raise self._damaged("the stored configuration does not agree with its digest")
-            self._kept, self._head, self._index = kept, head, mark["log_index"]
+            # A migration that changes the configuration's content clears the digest. The next save writes a new one.
+            if mark["digest"] not in ("", _digest(head, cached)):
+                raise self._damaged("the stored configuration does not match its digest")
+            self._cache, self._head, self._index = cached, head, mark["log_index"]
             return self._index, config
 
     def save(self, index: int, config: Config, entries: Sequence[HistoryEntry]) -> None:
@@ -169,17 +172,17 @@ class SqliteConfigStore:
         Saving the same index again is harmless. Raises ClusterError(``database-unusable``, retryable) when nothing
         could be written, and ClusterError(``database-damaged``).
         """
-        with self._write_lock, self._explained("written", reading=False):
+        with self._write_lock, self._translated_errors("written", reading=False):
             connection = self._open(self._writer)
             if index < self._index:
                 return
-            changes = [_compare(section, config, self._kept) for section in SECTIONS]
-            kept = {each.section.table.name: each.after for each in changes}
-            before = self._head if self._kept is not None else None
+            changes = [_compare(section, config, self._cache) for section in SECTIONS]
+            cached = {each.section.table.name: each.after for each in changes}
+            before = self._head if self._cache is not None else None
             head = _head_of(config, cluster_row(config), before)
             fresh = [event_row(entry) for entry in entries if entry.cursor > self._last_cursor]
             details = list(filter(None, (detail_row(entry) for entry in entries if entry.cursor > self._last_cursor)))
-            self._kept = None  # Unknown again, should the transaction fail.
+            self._cache = None  # The stored state is unknown if the transaction fails.
             with connection.begin():
                 if before is None:
                     _clear(connection)
@@ -190,41 +193,41 @@ class SqliteConfigStore:
                     connection.execute(insert(tables.cluster), head.row)
                 if before is None or head.later != before.later:
                     _write_later(connection, tables.cluster.name, {"": head.later})
-                mark = {"id": 1, "log_index": index, "digest": _digest(head, kept)}
+                mark = {"id": 1, "log_index": index, "digest": _digest(head, cached)}
                 connection.execute(_REPLACE_MARK, mark)
                 inserting(tables.events, known=True).run(connection, fresh)
                 inserting(tables.event_details, known=True).run(connection, details)
                 dropped = self._drop_old_events(connection, len(fresh))
-            self._kept, self._head, self._index = kept, head, index
+            self._cache, self._head, self._index = cached, head, index
             self._event_count += len(fresh) - dropped
             self._last_cursor = max([self._last_cursor, *(each["cursor"] for each in fresh)])
 
     def history(self, *, after: int, limit: int, only: Selection = EVERYTHING) -> list[HistoryEntry]:
-        """Events with a cursor greater than ``after``, oldest first, at most ``limit`` (1..1000; others are clamped).
+        """Return up to ``limit`` events (clamped to 1..1000) with a cursor greater than ``after``, oldest first.
 
         Raises ClusterError(``database-damaged``, ``database-unusable``).
         """
         cursor = tables.events.c.cursor
         details = [column for column in tables.event_details.c if column.name != cursor.name]
-        asked = (
+        query = (
             select(tables.events, *details)
             .outerjoin(tables.event_details, tables.event_details.c.cursor == cursor)
             .where(cursor > max(-1, min(after, _CURSOR_MAX)), *_conditions(only))
             .order_by(cursor.desc() if only.newest else cursor)
             .limit(max(1, min(limit, HISTORY_LIMIT_MAX)))
         )
-        with self._read_lock, self._explained("read"):
+        with self._read_lock, self._translated_errors("read"):
             connection = self._open(self._reader)
             with connection.begin():
-                found = [make_event(_plain(row)) for row in connection.execute(asked).mappings()]
+                found = [make_event(_plain(row)) for row in connection.execute(query).mappings()]
         return found[::-1] if only.newest else found
 
     def last_cursor(self) -> int:
-        """The cursor of the newest event; 0 when there is none."""
+        """Return the cursor of the newest event, or 0 if there is none."""
         return self._last_cursor
 
     def close(self) -> None:
-        """Release the file, after what is under way; calling it twice is harmless."""
+        """Close the file after any call in progress. Calling it twice is harmless."""
         with self._write_lock, self._read_lock:
             for connection in (self._reader, self._writer):
                 if connection is not None:
@@ -232,10 +235,10 @@ class SqliteConfigStore:
             self._reader = self._writer = None
             self._engine.dispose()
 
-    # --- opening ------------------------------------------------------------------------------------------------------
+    # --- Opening ------------------------------------------------------------------------------------------------------
 
     def _prepare(self, connection: Connection) -> None:
-        """Make the tables, bring them up to date, or refuse the file."""
+        """Create or migrate the tables, or refuse the file."""
         revision = _revision(connection)
         if revision is not None and not _is_ours(connection):
             raise self._damaged("it belongs to another product")
@@ -246,43 +249,43 @@ class SqliteConfigStore:
                 raise self._damaged("it is not a configuration database")
             _make_tables(connection)
             return
-        # Migrations need a library that takes a while to load, and stays in memory; other databases do without.
+        # Alembic is slow to import and stays in memory, so it is loaded only when a migration is needed.
         from clussvc.configdb.migrations import runner
 
         if not runner.knows(revision):
             raise ClusterError(
                 "database-too-new",
-                f"the configuration database {self._path} was written by a newer release (its tables are of revision"
-                f" {revision}, this release knows {tables.SCHEMA_REVISION}): install that release again, or"
-                f" {_WAY_OUT.format(path=self._path)}",
+                f"the configuration database {self._path} was written by a newer release (schema revision {revision}; "
+                f"this release supports {tables.SCHEMA_REVISION}): install that release again, or "
+                f"{_REMEDY.format(path=self._path)}",
             )
         with connection.begin():
             runner.upgrade(connection)
 
     def _read_marks(self, connection: Connection) -> tuple[int, int, int]:
-        """Index, newest cursor and number of events."""
+        """Return the log index, the newest cursor and the number of events."""
         with connection.begin():
             index = connection.execute(select(tables.applied.c.log_index)).scalar()
             newest = connection.execute(select(func.max(tables.events.c.cursor))).scalar()
             count = connection.execute(select(func.count()).select_from(tables.events)).scalar_one()
         return (-1 if index is None else index), newest or 0, count
 
-    def _read_config(self, connection: Connection) -> tuple[Config, dict[str, _Kept], Row]:
+    def _read_config(self, connection: Connection) -> tuple[Config, dict[str, _SectionCache], Row]:
         row = _plain(connection.execute(select(tables.cluster)).mappings().one())
         later: dict[str, dict[str, Row]] = {}
         for section_name, key, values in connection.execute(select(tables.later_fields)):
             later.setdefault(section_name, {})[key] = values
-        kept = {
+        cached = {
             section.table.name: _read(connection, section, later.get(section.table.name, {})) for section in SECTIONS
         }
-        config = make_config(row, {name: each.objects for name, each in kept.items()})
+        config = make_config(row, {name: each.objects for name, each in cached.items()})
         of_cluster = later.get(tables.cluster.name, {}).get("", {})
-        return with_later(config, of_cluster), kept, row
+        return with_later(config, of_cluster), cached, row
 
-    # --- writing ------------------------------------------------------------------------------------------------------
+    # --- Writing ------------------------------------------------------------------------------------------------------
 
     def _drop_old_events(self, connection: Connection, added: int) -> int:
-        """Keep the newest; done in steps, so that most saves need not look. Returns how many went."""
+        """Delete the oldest events in steps, so that most saves skip this. Returns the number deleted."""
         if self._event_count + added <= self._events_max:
             return 0
         keep = self._events_max - self._events_max // 100
@@ -293,35 +296,35 @@ class SqliteConfigStore:
             .limit(1)
             .scalar_subquery()
         )
-        oldest_kept = select(func.min(tables.events.c.cursor)).scalar_subquery()
+        oldest_retained = select(func.min(tables.events.c.cursor)).scalar_subquery()
         dropped = connection.execute(delete(tables.events).where(tables.events.c.cursor <= newest_dropped)).rowcount
-        connection.execute(delete(tables.event_details).where(tables.event_details.c.cursor < oldest_kept))
+        connection.execute(delete(tables.event_details).where(tables.event_details.c.cursor < oldest_retained))
         return dropped
 
-    # --- trouble ------------------------------------------------------------------------------------------------------
+    # --- Errors -------------------------------------------------------------------------------------------------------
 
     def _open(self, connection: Connection | None) -> Connection:
         if connection is None:
-            raise ClusterError("database-closed", f"the configuration database {self._path} is closed already")
+            raise ClusterError("database-closed", f"the configuration database {self._path} is already closed")
         return connection
 
-    def _damaged(self, why: str) -> ClusterError:
+    def _damaged(self, reason: str) -> ClusterError:
         return ClusterError(
             "database-damaged",
-            f"the configuration database {self._path} is damaged ({why[:300]}): {_WAY_OUT.format(path=self._path)}",
+            f"the configuration database {self._path} is damaged ({reason[:300]}): {_REMEDY.format(path=self._path)}",
         )
 
     @contextmanager
-    def _explained(self, what: str, *, reading: bool = True) -> Iterator[None]:
-        """Turn what the libraries raise into errors that name the file and the way out."""
+    def _translated_errors(self, what: str, *, reading: bool = True) -> Iterator[None]:
+        """Convert library exceptions into ClusterErrors that name the file and the remedy."""
         try:
             yield
         except (SQLAlchemyError, sqlite3.Error) as error:
             origin = getattr(error, "orig", None) or error
             code = getattr(origin, "sqlite_errorcode", None)
             if code is None and not reading:
-                raise  # A value that no table can hold: our own mistake, not the file's.
-            # Tables that are not there, or hold what they should not, are damage as well.
+                raise  # A value that no table can store is our own bug, not damage to the file.
+            # Missing tables and unexpected content also count as damage.
             if code is None or code & 0xFF in _DAMAGED or code == sqlite3.SQLITE_ERROR:
                 raise self._damaged(str(origin)) from error
             raise self._unusable(what, str(origin), retryable=True) from error
@@ -330,39 +333,39 @@ class SqliteConfigStore:
         except (ValueError, TypeError, AttributeError, LookupError, RecursionError) as error:
             if not reading:
                 raise
-            raise self._damaged(f"a row cannot be understood: {error}") from error
+            raise self._damaged(f"a row is invalid: {error}") from error
 
-    def _unusable(self, what: str, why: str, *, retryable: bool = False) -> ClusterError:
+    def _unusable(self, what: str, reason: str, *, retryable: bool = False) -> ClusterError:
         return ClusterError(
             "database-unusable",
-            f"the configuration database {self._path} cannot be {what}: {why}; make sure that it is a file in a folder"
-            " that the service may write to and that the disk is not full",
+            f"the configuration database {self._path} cannot be {what}: {reason}; make sure that it is a file in a "
+            "directory that the service may write to and that the disk is not full",
             retryable=retryable,
         )
 
 
-_WAY_OUT: Final = (
-    "stop the service, move {path} away (with {path}-wal and {path}-shm, if there are any) and start again: the"
-    " configuration is rebuilt from the cluster's log"
+_REMEDY: Final = (
+    "stop the service, move {path} away (with {path}-wal and {path}-shm, if they exist) and start it again; the "
+    "configuration is rebuilt from the replicated log"
 )
 
 
-# --- connections -----------------------------------------------------------------------------------------------------
+# --- Connections ------------------------------------------------------------------------------------------------------
 
 
 def _is_database_or_empty(path: Path) -> bool:
-    """Make the file if it is not there, and look at its beginning: SQLite would write over a very short file.
+    """Create the file if needed and check its header, because SQLite would overwrite a very short file.
 
-    It is made readable for its owner only, and SQLite gives its companions the same permissions.
+    The file is readable only by its owner. SQLite gives the -wal and -shm files the same permissions.
     """
     with open(os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600), "rb") as file:
         return file.read(len(_MAGIC)) in (b"", _MAGIC)
 
 
 def _engine(path: Path) -> Engine:
-    # The path goes around the URL: any character of it is meant literally.
+    # The path bypasses the URL so that every character in it is taken literally.
     def connect() -> sqlite3.Connection:
-        # isolation_level None leaves BEGIN to us, so that changes of tables belong to transactions as well.
+        # With isolation_level None we issue BEGIN ourselves, so that schema changes are transactional too.
         return sqlite3.connect(path, timeout=BUSY_MS / 1000, isolation_level=None, check_same_thread=False)
 
     engine = create_engine("sqlite://", creator=connect, poolclass=NullPool)
@@ -378,7 +381,7 @@ def _set_up(connection: Any, _record: object) -> None:
 
 
 def _conditions(only: Selection) -> Iterator[ColumnElement[bool]]:
-    """What :meth:`Selection.takes` says, for the database."""
+    """Yield the SQL conditions equivalent to :meth:`Selection.matches`."""
     events, details = tables.events.c, tables.event_details.c
 
     def is_one_of(wanted: str, *columns: Column[Any]) -> ColumnElement[bool]:
@@ -413,7 +416,7 @@ def _begin(connection: Connection) -> None:
 
 
 def _make_tables(connection: Connection) -> None:
-    """As all migrations together would."""
+    """Create the same schema as running all migrations would."""
     with connection.begin():
         tables.metadata.create_all(connection)
         connection.exec_driver_sql("CREATE TABLE alembic_version (version_num VARCHAR(32) NOT NULL PRIMARY KEY)")
@@ -422,7 +425,7 @@ def _make_tables(connection: Connection) -> None:
 
 
 def _revision(connection: Connection) -> str | None:
-    """The migration that the tables are at; None when there is no such mark."""
+    """Return the schema revision of the database, or None if it has none."""
     with connection.begin():
         marked = "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = 'alembic_version'"
         if not connection.exec_driver_sql(marked).scalar():
@@ -441,68 +444,70 @@ def _is_empty(connection: Connection) -> bool:
         return not connection.exec_driver_sql("SELECT count(*) FROM sqlite_master").scalar()
 
 
-# --- sections --------------------------------------------------------------------------------------------------------
+# --- Sections ---------------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True)
 class _Head:
-    """What stands in a configuration beside its sections."""
+    """The part of a configuration that is not in any section."""
 
     row: Row
     later: Row
-    """What the cluster says in later fields."""
-    made_from: Mapping[str, Any]
+    """The cluster's later fields."""
+    sources: Mapping[str, Any]
     digest: bytes
 
 
 def _head_of(config: Config, row: Row, before: _Head | None = None) -> _Head:
-    """``before``, if it still holds: the declarations of all types are in it, and cost more than the rest of a save."""
+    """Build the head, or reuse ``before`` if it is unchanged: encoding all type declarations costs more than the rest
+    of a save.
+    """
     values = later_values(config)
     values.pop("checkpoints", None)
-    same = before is not None and before.row == row and before.made_from.keys() == values.keys()
-    if before is not None and same and all(value is before.made_from[name] for name, value in values.items()):
+    same = before is not None and before.row == row and before.sources.keys() == values.keys()
+    if before is not None and same and all(value is before.sources[name] for name, value in values.items()):
         return before
     later = later_row(config)
     return _Head(row, later, values, codec.digest_of(sorted({**row, **later}.items())))
 
 
-def _digest(head: _Head, kept: Mapping[str, _Kept]) -> str:
-    """The digest over everything that is stored of a configuration, in order."""
+def _digest(head: _Head, cached: Mapping[str, _SectionCache]) -> str:
+    """Return the digest of the whole stored configuration, including its order."""
     whole = hashlib.sha256(head.digest)
-    for name, each in kept.items():
+    for name, each in cached.items():
         if not each.objects and name == tables.checkpoints.name:
-            continue  # Older releases know nothing of them.
+            continue  # Older releases do not know checkpoints.
         whole.update(f"{name} {len(each.objects)} ".encode())
         whole.update(b"".join(map(each.digests.__getitem__, each.objects)))
     return whole.hexdigest()
 
 
-def _compare(section: Section, config: Config, all_kept: Mapping[str, _Kept] | None) -> _Changes:
-    """What differs between what is stored and what is to be."""
-    kept = _Kept() if all_kept is None else all_kept[section.table.name]
+def _compare(section: Section, config: Config, all_cached: Mapping[str, _SectionCache] | None) -> _Changes:
+    """Compare the stored state of a section with the new configuration."""
+    cached = _SectionCache() if all_cached is None else all_cached[section.table.name]
     objects = section.objects(config)
-    if objects is kept.objects:
-        return _Changes(section=section, after=kept, gone=[], changed=[], new=[], moved=[], relisted=[], later=[])
-    gone = [key for key in kept.objects if key not in objects]
+    if objects is cached.objects:
+        return _Changes(section=section, after=cached, gone=[], changed=[], new=[], moved=[], relisted=[], later=[])
+    gone = [key for key in cached.objects if key not in objects]
     changed: list[Any] = []
     new: list[Any] = []
     relisted: list[Any] = []
     later: list[Any] = []
-    digests = dict(kept.digests)
+    digests = dict(cached.digests)
     for key in gone:
         del digests[key]
     for key, value in objects.items():
-        known = key in kept.digests
-        if known and ((old := kept.objects[key]) is value or old == value):
+        known = key in cached.digests
+        if known and ((old := cached.objects[key]) is value or old == value):
             continue
         (changed if known else new).append(key)
-        if known and section.lists and section.members(kept.objects[key]) != section.members(value):
+        if known and section.lists and section.members(cached.objects[key]) != section.members(value):
             relisted.append(key)
-        if section.has_later_fields and later_values(value) != (later_values(kept.objects[key]) if known else {}):
+        if section.has_later_fields and later_values(value) != (later_values(cached.objects[key]) if known else {}):
             later.append(key)
         digests[key] = codec.digest_of(key, value)
-    positions, moved = _place(objects, kept.positions)
-    after = _Kept(objects=objects, positions=positions, digests=digests)
+    positions, moved = _assign_positions(objects, cached.positions)
+    after = _SectionCache(objects=objects, positions=positions, digests=digests)
     touched = {*changed, *new}
     return _Changes(
         section=section,
@@ -516,21 +521,21 @@ def _compare(section: Section, config: Config, all_kept: Mapping[str, _Kept] | N
     )
 
 
-def _place(objects: Mapping[Any, Any], before: Mapping[Any, int]) -> tuple[dict[Any, int], list[Any]]:
-    """Rising positions in the order of the objects, and the known objects whose position differs.
+def _assign_positions(objects: Mapping[Any, Any], before: Mapping[Any, int]) -> tuple[dict[Any, int], list[Any]]:
+    """Return ascending positions for the objects, and the existing objects whose position changes.
 
-    Nearly always objects go from anywhere and come at the end: then all others keep their positions.
+    Usually objects are only removed or appended, and all others keep their positions.
     """
     positions: dict[Any, int] = {}
     last, free = -1, max(before.values(), default=-1) + 1
     for key in objects:
-        place = before.get(key)
-        if place is None:
-            place, free = free, free + 1
-        if place <= last:
+        position = before.get(key)
+        if position is None:
+            position, free = free, free + 1
+        if position <= last:
             positions = {each: number for number, each in enumerate(objects, start=free)}
             return positions, [each for each in objects if each in before]
-        positions[key] = last = place
+        positions[key] = last = position
     return positions, []
 
 
@@ -543,8 +548,8 @@ def _write(connection: Connection, changes: _Changes) -> None:
     if changes.gone:
         connection.execute(delete(table).where(where), [{"wanted": each} for each in changes.gone])
     if changes.moved:
-        places = [{"wanted": each, "position": after.positions[each]} for each in changes.moved]
-        connection.execute(update(table).where(where), places)
+        positions = [{"wanted": each, "position": after.positions[each]} for each in changes.moved]
+        connection.execute(update(table).where(where), positions)
     if changes.changed:
         rows = [{"wanted": each, **_full_row(section, after, each)} for each in changes.changed]
         updating(table, key).run(connection, rows)
@@ -565,16 +570,16 @@ def _write(connection: Connection, changes: _Changes) -> None:
 
 
 def _plain(row: Mapping[Any, Any]) -> Row:
-    """SQLAlchemy's names of columns are texts of a class of its own."""
+    """Convert a row to a dict with plain keys. SQLAlchemy's column names are a str subclass."""
     return {str(name): value for name, value in row.items()}
 
 
-def _full_row(section: Section, after: _Kept, key: Any) -> Row:
+def _full_row(section: Section, after: _SectionCache, key: Any) -> Row:
     return {"position": after.positions[key], **section.row(after.objects[key])}
 
 
 def _write_later(connection: Connection, section: str, found: Mapping[Any, Row], gone: Sequence[Any] = ()) -> None:
-    """What these objects say in later fields, in place of what they said before; nearly all of them nothing."""
+    """Replace the later fields of these objects. Most objects have none."""
     table = tables.later_fields
     where = (table.c.section == section) & (table.c.key == bindparam("wanted"))
     if stale := [{"wanted": str(key)} for key in (*found, *gone)]:
@@ -583,8 +588,8 @@ def _write_later(connection: Connection, section: str, found: Mapping[Any, Row],
         connection.execute(insert(table), rows)
 
 
-def _read(connection: Connection, section: Section, later: Mapping[str, Row]) -> _Kept:
-    """One mapping of the configuration from its tables. ``later``: what its objects say in later fields, by key."""
+def _read(connection: Connection, section: Section, later: Mapping[str, Row]) -> _SectionCache:
+    """Read one mapping of the configuration from its tables. ``later`` has the objects' later fields by key."""
     lists: dict[str, dict[Any, list[Any]]] = {}
     for each in section.lists:
         columns = each.table.c
@@ -594,20 +599,20 @@ def _read(connection: Connection, section: Section, later: Mapping[str, Row]) ->
         ):
             found.setdefault(owner, []).append(member)
     objects: dict[Any, Any] = {}
-    kept = _Kept(objects=objects)
+    cached = _SectionCache(objects=objects)
     table: Table = section.table
     for mapping in connection.execute(select(table).order_by(table.c.position)).mappings():
         row = _plain(mapping)
         key = row[section.key]
         members = {name: tuple(found.get(key, ())) for name, found in lists.items()}
-        objects[key] = with_later(section.made(key, row, members), later.get(str(key), {}))
-        kept.positions[key] = row["position"]
-        kept.digests[key] = codec.digest_of(key, objects[key])
-    return kept
+        objects[key] = with_later(section.from_row(key, row, members), later.get(str(key), {}))
+        cached.positions[key] = row["position"]
+        cached.digests[key] = codec.digest_of(key, objects[key])
+    return cached
 
 
 def _clear(connection: Connection) -> None:
-    """Forget the stored configuration, not the events; lists go with their owners."""
+    """Delete the stored configuration but keep the events. Lists are deleted with their owners."""
     connection.execute(delete(tables.cluster))
     connection.execute(delete(tables.later_fields))
     for section in SECTIONS:

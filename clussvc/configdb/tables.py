@@ -1,15 +1,15 @@
-"""The tables of the configuration database.
+"""Schema of the configuration database.
 
-One row for each object, one column for each field, under the same name where possible. Lists whose members are objects
-of the cluster (owners, dependencies) are tables of their own; lists of plain texts and the private properties, which
-only their object understands, are JSON. ``position`` keeps the order of the mappings in the configuration.
+There is one row for each object and one column for each field, with the same name where possible. Lists of cluster
+objects (owners, dependencies) have their own tables. Lists of strings and private properties are JSON. ``position``
+preserves the order of the configuration's mappings.
 
-References point only from a list to the object that it belongs to. What objects owe to each other is held by ``apply``
-and proved by the digest in ``applied``; a second opinion here could only refuse what the cluster has agreed on.
+Foreign keys point only from a list to its owner. ``apply`` maintains the other relations, and the digest in ``applied``
+verifies them. A constraint here could only reject what the cluster has already committed.
 
-A change of these tables needs a new module in ``migrations/versions`` and a new SCHEMA_REVISION; a test compares them.
-Fields that objects have gained since fab5760 need no change: what they say stands in ``later_fields``, a table that the
-release before does not see, so that it opens the database as before while the functional level is still its own.
+Changing these tables needs a new module in ``migrations/versions`` and a new SCHEMA_REVISION; a test compares them.
+Fields added since release 0.1.0 need no schema change. They are stored in ``later_fields``, which that release ignores,
+so it can still open the database until the functional level is raised.
 """
 
 from __future__ import annotations
@@ -34,16 +34,16 @@ from sqlalchemy import (
 )
 
 from clussvc.model.config import Interface
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.reports import Severity
 from clussvc.model.states import MoveCause, ResourceState
 
 SCHEMA_REVISION: Final = "0008"
-"""The newest migration; a database that says this needs none."""
+"""The newest migration. A database at this revision needs no migration."""
 
 APPLICATION_ID: Final = 0x636C7573
-"""Marks the file as ours ('clus'), in the header field that SQLite reserves for this."""
+"""Identifies the file as ours ('clus') in the header field that SQLite reserves for this."""
 
 metadata = MetaData(
     naming_convention={
@@ -54,73 +54,65 @@ metadata = MetaData(
 )
 
 
-class Word(TypeDecorator[Enum]):
-    """An enum as the word of its value. A word that does not exist raises ValueError."""
+class EnumText(TypeDecorator[Enum]):
+    """An enum stored as the text of its value. Reading an unknown text raises ValueError."""
 
     impl = Text
     cache_ok = True
 
-    def __init__(self, words: type[Enum]) -> None:
+    def __init__(self, enum_type: type[Enum]) -> None:
         super().__init__()
-        self.words = words
+        self.enum_type = enum_type
 
     def process_bind_param(self, value: Enum | None, dialect: Dialect) -> str | None:
-        """To the database."""
         return None if value is None else str(value.value)
 
     def process_result_value(self, value: str | None, dialect: Dialect) -> Enum | None:
-        """From the database."""
-        return None if value is None else self.words(value)
+        return None if value is None else self.enum_type(value)
 
 
-class Listed(TypeDecorator[tuple[Any, ...]]):
-    """A tuple of texts or numbers as a JSON list."""
+class JsonList(TypeDecorator[tuple[Any, ...]]):
+    """A tuple of strings or numbers stored as a JSON list."""
 
     impl = JSON
     cache_ok = True
 
     def process_bind_param(self, value: tuple[Any, ...] | None, dialect: Dialect) -> list[Any] | None:
-        """To the database."""
         return None if value is None else list(value)
 
     def process_result_value(self, value: list[Any] | None, dialect: Dialect) -> tuple[Any, ...] | None:
-        """From the database."""
         return None if value is None else tuple(value)
 
 
-class Properties(TypeDecorator[Mapping[str, PropertyValue]]):
-    """Private properties as a JSON object: a number, a text, or a list of texts for a multi-string."""
+class PropertiesJson(TypeDecorator[Mapping[str, PropertyValue]]):
+    """Private properties stored as a JSON object of numbers, strings and lists of strings."""
 
     impl = JSON
     cache_ok = True
 
     def process_bind_param(self, value: Mapping[str, PropertyValue] | None, dialect: Dialect) -> dict[str, Any] | None:
-        """To the database."""
         return None if value is None else dict(value)
 
     def process_result_value(
         self, value: dict[str, Any] | None, dialect: Dialect
     ) -> Mapping[str, PropertyValue] | None:
-        """From the database."""
         if value is None:
             return None
         return {name: tuple(each) if isinstance(each, list) else each for name, each in value.items()}
 
 
 class Interfaces(TypeDecorator[tuple[Interface, ...]]):
-    """What a node tells of its addresses, as a JSON list of objects."""
+    """A node's interface report stored as a JSON list of objects."""
 
     impl = JSON
     cache_ok = True
 
     def process_bind_param(self, value: tuple[Interface, ...] | None, dialect: Dialect) -> list[dict[str, Any]] | None:
-        """To the database."""
         return None if value is None else [asdict(each) for each in value]
 
     def process_result_value(
         self, value: list[dict[str, Any]] | None, dialect: Dialect
     ) -> tuple[Interface, ...] | None:
-        """From the database."""
         if value is None:
             return None
         return tuple(Interface(**{**each, "silent": tuple(each["silent"])}) for each in value)
@@ -139,7 +131,7 @@ def _flag(name: str, *, optional: bool = False) -> Column[Any]:
 
 
 def _numbered(name: str) -> Column[Any]:
-    # Exactly INTEGER: SQLite then keeps the table in this order and needs no second index.
+    # The type must be exactly INTEGER, so that SQLite orders the table by it and needs no second index.
     return Column(name, Integer, primary_key=True, autoincrement=False)
 
 
@@ -160,7 +152,7 @@ applied = Table(
     _number("log_index"),
     Column("digest", Text, nullable=False),
 )
-"""One row, id 1: the log index of what is stored here, and the digest of the configuration."""
+"""One row with id 1: the log index and the digest of the stored configuration."""
 
 cluster = Table(
     "cluster",
@@ -168,7 +160,7 @@ cluster = Table(
     _text("cluster"),
     _text("name"),
     _text("description"),
-    Column("private", Properties, nullable=False),
+    Column("private", PropertiesJson, nullable=False),
     _number("utc_offset_min"),
     _text("default_group", optional=True),
     _number("next_node_id"),
@@ -180,13 +172,13 @@ cluster = Table(
     _number("raft_heartbeat_ms"),
     _number("raft_election_ms"),
     _number("drift_ppm"),
-    Column("evicted", Listed, nullable=False),
+    Column("evicted", JsonList, nullable=False),
     _flag("fencing_required"),
     _number("quarantine_threshold"),
     _number("quarantine_period_s"),
     _number("quarantine_duration_s"),
     _number("timing_version"),
-    Column("quorum_kind", Word(QuorumKind), nullable=False),
+    Column("quorum_kind", EnumText(QuorumKind), nullable=False),
     _text("quorum_device"),
     _text("quorum_disk"),
     _number("quorum_sectors"),
@@ -203,7 +195,7 @@ cluster = Table(
     _number("witness_opened"),
     _flag("dynamic_votes"),
 )
-"""One row. ``evicted`` holds numbers of nodes that are no objects any more, and so is a plain list."""
+"""One row. ``evicted`` is a plain list, because those node numbers no longer refer to objects."""
 
 nodes = Table(
     "nodes",
@@ -211,7 +203,7 @@ nodes = Table(
     _numbered("id"),
     _number("position"),
     _text("name"),
-    Column("addresses", Listed, nullable=False),
+    Column("addresses", JsonList, nullable=False),
     _number("port"),
     _number("admin_port"),
     _flag("voter"),
@@ -225,8 +217,8 @@ nodes = Table(
     _flag("stopping"),
     _text("down_because"),
     _text("description"),
-    Column("private", Properties, nullable=False),
-    Column("losses", Listed, nullable=False),
+    Column("private", PropertiesJson, nullable=False),
+    Column("losses", JsonList, nullable=False),
     _number("quarantined_until_ms"),
     _text("fence_failure"),
     Column("interfaces", Interfaces, nullable=False),
@@ -246,21 +238,21 @@ groups = Table(
     _flag("auto_failback"),
     _number("failback_window_start_h"),
     _number("failback_window_end_h"),
-    Column("anti_affinity", Listed, nullable=False),
-    Column("private", Properties, nullable=False),
+    Column("anti_affinity", JsonList, nullable=False),
+    Column("private", PropertiesJson, nullable=False),
     _number("owner", optional=True),
     _number("epoch"),
     _flag("released"),
     _text("released_because"),
-    Column("released_cause", Word(MoveCause), nullable=False),
+    Column("released_cause", EnumText(MoveCause), nullable=False),
     _number("move_to", optional=True),
-    Column("move_cause", Word(MoveCause), nullable=True),
+    Column("move_cause", EnumText(MoveCause), nullable=True),
     _text("move_because", optional=True),
     _flag("move_bring_online", optional=True),
     _text("failover_resource", optional=True),
     _text("failover_because", optional=True),
     _number("failover_at_ms", optional=True),
-    Column("failovers", Listed, nullable=False),
+    Column("failovers", JsonList, nullable=False),
     _flag("halted"),
     _text("placed_because"),
     _flag("moved_by_hand"),
@@ -270,7 +262,7 @@ groups = Table(
     _text("instance_of", optional=True),
     _number("instance"),
 )
-"""No move is decided while ``move_cause`` is null, no failover is requested while ``failover_resource`` is."""
+"""``move_cause`` is null if no move is pending, and ``failover_resource`` is null if no failover is requested."""
 
 preferred_owners = _list_of("preferred_owners", groups.c.id, "group_id", _number("node_id"))
 
@@ -293,14 +285,14 @@ resources = Table(
     _number("retry_period_on_failure_ms", optional=True),
     _number("pending_timeout_ms"),
     _flag("any_owner"),
-    Column("private", Properties, nullable=False),
-    Column("state", Word(ResourceState), nullable=False),
+    Column("private", PropertiesJson, nullable=False),
+    Column("state", EnumText(ResourceState), nullable=False),
     _text("detail"),
     _number("online_ticket"),
     _number("fail_ticket"),
     _text("instance_of", optional=True),
 )
-"""``any_owner`` tells a resource that every node may run from one that no node may."""
+"""``any_owner`` distinguishes a resource that may run on every node from one that may run on none."""
 
 dependencies = _list_of("dependencies", resources.c.id, "resource_id", _text("provider_id"))
 possible_owners = _list_of("possible_owners", resources.c.id, "resource_id", _number("node_id"))
@@ -328,14 +320,14 @@ fence_devices = Table(
     _number("timeout_ms"),
     _flag("verify"),
     _text("description"),
-    Column("private", Properties, nullable=False),
+    Column("private", PropertiesJson, nullable=False),
 )
 
 networks = Table(
     "networks",
     metadata,
     Column("id", Text, primary_key=True),
-    # Where it stands in the mapping; which address of the nodes it is for is another thing.
+    # The position in the mapping, not the index in the nodes' address lists.
     _number("position"),
     _text("name"),
     _number("place"),
@@ -344,9 +336,9 @@ networks = Table(
     _number("priority"),
     _text("address"),
     _number("prefix"),
-    Column("private", Properties, nullable=False),
+    Column("private", PropertiesJson, nullable=False),
 )
-"""``place`` is the network's ``position`` among the addresses of a node."""
+"""``place`` stores ``Network.position``, the index in the nodes' address lists."""
 
 requests = Table(
     "requests",
@@ -356,10 +348,10 @@ requests = Table(
     _text("code", optional=True),
     _number("status", optional=True),
     _text("message", optional=True),
-    Column("severity", Word(Severity), nullable=True),
+    Column("severity", EnumText(Severity), nullable=True),
     _text("force_code", optional=True),
 )
-"""Request ids applied lately; ``code`` is null when the request was accepted, else the refusal."""
+"""Recently applied request ids. ``code`` is null for an accepted request; otherwise the row holds the refusal."""
 
 events = Table(
     "events",
@@ -371,7 +363,7 @@ events = Table(
     _text("kind"),
     _text("object"),
     _number("event_id"),
-    Column("severity", Word(Severity), nullable=False),
+    Column("severity", EnumText(Severity), nullable=False),
     _text("node"),
     _text("because"),
 )
@@ -396,7 +388,7 @@ later_fields = Table(
     Column("key", Text, primary_key=True),
     Column("values", JSON, nullable=False),
 )
-"""What objects say in fields that came later (clussvc.global_update.forms), by table and key."""
+"""The fields added since release 0.1.0 (:mod:`clussvc.global_update.format_versions`), by table and key."""
 
 event_details = Table(
     "event_details",
@@ -408,7 +400,7 @@ event_details = Table(
     Column("changes", JSON, nullable=False),
     _number("number"),
 )
-"""Who wanted what an event tells, why, and the values that it changed; only of events that have such details."""
+"""The author, reason and changed values of the events that have them."""
 
 LATER_TABLES: Final = (later_fields, checkpoints, event_details)
-"""Made when a database is opened, by no migration: older releases would refuse a revision that they do not know."""
+"""Created when a database is opened instead of by a migration, because older releases refuse unknown revisions."""

@@ -1,1 +1,1 @@
-"""The log of the service; the event history itself is in the configuration database."""
+"""The service log and the system log. The event history is in the configuration database."""

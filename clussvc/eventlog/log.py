@@ -1,15 +1,14 @@
-"""The log of the service: one line for each event, with fields, on the error output and in a file of bounded size.
+"""Service log: structured logging as text or JSON, to standard error and to a size-limited file with log rotation.
 
-Any part of the product logs with ``structlog.get_logger()``; :func:`configure` decides, once for each process, where
-that goes. What libraries say through Python's own ``logging`` goes the same way.
+Each event is one line. All code logs with ``structlog.get_logger()``, and :func:`configure` sets the destination once
+per process. Messages that libraries send through the standard ``logging`` module go there too.
 
-A line is made by the thread that logs and written by a thread of its own, so a slow disk never holds the core up, on
-whose punctuality the leases depend. When the writer falls behind by more than LINES_WAITING_MAX lines, further ones are
-dropped and counted, and the log says so itself. A ``critical`` line waits, for a short time, until it is written, since
-the process usually ends after it.
+The calling thread formats a line and a separate thread writes it, so a slow disk never delays the core, on whose timing
+the leases depend. If the writer falls more than LINES_WAITING_MAX lines behind, further lines are dropped and their
+number is logged. A ``critical`` line waits briefly until it is written, since the process usually exits afterwards.
 
-The file is renamed to ``NAME.1`` when it would exceed its size, and the ``NAME.1`` of before is lost: two files, 8 MiB
-each, which is the size that MSCS gives its cluster log. Times are UTC.
+When the file would exceed its size, it is renamed to ``NAME.1``, replacing the previous one. That gives two files of 8
+MiB, the size of the MSCS cluster log. Times are UTC.
 """
 
 from __future__ import annotations
@@ -32,22 +31,22 @@ from structlog.typing import EventDict, WrappedLogger
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import Record
-from clussvc.model.redaction import STRUCTURAL_FIELDS, USER_TEXT, Redactor
 from clussvc.model.reports import Severity
+from clussvc.model.security.redaction import STRUCTURAL_FIELDS, USER_TEXT, Redactor
 
 FILE_BYTES_MAX: Final = 8 * 1024 * 1024
-"""The size of one log file; there are at most two."""
+"""Size limit of one log file. There are at most two."""
 LINES_WAITING_MAX: Final = 10_000
-"""How many lines may wait for the writer."""
+"""Maximum number of lines queued for the writer."""
 VALUE_CHARS_MAX: Final = 4_096
-"""The longest text of one field; the rest is cut off and its length told."""
+"""Maximum length of one field. Longer values are cut, and their length is noted."""
 LINE_BYTES_MAX: Final = 32 * 1024
-"""The longest line."""
+"""Maximum length of a line."""
 CRITICAL_WAIT_S: Final = 2.0
 """How long a critical line waits to be written."""
 
 LEVELS: Final = ("debug", "info", "warning", "error", "critical")
-Form = Literal["text", "json"]
+LogFormat = Literal["text", "json"]
 
 _SEVERITY_LEVELS: Final = {
     Severity.INFORMATION: logging.INFO,
@@ -58,7 +57,7 @@ _PLAIN: Final = re.compile(r"[\w.:/@+-]+\Z", re.ASCII)
 
 
 class CappedFile:
-    """A file that lines are added to, with one predecessor."""
+    """An append-only log file that is rotated to one predecessor."""
 
     def __init__(self, path: Path, *, max_bytes: int = FILE_BYTES_MAX) -> None:
         """Open the file for appending, readable for its owner and group. Raises OSError."""
@@ -68,7 +67,7 @@ class CappedFile:
         self._reopen()
 
     def write(self, line: bytes) -> None:
-        """Add one line, which ends in a newline. Raises OSError; the next call then opens the file anew."""
+        """Append one line, which ends in a newline. Raises OSError; the next call then reopens the file."""
         try:
             file = self._file or self._reopen()
             if self._size and self._size + len(line) > self.max_bytes:
@@ -84,7 +83,7 @@ class CappedFile:
             raise
 
     def close(self) -> None:
-        """Release the file."""
+        """Close the file."""
         file, self._file = self._file, None
         if file is not None:
             file.close()
@@ -97,9 +96,9 @@ class CappedFile:
 
 
 class LogWriter:
-    """The thread that writes, and the bounded queue before it."""
+    """The writer thread and its bounded queue."""
 
-    def __init__(self, file: CappedFile | None, stream: BinaryIO | None, form: Form) -> None:
+    def __init__(self, file: CappedFile | None, stream: BinaryIO | None, form: LogFormat) -> None:
         self._form = form
         self._file = file
         self._stream = stream
@@ -109,7 +108,7 @@ class LogWriter:
         self._closing = False
         self._dropped = 0
         self.lines_lost = 0
-        """Lines that were dropped, or that the file did not take."""
+        """Number of lines that were dropped or could not be written to the file."""
         self._thread = threading.Thread(target=self._run, name="log-writer", daemon=True)
         self._thread.start()
 
@@ -124,12 +123,12 @@ class LogWriter:
             self._changed.notify_all()
 
     def flush(self, timeout_s: float) -> bool:
-        """Wait until everything that was queued is written; False when it took too long."""
+        """Wait until all queued lines are written. Returns False on timeout."""
         with self._changed:
             return self._changed.wait_for(lambda: not self._lines and not self._writing, timeout_s)
 
     def close(self, timeout_s: float = 5.0) -> None:
-        """Write what is waiting and release the file; a disk that hangs is not waited for longer than that."""
+        """Write the queued lines and close the file, waiting at most ``timeout_s`` for a hung disk."""
         with self._changed:
             self._closing = True
             self._changed.notify_all()
@@ -148,14 +147,14 @@ class LogWriter:
                 self._writing = True
                 dropped, self._dropped = self._dropped, 0
             if dropped:
-                lines.append(_told(dropped, self._form))
+                lines.append(_dropped_line(dropped, self._form))
             for line in lines:
                 self._write(line)
         if self._file is not None:
             self._file.close()
 
     def _write(self, line: bytes) -> None:
-        # A log that cannot be written must not end a service that works; the number of lost lines is a statistic.
+        # An unwritable log must not stop a working service. Lost lines are only counted.
         if self._stream is not None:
             try:
                 self._stream.write(line)
@@ -169,28 +168,28 @@ class LogWriter:
                 self.lines_lost += 1
 
 
-class EventLog:
-    """What configure returns: the log of this process, until it is closed."""
+class ServiceLog:
+    """The configured log of this process, as returned by :func:`configure`."""
 
     def __init__(self, writer: LogWriter) -> None:
         self._writer = writer
-        self._libraries = _FromLibraries()
+        self._libraries = _StdlibBridge()
 
     @property
     def lines_lost(self) -> int:
-        """Lines that were never written, for diagnosis."""
+        """Number of lines that were never written."""
         return self._writer.lines_lost
 
     def flush(self, timeout_s: float = CRITICAL_WAIT_S) -> bool:
-        """Wait until everything so far is written; False when it took too long."""
+        """Wait until all lines so far are written. Returns False on timeout."""
         return self._writer.flush(timeout_s)
 
     def attach_libraries(self) -> None:
-        """Take over what libraries log at warning and above."""
+        """Forward what libraries log at warning level and above."""
         logging.getLogger().addHandler(self._libraries)
 
     def close(self) -> None:
-        """Write what is waiting; later lines go where structlog sends them by default."""
+        """Write the queued lines. Later lines go to structlog's default destination."""
         logging.getLogger().removeHandler(self._libraries)
         structlog.reset_defaults()
         _configured.clear()
@@ -202,15 +201,15 @@ def configure(
     path: Path | None,
     *,
     level: str = "info",
-    form: Form = "text",
+    form: LogFormat = "text",
     stream: BinaryIO | None = None,
     fields: Mapping[str, str] | None = None,
     max_bytes: int = FILE_BYTES_MAX,
-) -> EventLog:
-    """Send all logging of this process to a file (unless None) and to a stream (the error output unless given).
+) -> ServiceLog:
+    """Send all logging of this process to a file (unless None) and to a stream (standard error by default).
 
-    ``level`` is one of LEVELS; ``fields``, such as the name of the node, are in every line. Raises
-    ClusterError(``log-unusable``) that names the file, and ClusterError(``unknown-log-level``).
+    ``level`` is one of LEVELS. ``fields``, such as the node name, appear in every line. Raises ClusterError:
+    ``log-unusable``, ``unknown-log-level``.
     """
     if level not in LEVELS:
         raise ClusterError("unknown-log-level", f"there is no log level {level!r}; choose one of {', '.join(LEVELS)}")
@@ -219,8 +218,8 @@ def configure(
     except OSError as error:
         raise ClusterError(
             "log-unusable",
-            f"the log file {path} cannot be opened: {error.strerror}; make sure that its folder exists and that the"
-            " service may write to it",
+            f"the log file {path} cannot be opened: {error.strerror}; make sure that its directory exists and that "
+            "the service may write to it",
         ) from error
     writer = LogWriter(file, stream if stream is not None else sys.stderr.buffer, form)
     given = dict(fields or {})
@@ -243,13 +242,13 @@ def configure(
         cache_logger_on_first_use=False,
     )
     _configured[:] = [(level, file, max_bytes)]
-    made = EventLog(writer)
-    made.attach_libraries()
-    return made
+    service_log = ServiceLog(writer)
+    service_log.attach_libraries()
+    return service_log
 
 
 def adjust(level: str | None, max_bytes: int) -> None:
-    """While the process runs; None and 0: as it was configured."""
+    """Change the level and the file size at run time. None and 0 restore the initial values."""
     for first_level, file, first_bytes in _configured:
         structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(level or first_level))
         if file is not None:
@@ -263,7 +262,7 @@ def redact_with(redactor: Callable[[], Redactor]) -> None:
 
 def _redacted(_logger: WrappedLogger, _method: str, line: EventDict) -> EventDict:
     redactor = _redactors[0]()
-    clean = redactor.by_form if line.get(USER_TEXT) else redactor.redact
+    clean = redactor.by_pattern if line.get(USER_TEXT) else redactor.redact
     return {
         name: value if name in STRUCTURAL_FIELDS or isinstance(value, int | float | None) else clean(str(value))
         for name, value in line.items()
@@ -273,34 +272,33 @@ def _redacted(_logger: WrappedLogger, _method: str, line: EventDict) -> EventDic
 _redactors: list[Callable[[], Redactor]] = [Redactor]
 _configured: list[tuple[str, CappedFile | None, int]] = []
 
-PAST_MS: Final = 10_000
-"""A node that reads the log of the cluster later than this tells when things happened, besides the time of its line."""
+LATE_EVENT_MS: Final = 10_000
+"""An event that is logged later than this after it occurred gets a ``happened`` field."""
 
 
 def record_to_log(record: Record, *, cursor: int = 0, at_ms: int = 0) -> None:
-    """Write an event of the cluster to the log as well, under its dotted name. ``at_ms``: when it happened, by the
-    wall clock; 0: now."""
-    said: dict[str, Any] = {"message": record.message, record.kind: record.object}
+    """Write a cluster event to the service log under its dotted name. ``at_ms`` is its wall time, or 0 for now."""
+    event_fields: dict[str, Any] = {"message": record.message, record.kind: record.object}
     if record.node and record.kind != "node":
-        said["node"] = record.node
+        event_fields["node"] = record.node
     if record.because:
-        said["because"] = record.because
+        event_fields["because"] = record.because
     if record.event_id:
-        said["event_id"] = record.event_id
+        event_fields["event_id"] = record.event_id
     if record.author.why:
-        said[USER_TEXT] = True
+        event_fields[USER_TEXT] = True
     if cursor:
-        said["cursor"] = cursor
-    if at_ms and time.time_ns() // 1_000_000 - at_ms > PAST_MS:
-        said["happened"] = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at_ms // 1000))
-    structlog.get_logger().log(_SEVERITY_LEVELS[record.severity], record.name, **said)
+        event_fields["cursor"] = cursor
+    if at_ms and time.time_ns() // 1_000_000 - at_ms > LATE_EVENT_MS:
+        event_fields["happened"] = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at_ms // 1000))
+    structlog.get_logger().log(_SEVERITY_LEVELS[record.severity], record.name, **event_fields)
 
 
-# --- from values to lines --------------------------------------------------------------------------------------------
+# --- Formatting -------------------------------------------------------------------------------------------------------
 
 
 class _Lines:
-    """The end of structlog's chain: whatever the level, the line goes to the writer."""
+    """The final logger of structlog's chain, which passes lines of every level to the writer."""
 
     def __init__(self, writer: LogWriter) -> None:
         self._writer = writer
@@ -320,24 +318,24 @@ class _Lines:
     fatal = critical
 
 
-class _FromLibraries(logging.Handler):
-    """Brings records of Python's own logging into ours."""
+class _StdlibBridge(logging.Handler):
+    """Forwards records of the standard ``logging`` module to structlog."""
 
     def __init__(self) -> None:
         super().__init__(logging.WARNING)
 
     def emit(self, record: logging.LogRecord) -> None:
-        """One line with the name of the library's logger."""
+        """Log one line with the name of the library's logger."""
         try:
             message = record.getMessage()
-        except (TypeError, ValueError):  # The library's format does not fit its arguments.
+        except (TypeError, ValueError):  # The library's format string does not match its arguments.
             message = str(record.msg)
         known = record.levelname.lower()
         level = getattr(logging, record.levelname) if known in LEVELS else logging.WARNING
-        # Never critical: only the service itself knows when it ends.
+        # Never critical: only the service itself knows when it is about to exit.
         level = min(level, logging.ERROR)
-        told = {"exc_info": record.exc_info} if record.exc_info else {}
-        structlog.get_logger().log(level, "library.said", library=record.name, message=message, **told)
+        extra = {"exc_info": record.exc_info} if record.exc_info else {}
+        structlog.get_logger().log(level, "library.said", library=record.name, message=message, **extra)
 
 
 def _bounded(value: object) -> object:
@@ -354,22 +352,24 @@ def _render_json(_logger: WrappedLogger, _method: str, line: EventDict) -> str:
 
 
 def _render_text(_logger: WrappedLogger, _method: str, line: EventDict) -> str:
-    """Time, level and event; then ``name=value``. A value that is not one plain word is quoted, so no text from
-    outside can look like another line or another field."""
-    head = f"{line.pop('at')} {line.pop('level'):<8} {_word(line.pop('event', ''))}"
-    return " ".join([head, *(f"{_word(name)}={_word(value)}" for name, value in line.items())])
+    """Format time, level and event, followed by ``name=value`` pairs.
+
+    A value that is not a single plain word is quoted, so external text cannot imitate another line or field.
+    """
+    head = f"{line.pop('at')} {line.pop('level'):<8} {_quoted(line.pop('event', ''))}"
+    return " ".join([head, *(f"{_quoted(name)}={_quoted(value)}" for name, value in line.items())])
 
 
-def _word(value: object) -> str:
+def _quoted(value: object) -> str:
     text = str(_bounded(value))
     if _PLAIN.match(text):
         return text
     return json.dumps(text, ensure_ascii=not text.isprintable())
 
 
-def _told(dropped: int, form: Form) -> bytes:
+def _dropped_line(dropped: int, form: LogFormat) -> bytes:
     line: EventDict = {"level": "warning", "event": "log.lines_dropped", "count": dropped}
-    line["because"] = "they came faster than they could be written"
+    line["because"] = "lines were logged faster than they could be written"
     return _RENDERERS[form](None, "", _STAMP(None, "", line)).encode() + b"\n"
 
 

@@ -1,4 +1,7 @@
-"""Parts of this node's log, for whoever gathers those of all."""
+"""Reading a time range of this node's service log, for the merged log of all nodes.
+
+Log collection (``cluster log``) calls this on every node.
+"""
 
 from __future__ import annotations
 
@@ -8,14 +11,16 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Final
 
-from clussvc.model.log_lines import stamp
+from clussvc.model.service_log.lines import stamp
 
 _CURSOR: Final = re.compile(r" cursor=(\d+)(?: happened=\S+)?$")
 _NOTABLE: Final = re.compile(r"\S+ (warning|error|critical|info +(service\.st|node\.admitted|admin\.refused))")
 
 
 def read_log(path: Path, since_ms: int, until_ms: int, cursors: Collection[int] | None = None) -> Iterator[str]:
-    """The lines of that time. With ``cursors``: only these events of the cluster, and the node's notable own."""
+    """Yield the lines in a time range. With ``cursors``, yield only these cluster events and the node's own notable
+    lines.
+    """
     first, last = stamp(since_ms), stamp(until_ms)
     for file in (path.with_name(f"{path.name}.1"), path):
         with contextlib.suppress(FileNotFoundError), file.open(errors="replace", encoding="utf-8") as lines:

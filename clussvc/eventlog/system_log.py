@@ -1,4 +1,4 @@
-"""Events for the log of the machine, under the source and the numbers that the original has. Nobody waits for it."""
+"""Events for journald or syslog, with the source name and event ids of MSCS. Sending never blocks."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Final
 
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
-from clussvc.model.text import harmless
+from clussvc.model.user_input.text import sanitize
 
 SOURCE: Final = "ClusSvc"
 SOCKETS: Final = {"journald": "/run/systemd/journal/socket", "syslog": "/dev/log"}
@@ -17,8 +17,10 @@ PRIORITIES: Final = {Severity.INFORMATION: 6, Severity.WARNING: 4, Severity.ERRO
 
 
 def to_system_log(kind: str, record: Record, cursor: int) -> None:
-    """``kind`` is one of SOCKETS. What it does not take at once is lost there; the history has it."""
-    message, priority = harmless(record.message, keep=""), PRIORITIES[record.severity]
+    """Send an event to the log ``kind``, one of SOCKETS. If it is not accepted at once it is dropped; the event history
+    still has it.
+    """
+    message, priority = sanitize(record.message, keep=""), PRIORITIES[record.severity]
     fields = {
         "MESSAGE": message,
         "PRIORITY": priority,
@@ -26,11 +28,11 @@ def to_system_log(kind: str, record: Record, cursor: int) -> None:
         "SYSLOG_FACILITY": DAEMON,
         "EVENT_ID": record.event_id,
         "EVENT": record.name,
-        "EVENT_OBJECT": harmless(record.object, keep=""),
+        "EVENT_OBJECT": sanitize(record.object, keep=""),
         "EVENT_CURSOR": cursor,
     }
-    said = "".join(f"{name}={value}\n" for name, value in fields.items())
+    payload = "".join(f"{name}={value}\n" for name, value in fields.items())
     if kind == "syslog":
-        said = f"<{8 * DAEMON + priority}>{SOURCE}: [{record.event_id}] {record.name}: {message}"
-    with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as way:
-        way.sendto(said.encode(), socket.MSG_DONTWAIT, SOCKETS[kind])
+        payload = f"<{8 * DAEMON + priority}>{SOURCE}: [{record.event_id}] {record.name}: {message}"
+    with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sender:
+        sender.sendto(payload.encode(), socket.MSG_DONTWAIT, SOCKETS[kind])

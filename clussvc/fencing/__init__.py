@@ -1,1 +1,1 @@
-"""Switching machines off: this one by its own means, others through fence agents. Nothing here decides."""
+"""Fencing (STONITH) adapters: self-fencing of this machine, and fence agents for others. They make no decisions."""

@@ -1,15 +1,18 @@
-"""Fence agents: programs that switch a machine off, as the fence-agents collection makes them.
+"""Fence agents (STONITH): programs from the fence-agents collection that power off a machine.
 
-The interface (ClusterLabs/fence-agents, ``doc/FenceAgentAPI.md``): parameters come on the standard input, one
-``name=value`` in a line; the exit status of ``on``, ``off``, ``reboot`` and ``monitor`` is 0 when it was done; that of
-``status`` is 0 for a machine that is on and 2 for one that is off; ``metadata`` prints XML; ``validate-all`` looks at
-the parameters alone and asks no device.
+In their interface (ClusterLabs/fence-agents, ``doc/FenceAgentAPI.md``), parameters arrive on standard input as one
+``name=value`` per line. ``on``, ``off``, ``reboot`` and ``monitor`` exit with 0 on success. ``status`` exits with 0 if
+the machine is on and 2 if it is off. ``metadata`` prints XML. ``validate-all`` checks the parameters without contacting
+a device.
 
-Three kinds of agents differ from the rest, which their metadata tell:
+The metadata identifies three special kinds of agent:
 
-* some cannot switch off but only reset (``reboot``), which ends what runs as well;
-* some have no ``status``, so their word has to be believed;
-* some leave the machine running and take its disks or its network away (*fabric fencing*: their ``on`` is automatic).
+* Some can only reset (``reboot``) and not power off. That also stops all resources.
+* Some have no ``status``, so their result cannot be verified.
+* Some leave the machine running and cut off its disks or network (*fabric fencing*; their ``on`` is automatic).
+
+Power fencing reaches a machine through its BMC (IPMI, Redfish, iLO, iDRAC), a switched PDU or its hypervisor. Each has
+its own fencing agent, such as ``fence_ipmilan``, which can power off or power cycle the machine.
 """
 
 from __future__ import annotations
@@ -29,7 +32,7 @@ __all__ = [
     "OUTPUT_BYTES_MAX",
     "AgentMetadata",
     "AgentRun",
-    "ask_monitor",
+    "check_device",
     "find_agent",
     "is_off",
     "read_metadata",
@@ -40,71 +43,79 @@ __all__ = [
 ]
 
 STATUS_PAUSE_S: Final = 0.2
-"""Pause between two questions whether a machine is off yet."""
+"""Pause between two checks of whether the machine is off yet."""
 OFF: Final = 2
 """The exit status of ``status`` for a machine that is off."""
 _IGNORED: Final = "Ignoring option"
-_SUPPOSING: Final = ("fence_crosslink", "fence_evacuate")
-"""Agents that conclude from silence that a machine is off, which their metadata do not tell."""
+_INFER_OFF_FROM_SILENCE: Final = ("fence_crosslink", "fence_evacuate")
+"""Agents that infer from silence that a machine is off, which their metadata does not reveal."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentMetadata:
-    """What an agent says of itself."""
+    """The metadata of a fence agent."""
 
     description: str
     parameters: frozenset[str]
-    """Every name that it takes, old ones included."""
+    """All accepted parameter names, including deprecated ones."""
     required: frozenset[str]
-    """By their present names."""
+    """The required parameters, by their current names."""
     actions: frozenset[str]
     former: Mapping[str, str] = field(default_factory=dict)
-    """Old names of parameters, each with the present one."""
+    """The current name of each deprecated parameter."""
     leaves_running: bool = False
-    """It does not end the machine, but cuts it off, or concludes from silence that it is off."""
+    """Whether the agent only isolates the machine, or infers from silence that it is off."""
 
     @property
     def machine_parameter(self) -> str:
-        """The parameter that says which of the machines at the device is meant, if the agent cannot do without; it is
-        the node's name unless something else is given, as with Pacemaker."""
+        """The parameter that selects the machine on the device, if the agent needs one.
+
+        As in Pacemaker, its value defaults to the node's name.
+        """
         if "port_as_ip" in self.parameters:
-            # Its device has one machine; the parameter is another word for the device's address.
+            # The device controls one machine, and the parameter is an alias for its address.
             return ""
         if "plug" in self.parameters:
             return "plug"
-        # Where it is not required, it may as well be the port of a connection.
+        # An optional "port" may be a TCP port instead.
         return "port" if "port" in self.required else ""
 
 
 def read_metadata(agent: str, *, timeout_ms: int = 10_000) -> AgentMetadata:
-    """Ask an agent for its parameters and actions.
+    """Query an agent for its parameters and actions.
 
-    Raises ClusterError as :func:`run_agent`, and ``agent-failed`` when what it prints are no metadata.
+    Raises ClusterError like :func:`run_agent`, and ``agent-failed`` if the output is not valid metadata.
     """
     run = run_agent(agent, {"action": "metadata"}, timeout_ms=timeout_ms)
     if run.status != 0:
-        raise ClusterError("agent-failed", f"fence agent {agent} does not tell its parameters ({run.detail})")
-    if run.cut:
+        raise ClusterError("agent-failed", f"fence agent {agent} failed to print its metadata ({run.detail})")
+    if run.truncated:
         raise ClusterError(
-            "agent-failed", f"fence agent {agent} prints more than {OUTPUT_BYTES_MAX // 1024} KiB for its metadata"
+            "agent-failed", f"fence agent {agent} prints more than {OUTPUT_BYTES_MAX // 1024} KiB of metadata"
         )
     if not run.output.strip():
-        raise ClusterError("agent-failed", f"fence agent {agent} prints nothing for its metadata")
+        raise ClusterError("agent-failed", f"fence agent {agent} prints no metadata")
     if "<!ENTITY" in run.output or "<!DOCTYPE" in run.output:
-        # Entities that contain each other could fill the memory.
+        # Nested entities could exhaust the memory.
         raise ClusterError(
-            "agent-failed", f"fence agent {agent} prints metadata with a document type; that is not read"
+            "agent-failed",
+            f"fence agent {agent} prints metadata with a document type declaration, which is not supported",
         )
     try:
         root = ElementTree.fromstring(run.output)  # noqa: S314 -- no document type, bounded, and root's own program
     except ElementTree.ParseError as error:
-        raise ClusterError("agent-failed", f"fence agent {agent} prints no metadata in XML ({error})") from error
-    return _understood(root, agent)
+        raise ClusterError(
+            "agent-failed", f"fence agent {agent} prints metadata that is not valid XML ({error})"
+        ) from error
+    return _parse_metadata(root, agent)
 
 
-def _understood(root: ElementTree.Element, agent: str) -> AgentMetadata:
-    """An old name (``deprecated``) has the same ``required`` as the new one, which says what it replaces
-    (``obsoletes``); the agent wants one of the two."""
+def _parse_metadata(root: ElementTree.Element, agent: str) -> AgentMetadata:
+    """Parse an agent's metadata.
+
+    A ``deprecated`` parameter has the same ``required`` flag as the one that ``obsoletes`` it, but the agent needs only
+    one of the two.
+    """
     parameters = {name: each for each in root.findall("./parameters/parameter") if (name := each.get("name", ""))}
     former = {was: name for name, each in parameters.items() if (was := each.get("obsoletes", "")) in parameters}
     old = {name for name, each in parameters.items() if each.get("deprecated") == "1"}
@@ -118,19 +129,19 @@ def _understood(root: ElementTree.Element, agent: str) -> AgentMetadata:
         ),
         actions=frozenset(actions),
         former=former,
-        leaves_running=cuts_off or agent.rpartition("/")[2] in _SUPPOSING,
+        leaves_running=cuts_off or agent.rpartition("/")[2] in _INFER_OFF_FROM_SILENCE,
     )
 
 
 def validate(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> str:
-    """What an agent has against these parameters, by its own words; empty if nothing. No device is asked.
+    """Return the agent's objection to these parameters, or an empty string. No device is contacted.
 
-    Raises ClusterError as :func:`run_agent`.
+    Raises ClusterError like :func:`run_agent`.
     """
     run = run_agent(agent, {**parameters, "action": "validate-all"}, timeout_ms=timeout_ms)
     if run.status != 0:
-        return run.complaint or run.detail
-    # What it cannot read it passes over with a warning, and would miss later.
+        return run.error_text or run.detail
+    # The agent skips an unparsable option with only a warning, and would be without it later.
     return next((line[line.index(_IGNORED) :].strip() for line in run.errors.splitlines() if _IGNORED in line), "")
 
 
@@ -142,11 +153,11 @@ def switch_off(
     verify: bool,
     guard: Callable[[], None] = lambda: None,
 ) -> None:
-    """Have a machine switched off, and with ``verify`` make sure that the agent's own status says so afterwards.
+    """Power off a machine. With ``verify``, wait until the agent's ``status`` confirms it.
 
-    ``parameters`` are those of the device; the action is added here. Raises ClusterError as :func:`run_agent`, and
-    ``fence-failed`` when the agent says no or the machine is not off in time. ``guard`` is called immediately before
-    each action that switches, and raises to prevent it.
+    ``parameters`` are the device's; the action is added here. ``guard`` is called just before each power action, and
+    can prevent it by raising. Raises ClusterError like :func:`run_agent`, and ``fence-failed`` if the agent fails or
+    the machine is not off in time.
     """
     end_s = time.monotonic() + timeout_ms / 1000
     guard()
@@ -155,7 +166,7 @@ def switch_off(
         guard()
         run = run_agent(agent, {**parameters, "action": "reboot"}, timeout_ms=timeout_ms)
     if run.status != 0:
-        raise ClusterError("fence-failed", f"fence agent {agent} could not switch it off ({run.detail})")
+        raise ClusterError("fence-failed", f"fence agent {agent} could not power off the node ({run.detail})")
     while verify:
         run = run_agent(agent, {**parameters, "action": "status"}, timeout_ms=timeout_ms)
         if run.status == OFF:
@@ -163,13 +174,15 @@ def switch_off(
         if time.monotonic() + STATUS_PAUSE_S >= end_s:
             raise ClusterError(
                 "fence-failed",
-                f"fence agent {agent} said that it switched it off, but its status does not say so ({run.detail})",
+                f"fence agent {agent} reported success, but its status does not show the node as off ({run.detail})",
             )
         time.sleep(STATUS_PAUSE_S)
 
 
 def _only_resets(agent: str) -> bool:
-    """Whether it has refused to switch off because it cannot; asked after a failure, so that no other fencing waits."""
+    """Return whether the agent supports only ``reboot``. Checked after a failure, so that normal fencing is not
+    delayed.
+    """
     try:
         actions = read_metadata(agent).actions
     except ClusterError:
@@ -178,26 +191,26 @@ def _only_resets(agent: str) -> bool:
 
 
 def switch_on(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> None:
-    """Have a machine switched on. Raises ClusterError as :func:`switch_off`."""
+    """Power on a machine. Raises ClusterError like :func:`switch_off`."""
     run = run_agent(agent, {**parameters, "action": "on"}, timeout_ms=timeout_ms)
     if run.status != 0:
-        raise ClusterError("fence-failed", f"fence agent {agent} could not switch it on again ({run.detail})")
+        raise ClusterError("fence-failed", f"fence agent {agent} could not power the node on again ({run.detail})")
 
 
-def ask_monitor(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> None:
-    """See whether a device answers (action ``monitor``); nothing is switched. Raises ClusterError as above."""
+def check_device(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> None:
+    """Check that a device responds (action ``monitor``), without switching anything. Raises like :func:`switch_off`."""
     run = run_agent(agent, {**parameters, "action": "monitor"}, timeout_ms=timeout_ms)
-    # A device with one machine may answer by that machine's state.
+    # A device that controls one machine may reply with that machine's state.
     if run.status not in (0, OFF):
         raise ClusterError("fence-failed", f"fence agent {agent} cannot reach its device ({run.detail})")
 
 
 def is_off(agent: str, parameters: Mapping[str, str], *, timeout_ms: int) -> bool:
-    """Whether the machine is off by the agent's ``status``; nothing is switched. Raises ClusterError as above."""
+    """Return whether the agent's ``status`` reports the machine as off. Raises like :func:`switch_off`."""
     run = run_agent(agent, {**parameters, "action": "status"}, timeout_ms=timeout_ms)
     if run.status not in (0, OFF):
         raise ClusterError(
             "fence-failed",
-            f"fence agent {agent} reaches its device, but cannot tell the machine's state ({run.detail})",
+            f"fence agent {agent} reaches its device, but cannot determine the power state ({run.detail})",
         )
     return run.status == OFF

@@ -1,1 +1,1 @@
-"""Global update: every change as a typed value, and the one function that applies it."""
+"""Global updates: every configuration change as a typed value, and the one function that applies it."""

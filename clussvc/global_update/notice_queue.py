@@ -1,7 +1,7 @@
-"""Warnings, events and failed reloads of this node's resources that are not in the Raft log yet.
+"""Queue of warnings, events and failed reloads from this node's resources that are not in the replicated log yet.
 
-They are proposed one at a time and in order, each under one request id until the log has answered. Below functional
-level 2 the log has no place for them, and they become plain events of the node.
+They are proposed one at a time and in order. Each keeps its request id until it is accepted or refused. Below
+functional level 2 their update types are not available, so they become plain node events.
 """
 
 from __future__ import annotations
@@ -10,70 +10,77 @@ from collections import deque
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from clussvc.global_update.forms import allowed
+from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.object_values import secret_texts
-from clussvc.global_update.update import (
+from clussvc.global_update.updates import (
+    ReportNodeFault,
     ReportReloadFailure,
     ReportResourceEvent,
-    ResourcesProven,
+    ResourcesStable,
     SetResourceWarning,
-    TellTrouble,
 )
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId, ResourceId
-from clussvc.model.monitoring import NOTICE_LENGTH_MAX, EventReported, Notice, ReloadFailed, WarningChanged
-from clussvc.model.redaction import without_secrets
-from clussvc.model.state_properties import is_state
+from clussvc.model.monitor_messages import (
+    NOTICE_LENGTH_MAX,
+    EventReported,
+    ReloadFailed,
+    ResourceNotice,
+    WarningChanged,
+)
+from clussvc.model.resources.state_properties import is_state
+from clussvc.model.security.redaction import without_secrets
 
 QUEUE_MAX: Final = 1_000
 """Further notices are dropped; the service log has their text."""
-PROVEN_PER_ENTRY_MAX: Final = 500
+STABLE_PER_ENTRY_MAX: Final = 500
 VALUES_LENGTH_MAX: Final = 100_000
-"""Characters of rejected and last good values together that are sure to fit into one log entry."""
+"""The combined length of rejected and last good values that is certain to fit into one log entry."""
 
-NoticeUpdate = SetResourceWarning | ReportResourceEvent | ReportReloadFailure | ResourcesProven
+NoticeUpdate = SetResourceWarning | ReportResourceEvent | ReportReloadFailure | ResourcesStable
 
 
 class NoticeQueue:
-    """The queue of one node."""
+    """The notice queue of one node."""
 
     def __init__(self, node: NodeId) -> None:
         self._node = node
-        self._waiting: deque[NoticeUpdate | TellTrouble] = deque()
+        self._waiting: deque[NoticeUpdate | ReportNodeFault] = deque()
         self._warned: set[ResourceId] = set()
         """Resources whose warnings may not have reached the configuration yet."""
         self.request: RequestId | None = None
-        """The id under which the first one was proposed."""
+        """The request id under which the first notice was proposed."""
 
     @property
-    def first(self) -> NoticeUpdate | TellTrouble | None:
-        """What to propose now."""
+    def first(self) -> NoticeUpdate | ReportNodeFault | None:
+        """The next update to propose."""
         return self._waiting[0] if self._waiting else None
 
-    def add(self, notice: Notice, config: Config) -> None:
-        """Queue what a monitor has reported."""
+    def add(self, notice: ResourceNotice, config: Config) -> None:
+        """Queue a notice from a monitor."""
         resource = config.resources.get(notice.resource)
         if resource is None or len(self._waiting) >= QUEUE_MAX:
             return
         text = without_secrets(notice.text, secret_texts(config))[:NOTICE_LENGTH_MAX] if notice.text else ""
         update = self._update(notice, resource.type, text)
-        if allowed(config, update):
+        if allowed_at_level(config, update):
             self._waiting.append(update)
             if isinstance(notice, WarningChanged):
                 self._warned.add(resource.id)
             return
         what = f" could not reload {', '.join(notice.rejected)}" if isinstance(notice, ReloadFailed) else ""
         because = f"Resource {resource.name} on {config.node_name(self._node)}{what}: {text.rstrip('.')}"
-        if text and allowed(config, event := TellTrouble(node=self._node, because=because)):
+        if text and allowed_at_level(config, event := ReportNodeFault(node=self._node, because=because)):
             self._waiting.append(event)
 
-    def _update(self, notice: Notice, type_name: str, text: str) -> NoticeUpdate:
+    def _update(self, notice: ResourceNotice, type_name: str, text: str) -> NoticeUpdate:
         resource, node = notice.resource, self._node
         if isinstance(notice, WarningChanged):
             return SetResourceWarning(resource=resource, node=node, key=notice.key, text=text)
         if isinstance(notice, EventReported):
             return ReportResourceEvent(resource=resource, node=node, text=text, error=notice.error)
-        # State must never be rolled back: an operator's command to a host would be undone.
+        # State properties must never be rolled back. That could undo, for example, an operator's command to an NLB
+        # host, which is stored in such a property.
         good = {name: value for name, value in notice.last_good.items() if not is_state(type_name, name)}
         if not good or len(repr((notice.rejected, good))) > VALUES_LENGTH_MAX:
             text = f"it could not reload {', '.join(notice.rejected)}: {text}"
@@ -87,16 +94,16 @@ class NoticeQueue:
                 self._warned.discard(each)
                 self._waiting.append(SetResourceWarning(resource=each, node=self._node, key="", text=""))
 
-    def proven(self, changes: Mapping[ResourceId, int]) -> None:
-        """Queue that resources have run with new values, in as few entries as possible."""
+    def report_stable(self, changes: Mapping[ResourceId, int]) -> None:
+        """Queue a report that resources have run with new values, merging reports into as few entries as possible."""
         last = self._waiting[-1] if len(self._waiting) > 1 else None
-        if isinstance(last, ResourcesProven) and len(last.changes) < PROVEN_PER_ENTRY_MAX:
-            self._waiting[-1] = ResourcesProven(changes={**last.changes, **changes})
+        if isinstance(last, ResourcesStable) and len(last.changes) < STABLE_PER_ENTRY_MAX:
+            self._waiting[-1] = ResourcesStable(changes={**last.changes, **changes})
         else:
-            self._waiting.append(ResourcesProven(changes=changes))
+            self._waiting.append(ResourcesStable(changes=changes))
 
     def settled(self, request: RequestId) -> None:
-        """The log has accepted or refused a request."""
+        """Handle the acceptance or refusal of a request."""
         if request == self.request:
             self._waiting.popleft()
             self.request = None

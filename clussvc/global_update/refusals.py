@@ -1,4 +1,8 @@
-"""Refusals that only an update can meet, beside the common ones of :mod:`clussvc.model.reports`."""
+"""Refusals that only updates can produce. :mod:`clussvc.model.reports` has the general ones.
+
+Do not reword a message that ``apply`` can return: it is stored in the replicated configuration. Change what users see
+in :mod:`clussvc.model.wording` instead.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ from clussvc.model.reports import Report
 
 
 def no_cluster() -> Report:
-    """An update came before the cluster was founded."""
+    """An update arrived before the cluster was created."""
     return Report(
         code="no-cluster", status=5052, message="There is no cluster yet; 'cluster NAME /create' founds one. Try then."
     )
@@ -24,7 +28,7 @@ def core_group(name: str) -> Report:
 
 
 def owner_exists(resource: str, node: str) -> Report:
-    """The node is a possible owner already."""
+    """The node is already a possible owner."""
     return Report(
         code="object-exists",
         status=5010,
@@ -33,7 +37,7 @@ def owner_exists(resource: str, node: str) -> Report:
 
 
 def owner_not_listed(resource: str, node: str) -> Report:
-    """The node is no possible owner."""
+    """The node is not a possible owner."""
     return Report(
         code="owner-not-found",
         status=5071,
@@ -43,7 +47,7 @@ def owner_not_listed(resource: str, node: str) -> Report:
 
 
 def last_possible_owner(resource: str, node: str) -> Report:
-    """Nobody would be left to run the resource."""
+    """The resource would have no possible owner left."""
     return Report(
         code="last-owner",
         status=5071,
@@ -52,27 +56,27 @@ def last_possible_owner(resource: str, node: str) -> Report:
 
 
 def different_owners(resource: str, group: str, owner: str, target: str, target_owner: str, *, to: str) -> Report:
-    """A resource was to be put into a group that is elsewhere; ``to``: the node to which its own group can go."""
-    words = f"/moveto:{to}" if to else "/moveto"
+    """The target group has a different owner. ``to`` is the node that the resource's own group could move to."""
+    option = f"/moveto:{to}" if to else "/moveto"
     return Report(
         code="different-owners",
         status=5016,
         message=f"Resource {resource!r} cannot go from group {group!r} on {owner} to group {target!r} on"
-        f" {target_owner}: both must be on one node; move one of them first ('cluster group \"{group}\" {words}').",
+        f" {target_owner}: both must be on one node; move one of them first ('cluster group \"{group}\" {option}').",
     )
 
 
-def node_out_of_step(group: str, node: str, why: str) -> Report:
-    """A node was to lead copies without having every commit."""
+def replica_out_of_sync(group: str, node: str, reason: str) -> Report:
+    """The replica on the node may lack commits, so it cannot become the primary."""
     return Report(
         code="not-in-step",
         status=5071,
-        message=f"Group {group!r} cannot go to {node}: {why}.",
+        message=f"Group {group!r} cannot go to {node}: {reason}.",
     )
 
 
 def still_voter(node: str) -> Report:
-    """A voter cannot be evicted at once."""
+    """A node must lose its vote before it is evicted."""
     return Report(
         code="node-votes",
         status=5009,
@@ -81,7 +85,7 @@ def still_voter(node: str) -> Report:
 
 
 def node_is_stopping(node: str) -> Report:
-    """The node hands its groups over and takes none."""
+    """The node is stopping and accepts no groups."""
     return Report(
         code="node-stopping",
         status=5073,
@@ -90,7 +94,7 @@ def node_is_stopping(node: str) -> Report:
 
 
 def property_changed(owner: str, name: str, present: str, expected: str) -> Report:
-    """A property does not have the value on which a change was made to depend."""
+    """A compare-and-set failed: a property does not have the expected value."""
     return Report(
         code="property-changed",
         status=5023,
@@ -99,13 +103,13 @@ def property_changed(owner: str, name: str, present: str, expected: str) -> Repo
     )
 
 
-def request_in_batch() -> Report:
-    """A batch held another batch."""
+def nested_batch() -> Report:
+    """A batch contains another batch."""
     return Report(code="bad-argument", status=87, message="A batch cannot hold another batch; send its updates alone.")
 
 
 def batch_too_long(count: int, limit: int) -> Report:
-    """A batch held too many updates."""
+    """A batch contains too many updates."""
     return Report(
         code="bad-argument", status=87, message=f"A batch of {count} updates is too long; send at most {limit} at once."
     )
@@ -121,18 +125,18 @@ def last_internal_network(network: str) -> Report:
     )
 
 
-def nodes_parted(network: str, why: str) -> Report:
-    """Some nodes need this network to hear each other."""
+def network_needed(network: str, reason: str) -> Report:
+    """Some nodes can reach each other only over this network."""
     return Report(
         code="network-needed",
         status=5066,
-        message=f"Network {network!r} must stay internal: {why}. Repair that first, or give another network the role 1"
-        " or 3.",
+        message=f"Network {network!r} must stay internal: {reason}. Repair that first, or give another network the"
+        " role 1 or 3.",
     )
 
 
 def not_internal(network: str) -> Report:
-    """Only internal networks have an order."""
+    """Only internal networks have a priority."""
     return Report(
         code="network-not-internal",
         status=5060,
@@ -141,19 +145,19 @@ def not_internal(network: str) -> Report:
     )
 
 
-def instance_fixed(kind: str, name: str, pattern: str) -> Report:
-    """An instance of a parallel group was to be changed by itself."""
+def instance_read_only(kind: str, name: str, parent: str) -> Report:
+    """An instance of a parallel group cannot be changed directly."""
     command = "group" if kind == "group" else "res"
     return Report(
         code="instance-fixed",
         status=5016,
-        message=f"The {kind} {name!r} is an instance of {pattern!r} and has its properties from there; change"
-        f" {pattern!r} instead ('cluster {command} \"{pattern}\" ...').",
+        message=f"The {kind} {name!r} is an instance of {parent!r} and has its properties from there; change"
+        f" {parent!r} instead ('cluster {command} \"{parent}\" ...').",
     )
 
 
-def instance_wanted(kind: str, name: str, instances: Sequence[str]) -> Report:
-    """Something was asked of a parallel group that only one instance can do."""
+def instance_required(kind: str, name: str, instances: Sequence[str]) -> Report:
+    """The operation applies to one instance, not to the whole parallel group."""
     known = ", ".join(instances[:12]) or "there is none now"
     return Report(
         code="instance-wanted",
@@ -173,12 +177,12 @@ def instance_on_node(group: str, node: str, other: str) -> Report:
     )
 
 
-def name_for_instances(kind: str, name: str, pattern: str) -> Report:
-    """A name belongs to the instances of something."""
+def name_reserved_for_instance(kind: str, name: str, parent: str) -> Report:
+    """The name is reserved for an instance."""
     return Report(
         code="object-exists",
         status=5010,
-        message=f"The name {name!r} of a {kind} and that of an instance of {pattern!r} would be the same; choose"
+        message=f"The name {name!r} of a {kind} and that of an instance of {parent!r} would be the same; choose"
         " another name.",
     )
 
@@ -193,18 +197,18 @@ def too_long_for_instances(kind: str, name: str) -> Report:
     )
 
 
-def group_type_in_use(name: str, wanted: str, why: str) -> Report:
-    """A group can become parallel, or cease to be, only while it is offline."""
+def group_type_in_use(name: str, wanted: str, reason: str) -> Report:
+    """The GroupType can change only while the group is offline."""
     return Report(
         code="group-in-use",
         status=5016,
-        message=f"Group {name!r} cannot become {wanted} now: {why}. Take it offline first"
+        message=f"Group {name!r} cannot become {wanted} now: {reason}. Take it offline first"
         f" ('cluster group \"{name}\" /offline').",
     )
 
 
 def instances_left(name: str, instances: Sequence[str]) -> Report:
-    """The instances of a former parallel group have not ended yet."""
+    """The instances of a former parallel group have not stopped yet."""
     return Report(
         code="group-in-use",
         status=5016,
@@ -213,8 +217,8 @@ def instances_left(name: str, instances: Sequence[str]) -> Report:
     )
 
 
-def core_group_alone(name: str) -> Report:
-    """The built-in group runs on one node."""
+def core_group_not_parallel(name: str) -> Report:
+    """The built-in group cannot be parallel."""
     return Report(
         code="core-group",
         status=5026,
@@ -222,8 +226,8 @@ def core_group_alone(name: str) -> Report:
     )
 
 
-def parallel_stays(resource: str, group: str) -> Report:
-    """Resources do not move between groups of different kinds."""
+def cannot_move_parallel_resource(resource: str, group: str) -> Report:
+    """A resource cannot move into or out of a parallel group."""
     return Report(
         code="parallel-group",
         status=5016,
@@ -233,16 +237,16 @@ def parallel_stays(resource: str, group: str) -> Report:
 
 
 def instance_elsewhere(group: str, owner: str, node: str) -> Report:
-    """A group was looked for on a node that does not have it."""
+    """The group is not on the node that the command names."""
     return Report(
         code="not-on-node",
         status=5016,
-        message=f"Group {group!r} is on {owner}, not on {node}, and it runs on one node; leave the node out.",
+        message=f"Group {group!r} is not a parallel group and is on {owner}, not on {node}. Omit the node.",
     )
 
 
 def quorum_in_batch() -> Report:
-    """Another log must begin with a clear cut."""
+    """A change to another log must be the only update of its entry."""
     return Report(
         code="quorum-in-batch",
         status=87,
@@ -250,8 +254,8 @@ def quorum_in_batch() -> Report:
     )
 
 
-def not_settled(nodes: list[str]) -> Report:
-    """Some nodes may still act by the majority that has given way to a quorum disk."""
+def quorum_change_unfinished(nodes: list[str]) -> Report:
+    """Some nodes may still use leases from the majority that preceded the quorum disk."""
     return Report(
         code="quorum-changing",
         status=5068,
@@ -262,7 +266,7 @@ def not_settled(nodes: list[str]) -> Report:
 
 
 def quorum_changed() -> Report:
-    """The change was prepared for another generation of the quorum, or another set of voters."""
+    """The change was prepared for another quorum generation or another set of voters."""
     return Report(
         code="stale",
         status=5068,

@@ -5,38 +5,48 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
-from clussvc.global_update.authorship import change_in_words
-from clussvc.global_update.object_values import PRIVATE, things_of
+from clussvc.global_update.audit_trail import describe_change
+from clussvc.global_update.object_values import PRIVATE, config_objects
 from clussvc.global_update.secret_values import marked_names
 from clussvc.model.config import Config
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import Record, ValueChange
-from clussvc.model.redaction import Redactor, texts_of_secret
-from clussvc.model.secrets import MARKS, MASK, embedded_secrets, is_secret_parameter, looks_secret, masked_value
+from clussvc.model.security.redaction import Redactor, texts_of_secret
+from clussvc.model.security.secrets import (
+    MASK,
+    SECRET_PROPERTIES,
+    embedded_secrets,
+    is_secret_parameter,
+    looks_secret,
+    masked_value,
+)
 
 Secret = tuple[str, str, str]
-"""A marked property: the kind of its object, the name of the object at the time, and its own name in folded case."""
+"""A property marked as secret: the kind of its object, the object's name at the time, and its own case-folded name."""
 
 
 def redacted(record: Record, redactor: Redactor, marked: frozenset[Secret]) -> Record:
-    """The event as it may be shown."""
+    """Return the event with its secrets masked."""
     message, changes = record.message, []
     for change in record.changes:
         hidden = _hidden(change, marked)
         if hidden != change:
-            message = message.replace(change_in_words(change), change_in_words(hidden))
+            message = message.replace(describe_change(change), describe_change(hidden))
         changes.append(hidden)
 
     def clean(text: str) -> str:
-        # An operator chooses the reason, so an event that quotes one is not compared with the known values.
-        return _BY_FORM.by_form(text if record.author.why else redactor.by_value(text))
+        # An operator chooses the reason, so an event that quotes one is redacted by pattern only. Masking by value
+        # would confirm a guessed secret.
+        return _BY_PATTERN.by_pattern(text if record.author.why else redactor.by_value(text))
 
     author = replace(record.author, why=clean(record.author.why)) if record.author.why else record.author
     return replace(record, message=clean(message), because=clean(record.because), author=author, changes=tuple(changes))
 
 
-_BY_FORM = Redactor()
-"""Knows no marked names: a mark on one object must not hide the property of that name in the events of others."""
+_BY_PATTERN = Redactor()
+"""A redactor without marked names: a property marked secret on one object must not be masked in the events of other
+objects.
+"""
 
 
 def _hidden(change: ValueChange, marked: frozenset[Secret]) -> ValueChange:
@@ -56,17 +66,20 @@ def _is_whole(change: ValueChange, value: PropertyValue, marked: frozenset[Secre
 
 
 def secrets_of_history(config: Config, newest_first: Iterable[Record]) -> tuple[set[str], set[Secret]]:
-    """The former secrets that these events hold in clear text, and all properties that are or were marked, under every
-    name that their objects have had."""
+    """Return the former secrets that these events contain in clear text, and all properties that are or were marked
+    secret.
+
+    The properties are listed under every name that their objects have had.
+    """
     marks: dict[tuple[str, str], set[str]] = {
-        (kind, thing.name): set(names)
-        for (kind, _), thing in things_of(config).items()
-        if (names := marked_names(config, thing))
+        (kind, obj.name): set(names)
+        for (kind, _), obj in config_objects(config).items()
+        if (names := marked_names(config, obj))
     }
     changes = [change for record in newest_first for change in reversed(record.changes)]
     for change in changes:
         key = change.kind, change.object
-        if change.name == MARKS:
+        if change.name == SECRET_PROPERTIES:
             listed = (each for value in (change.old, change.new) if isinstance(value, tuple) for each in value)
             marks.setdefault(key, set()).update(each.casefold() for each in listed)
         elif change.name in ("Name", "NodeName") and change.old and change.new and key in marks:
@@ -76,7 +89,7 @@ def secrets_of_history(config: Config, newest_first: Iterable[Record]) -> tuple[
 
 
 def _flattened(marks: Mapping[tuple[str, str], set[str]]) -> set[Secret]:
-    return {(kind, whose, name) for (kind, whose), names in marks.items() for name in names}
+    return {(kind, object_name, name) for (kind, object_name), names in marks.items() for name in names}
 
 
 def _former_texts(change: ValueChange, marked: set[Secret]) -> Iterator[str]:

@@ -1,7 +1,7 @@
-"""The secrets among the private properties of an object.
+"""Finds and masks the secrets among the private properties of an object.
 
-A whole property is secret if its type declares that, its name says so, or the user has marked it. Any other property
-may have a secret inside it, such as the password in a URL.
+A whole property is secret if its type declares it secret, its name indicates a secret, or the user has marked it. Any
+other property may have a secret inside it, such as the password in a URL.
 """
 
 from __future__ import annotations
@@ -13,10 +13,17 @@ from dataclasses import replace
 from typing import Any
 
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
-from clussvc.model.monitoring import PropertyValue
-from clussvc.model.redaction import texts_of_secret
-from clussvc.model.resource_type import RegisteredType
-from clussvc.model.secrets import MASK, embedded_secrets, is_secret_parameter, looks_secret, masked_text, masked_value
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.resource_type import RegisteredType
+from clussvc.model.security.redaction import texts_of_secret
+from clussvc.model.security.secrets import (
+    MASK,
+    embedded_secrets,
+    is_secret_parameter,
+    looks_secret,
+    masked_text,
+    masked_value,
+)
 from clussvc.resources.known_types import known_types
 
 Holder = Config | Node | Group | Resource | FenceDevice | Network | RegisteredType
@@ -24,7 +31,7 @@ Holder = Config | Node | Group | Resource | FenceDevice | Network | RegisteredTy
 
 
 def marked_names(config: Config, holder: Holder) -> frozenset[str]:
-    """The properties that the user has marked or the type declares as secret, in folded case; they need not be set."""
+    """Return the case-folded names of the properties that are marked or declared secret, set or not."""
     if isinstance(holder, Resource) and holder.instance_of is not None:
         holder = config.resources.get(holder.instance_of, holder)
     if isinstance(holder, Group) and holder.instance_of is not None:
@@ -36,7 +43,7 @@ def marked_names(config: Config, holder: Holder) -> frozenset[str]:
 
 
 def wholly_secret(config: Config, holder: Holder) -> frozenset[str]:
-    """The private properties of which nothing is shown."""
+    """Return the private properties whose entire value is secret."""
     if not holder.private:
         return frozenset()
     marked = marked_names(config, holder)
@@ -47,19 +54,19 @@ def wholly_secret(config: Config, holder: Holder) -> frozenset[str]:
 
 
 def holding_secrets(config: Config, holder: Holder) -> frozenset[str]:
-    """The private properties that are a secret or have one inside."""
+    """Return the private properties that are secret or contain a secret."""
     whole = wholly_secret(config, holder)
     return whole.union(name for name, value in holder.private.items() if name not in whole and embedded_secrets(value))
 
 
 def shown_private(config: Config, holder: Holder) -> dict[str, PropertyValue]:
-    """The private properties as a listing shows them."""
+    """Return the private properties with their secrets masked, as a listing shows them."""
     whole = wholly_secret(config, holder)
     return {name: MASK if name in whole else masked_value(value) for name, value in holder.private.items()}
 
 
 def texts_to_hide(config: Config, holder: Holder) -> set[str]:
-    """The texts that must not appear in any message because of this object."""
+    """Return the texts of this object that must not appear in any message."""
     whole, found = wholly_secret(config, holder), set[str]()
     for name, value in holder.private.items():
         found.update(texts_of_secret(value) if name in whole else embedded_secrets(value))
@@ -69,7 +76,7 @@ def texts_to_hide(config: Config, holder: Holder) -> set[str]:
 
 
 def shown_quorum_path(config: Config, mask: str = MASK) -> str:
-    """The path of the quorum disk without its secrets."""
+    """Return the path of the quorum disk with its secrets masked."""
     path = config.quorum.device
     for secret in _declared_in_quorum_path(config):
         path = re.sub(rf"(?<==){re.escape(secret)}(?=&|$)", mask, path)
@@ -86,13 +93,16 @@ def _declared_in_quorum_path(config: Config) -> list[str]:
     return [value for name, _, value in pairs if value and name.casefold() in declared]
 
 
-def blinded(config: Config, token: str) -> Config:
-    """The configuration with ``token`` in place of every secret. Nothing computed from it can confirm a guess."""
+def with_placeholder_secrets(config: Config, token: str) -> Config:
+    """Return the configuration with every secret replaced by ``token``.
+
+    No output derived from the result can then confirm a guessed secret.
+    """
 
     def private(holder: Holder) -> dict[str, PropertyValue]:
         whole = wholly_secret(config, holder)
         return {
-            name: _stand_in(value, token) if name in whole else masked_value(value, token)
+            name: _placeholder(value, token) if name in whole else masked_value(value, token)
             for name, value in holder.private.items()
         }
 
@@ -115,6 +125,6 @@ def blinded(config: Config, token: str) -> Config:
     )
 
 
-def _stand_in(value: PropertyValue, token: str) -> PropertyValue:
-    """A value of the same kind, so that it still fits the declaration."""
+def _placeholder(value: PropertyValue, token: str) -> PropertyValue:
+    """Return a placeholder of the same kind, so that it still matches the declaration."""
     return zlib.crc32(token.encode()) if isinstance(value, int) else (token,) if isinstance(value, tuple) else token

@@ -1,8 +1,8 @@
-"""Which client networks a group needs, and on which nodes these have failed.
+"""Client networks that a group needs, and the nodes on which these networks have failed.
 
-A group needs a network when one of its addresses belongs there: the property Network names the network, or
-the address lies in its subnet, or Network names the interface that nodes have there. Only networks with the role of a
-client network count, so the loss of one that is internal alone moves nothing.
+A group needs a network if one of its addresses belongs to it: the property Network names the network, or the address is
+in its subnet, or Network names the nodes' interface on it. Only networks with the client role count, so the failure of
+an internal-only network moves no group.
 """
 
 from __future__ import annotations
@@ -10,17 +10,23 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterable
 
-from clussvc.membership.connectivity import interface_states, nothing_wrong, subnets, told_of, why_failed
+from clussvc.membership.connectivity import (
+    failure_reason,
+    interface_states,
+    no_problems_reported,
+    reported_interface,
+    subnets,
+)
 from clussvc.model.config import Config, Network, Resource
 from clussvc.model.ids import NodeId
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.states import InterfaceState
 
 _ADDRESS_TYPES = ("ip address", "ipv6 address")
 
 
 def network_of(config: Config, resource: Resource) -> Network | None:
-    """The client network that a resource needs; None for one that needs none, or nobody knows which."""
+    """Return the client network that a resource needs, or None if it needs none or the network is unknown."""
     if resource.type.casefold() not in _ADDRESS_TYPES:
         return None
     values = {name.casefold(): value for name, value in resource.private.items()}
@@ -37,15 +43,18 @@ def network_of(config: Config, resource: Resource) -> Network | None:
         if any(wanted in subnet for subnet in subnets(config, network)):
             return network
     for network in clients:
-        told = (each for node in config.nodes.values() for each in node.interfaces)
-        if named and any(each.position == network.position and each.adapter == named for each in told):
+        interfaces = (each for node in config.nodes.values() for each in node.interfaces)
+        if named and any(each.position == network.position and each.adapter == named for each in interfaces):
             return network
     return None
 
 
-def on_this_node(config: Config, resource: Resource, node: NodeId) -> dict[str, PropertyValue]:
-    """The private properties as the resource type on that node understands them: where Network names a network of the
-    cluster, the name of the interface that the node has there; without one, nothing, so that the subnet decides."""
+def properties_on_node(config: Config, resource: Resource, node: NodeId) -> dict[str, PropertyValue]:
+    """Return the private properties as the resource type on the node needs them.
+
+    If Network names a cluster network, it is replaced by the node's interface on that network. If the node has none, it
+    is left empty, so that the subnet selects the interface.
+    """
     private = resource.effective_private
     key = next((name for name in private if name.casefold() == "network"), "")
     if not key or resource.type.casefold() not in _ADDRESS_TYPES or node not in config.nodes:
@@ -54,12 +63,15 @@ def on_this_node(config: Config, resource: Resource, node: NodeId) -> dict[str, 
     if network is None:
         return private
     member = config.nodes[node]
-    adapter = told_of(member, network.position).adapter if network.position < len(member.addresses) else ""
+    adapter = reported_interface(member, network.position).adapter if network.position < len(member.addresses) else ""
     return {**private, key: adapter}
 
 
 def peer_addresses(config: Config, resource: Resource, node: NodeId) -> tuple[tuple[str, str], ...]:
-    """Return the names and addresses of the other nodes if the resource is an address, which must not hide them."""
+    """Return the other nodes' names and addresses if the resource is an IP address, and otherwise nothing.
+
+    Bringing the address online must not make those nodes unreachable.
+    """
     if resource.type.casefold() not in _ADDRESS_TYPES:
         return ()
     return tuple(
@@ -67,22 +79,22 @@ def peer_addresses(config: Config, resource: Resource, node: NodeId) -> tuple[tu
     )
 
 
-def cut_off(config: Config, resources: Iterable[Resource]) -> dict[NodeId, str]:
-    """The nodes on which a network that these resources need has failed, each with a sentence that says so."""
-    if nothing_wrong(config):
+def failed_network_nodes(config: Config, resources: Iterable[Resource]) -> dict[NodeId, str]:
+    """Return the nodes on which a network that these resources need has failed, each with a description."""
+    if no_problems_reported(config):
         return {}
     found: dict[NodeId, str] = {}
     for network in _needed(config, resources):
         for node, state in interface_states(config, network).items():
             if state is InterfaceState.FAILED:
-                why = why_failed(config, network, node)
-                found.setdefault(node, f"{config.node_name(node)} has lost {network.name} ({why})")
+                reason = failure_reason(config, network, node)
+                found.setdefault(node, f"{config.node_name(node)} has lost {network.name} ({reason})")
     return found
 
 
-def doubtful(config: Config, resources: Iterable[Resource]) -> frozenset[NodeId]:
-    """The nodes on which such a network is not known to work: it has failed there, or not all others are reached."""
-    if nothing_wrong(config):
+def doubtful_network_nodes(config: Config, resources: Iterable[Resource]) -> frozenset[NodeId]:
+    """Return the nodes on which a needed network has failed or does not reach all other nodes."""
+    if no_problems_reported(config):
         return frozenset()
     return frozenset(
         node

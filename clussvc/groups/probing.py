@@ -1,21 +1,24 @@
-"""Decides which resources are probed on which nodes, and what the answers mean (docs/decisions/probes.md)."""
+"""Resource probes: decides which resources are probed on which nodes, and interprets the results.
+
+A probe detects a service that is already running outside the cluster (docs/decisions/probes.md).
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from clussvc.global_update.instances import copies_of, leaders_of
+from clussvc.global_update.instances import primary_resources_of, resource_instances
 from clussvc.groups.providers import providers_of
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
-from clussvc.model.probes import Activity, Evidence, Probe
-from clussvc.model.resource_type import complete_private, missing_values
+from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
+from clussvc.model.resources.resource_type import complete_private, missing_values
 from clussvc.model.states import ResourceState
 from clussvc.resources.known_types import find_type
 
-Answers = Mapping[NodeId, Mapping[ResourceId, Activity]]
-"""What each node that answered has found."""
+ProbeResults = Mapping[NodeId, Mapping[ResourceId, Activity]]
+"""The probe results of each node that answered."""
 _WEAK = (Evidence.REPORTED, Evidence.CLAIMED)
 
 
@@ -27,15 +30,15 @@ class Conflict:
     text: str
     remedy: str
     blocks: bool
-    """Starting the resource would run the service twice."""
+    """Whether starting the resource would run the service twice."""
     group: GroupId | None = None
-    """Set if the service is certainly active."""
+    """The resource's group, set only if the service is certainly active."""
     replaceable: bool = False
-    """It would not block a start of the group on its own node."""
+    """Whether the group could still be started on the node where the service is active."""
 
 
 def being_started(before: Config, after: Config) -> list[Resource]:
-    """The resources that a change would start. An instance is represented by the resource of its parallel group."""
+    """Return the resources that a change would start. An instance is represented by its parallel group's resource."""
     requested = [each for each in after.resources.values() if _is_requested(before.resources.get(each.id), each)]
     # Dependents that were already meant to be online start together with their provider.
     waiting = [
@@ -58,25 +61,25 @@ def _is_active(config: Config, resource: Resource) -> bool:
 
 
 def managed_on(config: Config, resource: Resource) -> set[NodeId | None]:
-    """The nodes on which the cluster runs the resource, or is starting or stopping it."""
-    everywhere = (resource, *copies_of(config, resource))
+    """Return the nodes on which the cluster runs the resource, or is starting or stopping it."""
+    everywhere = (resource, *resource_instances(config, resource))
     return {config.groups[each.group].owned for each in everywhere if _is_active(config, each)}
 
 
 def probed_on(config: Config, resource: Resource) -> list[NodeId]:
-    """The possible owners of the resource."""
+    """Return the possible owners of the resource."""
     return [node for node in config.nodes if resource.possible_owners is None or node in resource.possible_owners]
 
 
-def probe_for(config: Config, resource: Resource, node: NodeId) -> Probe | None:
-    """The question about a resource; None if it is incomplete, or if it may run on any number of nodes."""
+def probe_for(config: Config, resource: Resource, node: NodeId) -> ResourceProbe | None:
+    """Build the probe request for a resource. Return None if it is incomplete or may run on any number of nodes."""
     info, group = find_type(config, resource.type), config.groups[resource.group]
     values = resource.effective_private
     if info is None or missing_values(info, values):
         return None
-    if group.parallel and not any(leaders_of(config, resource)):
+    if group.parallel and not any(primary_resources_of(config, resource)):
         return None
-    return Probe(
+    return ResourceProbe(
         resource=resource.id,
         name=resource.name,
         group_name=group.name,
@@ -87,12 +90,12 @@ def probe_for(config: Config, resource: Resource, node: NodeId) -> Probe | None:
     )
 
 
-def conflicts(config: Config, resources: Iterable[Resource], answers: Answers) -> Iterator[Conflict]:
-    """Interpret the answers. ``config`` is the configuration in which the resources would start."""
+def conflicts(config: Config, resources: Iterable[Resource], answers: ProbeResults) -> Iterator[Conflict]:
+    """Interpret the probe results. ``config`` is the configuration in which the resources would start."""
     for resource in resources:
         managed = managed_on(config, resource)
-        asked = (node for node in probed_on(config, resource) if node in answers and node not in managed)
-        found = {node: answers[node].get(resource.id) for node in asked}
+        answered = (node for node in probed_on(config, resource) if node in answers and node not in managed)
+        found = {node: answers[node].get(resource.id) for node in answered}
         reported = [each for each in found.values() if each is not None and each.evidence in _WEAK]
         discriminates = len(reported) <= list(found.values()).count(None)
         doubtful = []
@@ -103,11 +106,13 @@ def conflicts(config: Config, resources: Iterable[Resource], answers: Answers) -
                 doubtful.append((config.node_name(node), activity))
             else:
                 yield _conflict(config, resource, node, activity)
-        # If the service is known to run somewhere, a check over the network is expected to succeed from every node.
+        # If the service is known to run somewhere, a check over the network is expected to succeed from every node, so
+        # such results are not reported.
         located = managed or any(each is not None and each.evidence is Evidence.CERTAIN for each in found.values())
         if doubtful and not located:
             names = ", ".join(name for name, _ in doubtful)
-            # If the device is busy on every node, no node could mount it, whoever its user is.
+            # A device that is busy on every node blocks the start, because no node could mount it, whatever is using
+            # it.
             blocks = all(each is not None and each.evidence is Evidence.CLAIMED for each in found.values())
             verb = "is already" if blocks else "may already be"
             yield Conflict(
@@ -120,7 +125,9 @@ def conflicts(config: Config, resources: Iterable[Resource], answers: Answers) -
 
 
 def with_alternatives(config: Config, found: Sequence[Conflict]) -> Iterator[Conflict]:
-    """Also advise a start on the node where a service is active, unless that start would be refused as well."""
+    """Yield the conflicts, adding the advice to start the group on the node where the service is active, unless that
+    start would be refused as well.
+    """
     for conflict in found:
         if conflict.blocks and conflict.group is not None:
             active = (each for each in found if each.group == conflict.group)
@@ -153,7 +160,7 @@ def _conflict(config: Config, resource: Resource, node: NodeId, activity: Activi
 
 
 def _targets(config: Config, resource: Resource) -> set[NodeId | None]:
-    """The nodes on which the resource will start."""
+    """Return the nodes on which the resource will start."""
     group = config.groups[resource.group]
     if group.parallel and not group.max_instances:
         return set(probed_on(config, resource))

@@ -1,1 +1,1 @@
-"""Answers for people, made of the configuration, the history and what nodes say of themselves. Nothing is decided."""
+"""Explanations, validation and diagnosis, computed from the configuration, event history and node reports."""

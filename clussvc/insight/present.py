@@ -1,80 +1,87 @@
-"""How things stand, in sentences: why something is not online, not on that node, and whether a node may go."""
+"""Explanations of the current state: why something is offline or not on a node, and whether a node can shut down."""
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
 
-from clussvc.global_update.instances import copies_of
-from clussvc.groups.explain import explain_group
-from clussvc.groups.resilience import against, without
-from clussvc.groups.what_if import NodesDie, simulate
+from clussvc.global_update.instances import resource_instances
+from clussvc.groups.reporting.explain import explain_group
+from clussvc.groups.reporting.resilience import problems_after, second_failure_problems
+from clussvc.groups.reporting.what_if import NodesDie, simulate
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.records import HistoryEntry
 from clussvc.model.states import ResourceState
-from clussvc.resources.dependency import lacks
+from clussvc.resources.dependency import is_blocked_by
 
 
-def of_resource(config: Config, resource: Resource, history: Iterable[HistoryEntry]) -> Iterator[str]:
-    """Its state, and the reason. ``history``: what has happened since its group was last whole."""
+def describe_resource(config: Config, resource: Resource, history: Iterable[HistoryEntry]) -> Iterator[str]:
+    """Describe a resource's state and its cause. ``history`` has the events of its group's current outage."""
     group, name = config.groups[resource.group], resource.name
     below = [config.resources[each] for each in resource.depends_on]
     away = {each.id: each.name for each in below if each.state is not ResourceState.ONLINE}
-    waits = list(away.values()) if lacks(resource, away) else []
+    waits = list(away.values()) if is_blocked_by(resource, away) else []
     failures = [each.record for each in history if (each.record.name, each.record.object) == ("resource.failed", name)]
     if group.parallel:
-        yield from (said for copy in copies_of(config, resource) for said in of_resource(config, copy, ()))
+        yield from (
+            sentence
+            for instance in resource_instances(config, resource)
+            for sentence in describe_resource(config, instance, ())
+        )
     elif resource.state is ResourceState.ONLINE:
         yield f"{name} is online on {config.node_name(group.owned)}."
-        yield from resource.concerns
+        yield from resource.warning_messages
     elif not resource.persistent_state:
-        yield f"{name} is not wanted online. Else: cluster res {shlex.quote(name)} /online"
+        yield f"{name} is set to offline. To start it: cluster res {shlex.quote(name)} /online"
     elif group.owned is None and not failures:
-        yield f"{name} waits, since no node has its group {group.name}."
+        yield f"{name} is waiting, because its group {group.name} has no owner."
     elif waits and group.owned is not None:
-        yield f"{name} waits for {', '.join(waits)}."
+        yield f"{name} is waiting for {', '.join(waits)}."
     elif failures or resource.state is ResourceState.FAILED:
         nodes = " and ".join(dict.fromkeys(each.node for each in failures)) or config.node_name(group.owned)
         yield f"{name} has failed on {nodes}: {(failures[-1].because if failures else resource.detail).rstrip('.')}."
-        yield f"Mend that; to have it tried at once then: cluster group {shlex.quote(group.name)} /online"
+        yield f"Fix the cause, then retry at once with: cluster group {shlex.quote(group.name)} /online"
     else:
         yield f"{name} is {resource.state.value} on {config.node_name(group.owned)}."
 
 
-def of_trouble(config: Config, group: Group, history: Sequence[HistoryEntry]) -> Iterator[str]:
-    """Why it is not online, or not where it would rather be; nothing if it is."""
+def describe_group_problems(config: Config, group: Group, history: Sequence[HistoryEntry]) -> Iterator[str]:
+    """Explain why a group is not online, or not on its preferred node. Yields nothing if all is well."""
     for each in (group,) if not group.parallel else config.instances_of(group.id):
         for resource in config.resources_of(each.id):
             if resource.persistent_state and resource.state is not ResourceState.ONLINE:
-                yield from of_resource(config, resource, history)
+                yield from describe_resource(config, resource, history)
             else:
-                yield from resource.concerns
-    home = next((node for node in group.preferred_owners if config.nodes[node].up), group.owned)
-    if group.moved_by_hand and group.owned not in (None, home):
-        command = shlex.join(["cluster", "group", group.name, f"/moveto:{config.node_name(home)}"])
-        yield f"What was placed by hand stays, though it prefers {config.node_name(home)}. To bring it home: {command}"
+                yield from resource.warning_messages
+    preferred = next((node for node in group.preferred_owners if config.nodes[node].up), group.owned)
+    if group.moved_by_hand and group.owned not in (None, preferred):
+        command = shlex.join(["cluster", "group", group.name, f"/moveto:{config.node_name(preferred)}"])
+        yield (
+            f"The group was moved manually and stays there, although it prefers {config.node_name(preferred)}. To "
+            f"fail back: {command}"
+        )
 
 
-def of_place(config: Config, group: Group, node: Node, lacking: Sequence[str], now_ms: int) -> Iterator[str]:
-    """Why the group is not there; ``lacking`` is what that node says now."""
+def describe_placement(config: Config, group: Group, node: Node, problems: Sequence[str], now_ms: int) -> Iterator[str]:
+    """Explain why the group is not on that node. ``problems`` are those that the node reports now."""
     explained = explain_group(config, group.id, now_ms=now_ms)
-    yield from lacking
+    yield from problems
     for each in explained.candidates:
-        if each.node == node.name and not (each.able and lacking):
-            yield f"{each.words}."
+        if each.node == node.name and not (each.able and problems):
+            yield f"{each.text}."
             if each.able and group.owned != node.id:
                 yield f"{explained.owner} {explained.because}"
 
 
-def of_switching_off(config: Config, node: Node, now_ms: int) -> Iterator[str]:
-    """Of a node that is up."""
+def describe_shutdown(config: Config, node: Node, now_ms: int) -> Iterator[str]:
+    """Explain whether a node that is up can be shut down safely."""
     loss = NodesDie(nodes=(node.id,), what=node.name)
-    if reasons := list(against(config, loss, now_ms)):
-        yield from (f"{node.name} may not be switched off.", *reasons)
+    if reasons := list(problems_after(config, loss, now_ms)):
+        yield from (f"{node.name} cannot be shut down safely.", *reasons)
         return
     moves = [f"{one.group} to {one.after}" for one in simulate(config, loss, now_ms=now_ms).changes if one.after]
     more = f" and {len(moves) - 10} more" if moves[10:] else ""
-    yield f"{node.name} may be switched off. What would move: {', '.join(moves[:10]) or 'nothing'}{more}."
-    if needed := next(without(config, node, now_ms), ""):
-        yield f"Until it is back, not every other node may fail. {needed}"
-    yield f"Empty it first: cluster node {shlex.quote(node.name)} /pause /drain"
+    yield f"{node.name} can be shut down safely. Groups that would move: {', '.join(moves[:10]) or 'none'}{more}."
+    if needed := next(second_failure_problems(config, node, now_ms), ""):
+        yield f"Until it is back, the cluster does not tolerate every further node failure. {needed}"
+    yield f"Drain it first: cluster node {shlex.quote(node.name)} /pause /drain"

@@ -7,21 +7,21 @@ from collections.abc import Collection, Iterator
 from clussvc.insight.findings import FAIL, WARNING, Finding
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
-from clussvc.model.known_settings import Owner
 from clussvc.model.properties import kind_of
-from clussvc.resources.checkpoints import unsaved
+from clussvc.model.user_input.known_settings import PropertyOwner
+from clussvc.resources.checkpoints import unsaved_warnings
 from clussvc.resources.mistakes import mistakes_of
 
 
-def of_properties(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Finding]:
-    """The findings for these groups and their resources, or for the whole cluster."""
+def property_findings(config: Config, groups: Collection[GroupId] = ()) -> Iterator[Finding]:
+    """Yield the findings for these groups and their resources, or for the whole cluster."""
     chosen = [each for each in config.groups.values() if each.instance_of is None and (not groups or each.id in groups)]
-    owners: list[Owner] = [*chosen, *(each for group in chosen for each in config.resources_of(group.id))]
+    owners: list[PropertyOwner] = [*chosen, *(each for group in chosen for each in config.resources_of(group.id))]
     if not groups:
         owners += [config, *config.nodes.values(), *config.all_networks]
     for owner in owners:
         for mistake in mistakes_of(config, owner):
-            text = f"Property {mistake.name} of {kind_of(owner)} {owner.name}: {mistake.why}."
+            text = f"Property {mistake.name} of {kind_of(owner)} {owner.name}: {mistake.reason}."
             whose = "" if owner is config else f' {kind_of(owner)} "{owner.name}"'
             remedy = f"Correct it, or remove it: cluster{whose} /priv:{mistake.name} /usedefault"
             private = mistake.name.casefold() in map(str.casefold, owner.private)
@@ -38,5 +38,5 @@ def _reported(config: Config, groups: Collection[GroupId]) -> Iterator[Finding]:
             remedy = f'Correct the values, or set them again to retry: cluster res "{name}" /priv NAME=VALUE'
             yield Finding(FAIL, "groups", f"{resource.name} {failure.summary}.", remedy)
         for text in resource.active_warnings:
-            level = FAIL if text in unsaved(resource).values() else WARNING
+            level = FAIL if text in unsaved_warnings(resource).values() else WARNING
             yield Finding(level, "groups", f"{resource.name}: {text.rstrip('.')}.")

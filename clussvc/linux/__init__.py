@@ -1,1 +1,1 @@
-"""Pieces of the system that several adapters need, each asked in one place."""
+"""Linux interfaces that several adapters share: files, processes, networking and storage."""

@@ -1,6 +1,6 @@
-"""A file or a folder as one value, and back: what it holds, whose it is, and who may read it.
+"""Archives: packs a file or directory, with contents, owners and modes, into one value and unpacks it.
 
-Equal files have equal values, whenever and on whichever machine they were written.
+Equal files give equal values, regardless of when and on which machine they were written.
 """
 
 from __future__ import annotations
@@ -22,42 +22,42 @@ from clussvc.model.errors import ClusterError
 
 ENTRIES_MAX: Final = 2_000
 BYTES_MAX: Final = 16 * 1024 * 1024
-"""Of all files together, before they are compressed."""
+"""Maximum total size of all files before compression."""
 
 _NEW: Final = ".clussvc-new"
-"""The end of the name of a file that is being written."""
+"""Suffix of a file that is being written."""
 KEPT: Final = ".clussvc-kept"
-"""The end of the name of a directory with copies of displaced files. It is neither packed nor removed."""
+"""Suffix of a directory with backups of displaced files. It is neither packed nor removed."""
 
 
 class _Entry(msgspec.Struct, array_like=True):
     name: str
-    """Below the path; empty: the path itself."""
+    """Relative to the packed path; empty for the path itself."""
     mode: int
     user: str
     uid: int
     group: str
     gid: int
     data: bytes
-    """Of a file; where a link leads."""
+    """The contents of a file, or the target of a link."""
 
 
-def marks_of(path: Path) -> tuple[object, ...]:
-    """Something that differs after every change, and is found without reading files. Raises OSError, ClusterError."""
+def change_signature(path: Path) -> tuple[object, ...]:
+    """Return a value that differs after every change, without reading the files. Raises OSError and ClusterError."""
     return tuple(
         (str(each), found.st_ino, found.st_ctime_ns, found.st_size, found.st_mode) for each, found in _walk(path)
     )
 
 
 def pack(path: Path) -> bytes:
-    """The value of what is there. Raises OSError, and ClusterError(``cannot-follow``) for what has none."""
+    """Pack a path. Raises OSError, and ClusterError(``cannot-follow``) if it cannot be packed."""
     entries, size = [], 0
     for each, found in _walk(path):
         data = b""
         if stat.S_ISLNK(found.st_mode):
             data = os.fsencode(os.readlink(each))
         elif stat.S_ISREG(found.st_mode):
-            # A link that has just taken the place of the file is not followed.
+            # Do not follow a link that has just replaced the file.
             with open(os.open(each, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC), "rb") as file:
                 data = file.read(BYTES_MAX - size + 1)
         size += len(data)
@@ -78,7 +78,7 @@ def pack(path: Path) -> bytes:
 
 
 def is_packed(value: bytes) -> bool:
-    """Whether this is a result of ``pack``, judged by its checksum."""
+    """Return whether this is a result of ``pack``, judged by its checksum."""
     try:
         zlib.decompress(value)
     except zlib.error:
@@ -87,10 +87,10 @@ def is_packed(value: bytes) -> bool:
 
 
 def unpack(path: Path, value: bytes) -> bool:
-    """Have the path be what the value says; False: it was that already. What else is in a folder is removed.
+    """Make the path match a packed value, removing other entries of a directory. Returns False if it already matched.
 
-    Special files are left alone. Each file is exchanged as a whole.
-    Raises OSError, and ClusterError(``malformed-value``).
+    Special files are left alone. Each file is replaced atomically. Raises OSError and
+    ClusterError(``malformed-value``).
     """
     with contextlib.suppress(OSError, ClusterError):
         if pack(path) == value:
@@ -98,20 +98,20 @@ def unpack(path: Path, value: bytes) -> bool:
     try:
         entries = msgspec.msgpack.decode(zlib.decompress(value), type=list[_Entry])
     except (zlib.error, msgspec.MsgspecError) as error:
-        raise ClusterError("malformed-value", f"what was saved of {path} cannot be read: {error}") from error
+        raise ClusterError("malformed-value", f"the saved contents of {path} cannot be read: {error}") from error
     path.parent.mkdir(parents=True, exist_ok=True)
     wanted = {path / entry.name for entry in entries}
     for entry in entries:
         _write(path / entry.name, entry)
-    for folder in [path / entry.name for entry in entries if stat.S_ISDIR(entry.mode)]:
-        for stranger in {*folder.iterdir()} - wanted:
-            if not stranger.name.endswith(KEPT) and not _is_special(stranger.lstat()):
-                _remove(stranger)
+    for directory in [path / entry.name for entry in entries if stat.S_ISDIR(entry.mode)]:
+        for extra in {*directory.iterdir()} - wanted:
+            if not extra.name.endswith(KEPT) and not _is_special(extra.lstat()):
+                _remove(extra)
     return True
 
 
 def describe(paths: Iterable[str]) -> dict[str, str]:
-    """For each of the paths that exists, why a file of its kind cannot be packed; empty if it can."""
+    """Map each existing path to the reason why its file type cannot be packed, or to "" if it can."""
     found = {}
     for path in paths:
         with contextlib.suppress(OSError):
@@ -122,25 +122,25 @@ def describe(paths: Iterable[str]) -> dict[str, str]:
 def _unsuitable(path: Path) -> str:
     found = path.lstat()
     if stat.S_ISLNK(found.st_mode):
-        return f"{path} is a link; name what it leads to, {os.path.realpath(path)}"
+        return f"{path} is a link; name its target, {os.path.realpath(path)}"
     return f"{path} is a FIFO, socket or device; name a file or directory" if _is_special(found) else ""
 
 
 def _is_special(found: os.stat_result) -> bool:
-    """FIFOs, sockets and devices have no contents to save."""
+    """Return whether this is a FIFO, socket or device, which has no contents to save."""
     return stat.S_IFMT(found.st_mode) not in (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
 
 
 def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result]]:
-    """The path and all below it, in an order that is always the same."""
-    if why := _unsuitable(path):
-        raise ClusterError("cannot-follow", why)
+    """Yield the path and everything below it in a deterministic order."""
+    if reason := _unsuitable(path):
+        raise ClusterError("cannot-follow", reason)
     left, waiting = ENTRIES_MAX, [path]
     while waiting:
         each = waiting.pop()
         left -= 1
         if left < 0:
-            raise ClusterError("cannot-follow", f"{path} has more than {ENTRIES_MAX} files and folders")
+            raise ClusterError("cannot-follow", f"{path} has more than {ENTRIES_MAX} files and directories")
         found = each.lstat()
         if each != path and _is_special(found):
             continue
@@ -184,16 +184,16 @@ def _remove(path: Path) -> None:
         path.unlink(missing_ok=True)
 
 
-def _name(look: Callable[[int], Any], number: int) -> str:
+def _name(lookup: Callable[[int], Any], number: int) -> str:
     try:
-        return str(look(number)[0])
+        return str(lookup(number)[0])
     except KeyError:
         return ""
 
 
-def _number(look: Callable[[str], int], name: str, known: int) -> int:
-    """Accounts may have other numbers on other machines."""
+def _number(lookup: Callable[[str], int], name: str, known: int) -> int:
+    """Look up an id by account name, since it may differ between machines. Falls back to ``known``."""
     try:
-        return look(name) if name else known
+        return lookup(name) if name else known
     except KeyError:
         return known

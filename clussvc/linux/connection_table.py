@@ -1,7 +1,8 @@
-"""A bound on the connections of a listener that no single client can exhaust.
+"""Connection limit for a listener, designed so that no single client can use up all connections.
 
-When the table is full, a new connection displaces one of the client that holds the most: its longest idle connection,
-or a busy one if that client holds more than the newcomer does. So silent connections never keep anybody out.
+When the table is full, a new connection displaces one from the client that has the most connections. That is the
+client's longest idle connection, or a busy one if the client has more connections than the newcomer. Idle connections
+therefore never lock anyone out.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from dataclasses import dataclass
 
 
 @dataclass(eq=False, slots=True)
-class Slot:
+class ConnectionSlot:
     """One connection in a table."""
 
     client: str
@@ -32,13 +33,15 @@ class ConnectionTable:
         self._limit = limit
         self._lock = threading.Lock()
         self._order = itertools.count()
-        self._open: set[Slot] = set()
-        self._displaced: set[Slot] = set()
+        self._open: set[ConnectionSlot] = set()
+        self._displaced: set[ConnectionSlot] = set()
         """Busy connections that were closed and whose requests have not ended yet; at most ``limit``."""
 
-    def admit(self, client: str, disconnect: Callable[[], object]) -> Slot | None:
-        """A slot for a new connection, or None if there is no room. ``client`` is its address or its identity;
-        ``disconnect`` closes it without blocking if it is displaced later."""
+    def admit(self, client: str, disconnect: Callable[[], object]) -> ConnectionSlot | None:
+        """Return a slot for a new connection, or None if there is no room.
+
+        ``client`` is its address or identity. ``disconnect`` must close it without blocking if it is displaced later.
+        """
         with self._lock:
             if len(self._open) >= self._limit:
                 victim = self._victim(client)
@@ -48,11 +51,11 @@ class ConnectionTable:
                 if victim.is_busy:
                     self._displaced.add(victim)
                 victim.disconnect()
-            slot = Slot(client, disconnect, next(self._order))
+            slot = ConnectionSlot(client, disconnect, next(self._order))
             self._open.add(slot)
             return slot
 
-    def _victim(self, client: str) -> Slot | None:
+    def _victim(self, client: str) -> ConnectionSlot | None:
         held = Counter(each.client for each in self._open)
         held[client] += 1
         may_interrupt = len(self._displaced) < self._limit
@@ -66,14 +69,14 @@ class ConnectionTable:
         )
         return min(candidates, key=lambda each: (-held[each.client], each.is_busy, each.last_active), default=None)
 
-    def release(self, slot: Slot) -> None:
+    def release(self, slot: ConnectionSlot) -> None:
         """Free the slot. Its ``disconnect`` is not called afterwards."""
         with self._lock:
             self._open.discard(slot)
             self._displaced.discard(slot)
 
     @contextlib.contextmanager
-    def busy(self, slot: Slot) -> Iterator[None]:
+    def busy(self, slot: ConnectionSlot) -> Iterator[None]:
         """Mark the connection as busy while a complete request is being answered."""
         slot.is_busy = True
         try:
@@ -83,6 +86,6 @@ class ConnectionTable:
 
 
 def shut_down(connection: socket.socket) -> None:
-    """End a connection that another thread is using, which wakes that thread."""
+    """Shut down a connection that another thread is using, which wakes that thread."""
     with contextlib.suppress(OSError):
         connection.shutdown(socket.SHUT_RDWR)

@@ -1,4 +1,7 @@
-"""Files that are there whole or not at all, whatever becomes of the machine meanwhile."""
+"""Atomic file writes: a file has either its old or its new contents, even after a crash.
+
+The contents go to a temporary file, which is synced (fsync) and then replaces the target by an atomic rename.
+"""
 
 from __future__ import annotations
 
@@ -6,6 +9,7 @@ import contextlib
 import fcntl
 import json
 import os
+import pwd
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
@@ -14,71 +18,99 @@ from clussvc.model.errors import ClusterError
 CHANGE = ".change"
 
 
-def write_whole(path: Path, content: bytes, *, mode: int) -> None:
-    """Write a file durably: a new file, fsync, rename, fsync of the folder.
+def write_atomically(path: Path, content: bytes, *, mode: int) -> None:
+    """Write a file atomically and durably: temporary file, fsync, rename, fsync of the directory.
 
-    Raises ClusterError(``write-failed``), from the OSError.
+    Raises ClusterError(``write-failed``), caused by the OSError.
     """
-    new = path.with_name(f".{path.name}.new")
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
-        new.unlink(missing_ok=True)  # It might be somebody else's to read.
-        handle = os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
-        with os.fdopen(handle, "wb") as stream:
-            stream.write(content)
-            stream.flush()
-            os.fsync(stream.fileno())
-        os.replace(new, path)
-        sync_folder(path.parent)
+        replace_file(path, content, mode=mode, durable=True)
     except OSError as error:
-        with contextlib.suppress(OSError):
-            new.unlink()
         raise ClusterError("write-failed", f"cannot write {path}: {error.strerror}") from error
 
 
+def replace_file(
+    path: Path,
+    content: bytes,
+    *,
+    mode: int = 0o666,
+    durable: bool = False,
+    temporary: Path | None = None,
+    owner: str = "",
+    modified_s: int | None = None,
+) -> None:
+    """Replace a file in an existing directory atomically, by renaming a temporary file. Raises OSError.
+
+    ``durable`` also syncs the file and its directory. Concurrent writers need different ``temporary`` paths. The
+    ``owner`` is set before anything is written, and the modification time before the rename.
+    """
+    new = temporary or path.with_name(f".{path.name}.new")
+    try:
+        new.unlink(missing_ok=True)  # A leftover file might be readable by others.
+        with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as stream:
+            if owner:
+                os.fchown(stream.fileno(), pwd.getpwnam(owner).pw_uid, -1)
+            stream.write(content)
+            stream.flush()
+            if modified_s is not None:
+                os.utime(stream.fileno(), (modified_s, modified_s))
+            if durable:
+                os.fsync(stream.fileno())
+        os.replace(new, path)
+    except OSError:
+        with contextlib.suppress(OSError):
+            new.unlink()
+        raise
+    if durable:
+        sync_directory(path.parent)
+
+
 @contextlib.contextmanager
-def held(folder: Path, how: int = fcntl.LOCK_SH) -> Iterator[None]:
-    """Meanwhile :func:`change_together` waits, in every process. Raises OSError."""
-    handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+def locked_directory(directory: Path, how: int = fcntl.LOCK_SH) -> Iterator[None]:
+    """Lock a directory, which blocks :func:`replace_together` in every process. Raises OSError."""
+    handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         fcntl.flock(handle, how)
         yield
     finally:
-        fcntl.flock(handle, fcntl.LOCK_UN)  # A child may have been forked with it.
+        fcntl.flock(handle, fcntl.LOCK_UN)  # A forked child may share the descriptor.
         os.close(handle)
 
 
-def change_together(folder: Path, files: Mapping[str, bytes]) -> None:
-    """All or none, for their owner alone; empty ones are removed. After a crash :func:`finish_change` is due.
+def replace_together(directory: Path, files: Mapping[str, bytes]) -> None:
+    """Replace several files atomically, with mode 0600. Files with empty contents are removed.
 
-    Raises ClusterError or OSError.
+    After a crash, call :func:`finish_change`. Raises ClusterError or OSError.
     """
-    # All room is taken first, so that a full disk leaves everything as it was.
+    # Write all new files first, so that a full disk leaves everything unchanged.
     for name, content in files.items():
         if content:
-            write_whole(folder / f"{CHANGE}.{name}", content, mode=0o600)
-    write_whole(folder / CHANGE, json.dumps({name: bool(new) for name, new in files.items()}).encode(), mode=0o600)
-    finish_change(folder)
+            write_atomically(directory / f"{CHANGE}.{name}", content, mode=0o600)
+    write_atomically(
+        directory / CHANGE, json.dumps({name: bool(new) for name, new in files.items()}).encode(), mode=0o600
+    )
+    finish_change(directory)
 
 
-def finish_change(folder: Path) -> None:
-    """If one was begun. Raises OSError."""
-    if not (folder / CHANGE).exists():
+def finish_change(directory: Path) -> None:
+    """Complete a pending :func:`replace_together`, if there is one. Raises OSError."""
+    if not (directory / CHANGE).exists():
         return
-    with held(folder, fcntl.LOCK_EX):
-        for name, stays in json.loads((folder / CHANGE).read_bytes()).items():
+    with locked_directory(directory, fcntl.LOCK_EX):
+        for name, stays in json.loads((directory / CHANGE).read_bytes()).items():
             if not stays:
-                (folder / name).unlink(missing_ok=True)
-            elif (new := folder / f"{CHANGE}.{name}").exists():
-                os.replace(new, folder / name)
-    sync_folder(folder)
-    (folder / CHANGE).unlink()
-    sync_folder(folder)
+                (directory / name).unlink(missing_ok=True)
+            elif (new := directory / f"{CHANGE}.{name}").exists():
+                os.replace(new, directory / name)
+    sync_directory(directory)
+    (directory / CHANGE).unlink()
+    sync_directory(directory)
 
 
-def sync_folder(folder: Path) -> None:
-    """Make its names durable. Raises OSError."""
-    handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+def sync_directory(directory: Path) -> None:
+    """Make the entries of a directory durable. Raises OSError."""
+    handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(handle)
     finally:

@@ -1,7 +1,7 @@
-"""Runs a program that finds no IPv6 on this machine: ``python without_ipv6.py PROGRAM ARGUMENT ...``.
+"""Runs a program with IPv6 sockets disabled by seccomp: ``python without_ipv6.py PROGRAM ARGUMENT ...``.
 
-NFS-Ganesha binds to the address that it was told only where it must do with IPv4; else it takes its port at every
-address of the machine, and a second server finds none. On processors that are not known here the program just runs.
+NFS-Ganesha binds to its configured address only if IPv6 is unavailable. Otherwise it takes its port on all addresses,
+and a second server cannot start. On unknown CPU architectures the program runs unchanged.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import sys
 from typing import Final
 
 SOCKET_CALLS: Final = {"x86_64": 41, "aarch64": 198, "riscv64": 198}
-"""The number of socket(2)."""
+"""The system call number of socket(2), by architecture."""
 PR_SET_SECCOMP, PR_SET_NO_NEW_PRIVS, SECCOMP_MODE_FILTER = 22, 38, 2
 LOAD, JUMP_IF_EQUAL, RETURN = 0x20, 0x15, 0x06
 AT_NUMBER, AT_FIRST_ARGUMENT = 0, 16
@@ -28,7 +28,7 @@ class _Program(ctypes.Structure):
 
 
 def refuse_ipv6(call: int) -> None:
-    """From now on there are no sockets of IPv6 for this process. Raises OSError."""
+    """Make the creation of IPv6 sockets fail in this process from now on. Raises OSError."""
     steps = (
         (LOAD, 0, 0, AT_NUMBER),
         (JUMP_IF_EQUAL, 0, 3, call),
@@ -43,7 +43,7 @@ def refuse_ipv6(call: int) -> None:
     if system.prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) or system.prctl(
         PR_SET_SECCOMP, SECCOMP_MODE_FILTER, ctypes.byref(program), 0, 0
     ):
-        raise OSError(ctypes.get_errno(), "the kernel takes no filter of system calls")
+        raise OSError(ctypes.get_errno(), "the kernel refused the seccomp filter")
 
 
 if __name__ == "__main__":

@@ -1,1 +1,1 @@
-"""Membership: who hears whom, whose lease runs, who is declared down."""
+"""Cluster membership: heartbeats, leases, failure detection, admission and fencing decisions."""

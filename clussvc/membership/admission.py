@@ -1,14 +1,14 @@
-"""Admission: the phases of a node, from the start of its service to the end.
+"""Admission: the state machine of a node's phases, from service start to exit.
 
-Pure. :data:`PHASES` is the table: what a phase waits for, what ends it, where that leads, and which rule of
-docs/safety.md demands it. Nothing else changes the phase of a node::
+:data:`PHASES` lists what each phase waits for, which triggers end it, where they lead, and which rule of docs/safety.md
+requires that. Nothing else changes a node's phase::
 
-  STARTING --monitors clean--> ASKING --NodeUp read, lease unbroken--> MEMBER --asked to stop--> STOPPING --> STOPPED
-                                 ^                                       |
-                                 +------ monitors clean -- RELEASING <---+ lease lost, or declared down
+    STARTING --monitors clean--> ASKING --NodeUp read, lease unbroken--> MEMBER --asked to stop--> STOPPING --> STOPPED
+                                   ^                                       |
+                                   +------ monitors clean -- RELEASING <---+ lease lost, or declared down
 
-A *question* is a request for admission. It is open from when the node asks until its lease has a gap, and only an
-answer to the open one counts (docs/decisions/admission.md).
+An admission request is *open* from when the node makes it until its lease has a gap. Only an answer to the open request
+counts (docs/decisions/admission.md).
 """
 
 from __future__ import annotations
@@ -23,205 +23,213 @@ from clussvc.model.config import Node
 from clussvc.model.states import NodePhase
 
 LEFTOVERS_TIMEOUT_MS = RESTART_GRACE_MS
-"""How long a new service may take to clean up after an earlier life of it; the others count on this (rule R4)."""
+"""Time for a new service process to clean up after the previous one. The other nodes rely on this limit (rule R4)."""
 
 STOP_TIMEOUT_MS = 60_000
-"""How long groups may take to leave a node that stops; then they are terminated."""
+"""Time for groups to move off a stopping node. After that they are terminated."""
 
 
 @unique
-class Ending(Enum):
-    """What ends a phase."""
+class Trigger(Enum):
+    """An occurrence that ends a phase."""
 
-    CLEAN = "every monitor runs, and has confirmed that nothing of an earlier incarnation is left"
-    UNCLEAN = "a monitor died, or the log told of one more that may have left something"
-    ADMITTED = "the log answers the open question"
-    OVER = "the lease was lost, the others declared the node down, or it is to let go for another reason"
-    HANDED_OVER = "no group is left on a node that is to stop, or the time for that is over"
-    ENDED = "the service is to end, and has nothing left to do"
+    CLEAN = "every monitor is running and has confirmed that nothing from an earlier incarnation is left"
+    UNCLEAN = "a monitor died, or the log revealed another monitor that may have leftovers"
+    ADMITTED = "the log grants the open admission request"
+    OVER = "the lease was lost, the node was declared down, or it must release for another reason"
+    HANDED_OVER = "no group is left on a stopping node, or the time for handing over has expired"
+    ENDED = "the service is stopping and has nothing left to do"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Way:
-    """Where an ending leads."""
+class Transition:
+    """The target of a phase change."""
 
     to: NodePhase
     rule: str = ""
-    """What demands it."""
+    """The safety rule that requires this transition."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Phase:
-    """One row of the table."""
+class PhaseSpec:
+    """One row of the phase table."""
 
-    waits: str = ""
-    """For what, as people read it; ``{monitors}`` and ``{lacks}`` are what keeps the node there now."""
+    waits_for: str = ""
+    """Human-readable text. ``{monitors}`` and ``{missing}`` are replaced by what currently blocks the node."""
     acts: bool = False
-    """Something may run on the node, under its present incarnation and its lease."""
-    ways: Mapping[Ending, Way]
+    """Whether resources may run on the node under its current incarnation and lease."""
+    transitions: Mapping[Trigger, Transition]
 
 
-_LET_GO: Final = Way(to=NodePhase.RELEASING, rule="R2: without a lease nothing runs; R3: who is declared down is over")
-_ASK: Final = Way(to=NodePhase.ASKING, rule="R1: who asks says that nothing of an earlier incarnation runs")
-_STOP: Final = Way(to=NodePhase.STOPPED)
+_TO_RELEASING: Final = Transition(
+    to=NodePhase.RELEASING, rule="R2: nothing runs without a lease; R3: being declared down ends the incarnation"
+)
+_TO_ASKING: Final = Transition(
+    to=NodePhase.ASKING, rule="R1: requesting admission asserts that nothing from an earlier incarnation runs"
+)
+_TO_STOPPED: Final = Transition(to=NodePhase.STOPPED)
 
-PHASES: Final[Mapping[NodePhase, Phase]] = {
-    NodePhase.STARTING: Phase(
-        waits="it waits for {monitors} to start and to clean up",
-        ways={Ending.CLEAN: _ASK, Ending.ENDED: _STOP},
+PHASES: Final[Mapping[NodePhase, PhaseSpec]] = {
+    NodePhase.STARTING: PhaseSpec(
+        waits_for="it is waiting for {monitors} to start and clean up",
+        transitions={Trigger.CLEAN: _TO_ASKING, Trigger.ENDED: _TO_STOPPED},
     ),
-    NodePhase.ASKING: Phase(
-        waits="it waits for {lacks}",
-        ways={
-            Ending.ADMITTED: Way(
-                to=NodePhase.MEMBER, rule="R2: only a NodeUp lets a node act, if no gap lies before it"
+    NodePhase.ASKING: PhaseSpec(
+        waits_for="it is waiting for {missing}",
+        transitions={
+            Trigger.ADMITTED: Transition(
+                to=NodePhase.MEMBER, rule="R2: only a NodeUp with no lease gap before it makes a node active"
             ),
-            Ending.UNCLEAN: Way(to=NodePhase.STARTING, rule=_ASK.rule),
-            Ending.OVER: _LET_GO,
+            Trigger.UNCLEAN: Transition(to=NodePhase.STARTING, rule=_TO_ASKING.rule),
+            Trigger.OVER: _TO_RELEASING,
         },
     ),
-    NodePhase.MEMBER: Phase(
+    NodePhase.MEMBER: PhaseSpec(
         acts=True,
-        ways={Ending.OVER: _LET_GO, Ending.HANDED_OVER: Way(to=NodePhase.STOPPING)},
+        transitions={Trigger.OVER: _TO_RELEASING, Trigger.HANDED_OVER: Transition(to=NodePhase.STOPPING)},
     ),
-    NodePhase.RELEASING: Phase(
-        waits="it waits until everything is terminated",
-        ways={Ending.CLEAN: _ASK, Ending.ENDED: _STOP},
+    NodePhase.RELEASING: PhaseSpec(
+        waits_for="it is waiting for all resources to be terminated",
+        transitions={Trigger.CLEAN: _TO_ASKING, Trigger.ENDED: _TO_STOPPED},
     ),
-    NodePhase.STOPPING: Phase(
+    NodePhase.STOPPING: PhaseSpec(
         acts=True,
-        ways={Ending.OVER: _LET_GO, Ending.ENDED: _STOP},
+        transitions={Trigger.OVER: _TO_RELEASING, Trigger.ENDED: _TO_STOPPED},
     ),
-    NodePhase.STOPPED: Phase(ways={}),
+    NodePhase.STOPPED: PhaseSpec(transitions={}),
 }
 
 
 class Admission:
-    """In which phase one node is, and since what it waits there; times are its own clock."""
+    """The current phase of one node and its deadline. Times are on the node's own clock."""
 
     def __init__(self, *, leftovers: bool, now_ms: int) -> None:
-        """``leftovers``: an earlier life of the service may have left something running."""
+        """``leftovers`` is true if a previous service process may have left resources running."""
         self.phase = NodePhase.STARTING
-        self.acts = PHASES[self.phase].acts
-        """Something may run on the node."""
-        self.cleans_up = Ending.CLEAN in PHASES[self.phase].ways
-        """The node has not confirmed yet that it holds nothing."""
+        self.active = PHASES[self.phase].acts
+        """Whether resources may run on the node."""
+        self.cleaning_up = Trigger.CLEAN in PHASES[self.phase].transitions
+        """Whether the node has yet to confirm that it runs no resources."""
         self.incarnation = 0
-        """Under which the node acts, or has acted last."""
-        self.question = 0
-        """The number of the open one; 0: none is."""
-        self.questions = 0
+        """The current incarnation, or the last one in which the node was active."""
+        self.open_request = 0
+        """Number of the open admission request; 0 if there is none."""
+        self.request_count = 0
         self.note = "the service is starting"
-        """How the node came into its phase."""
+        """Why the node entered its phase."""
         self.stop_wanted = False
         self.until_ms: int | None = now_ms + LEFTOVERS_TIMEOUT_MS if leftovers else None
-        """By when the phase has to be over."""
-        self.farewell_ms: int | None = None
-        """Until when a node that holds nothing any more waits for the others to take note."""
+        """Deadline of the current phase."""
 
-    def situation(self, monitors: list[str], lacks: str, ails: str) -> str:
-        """How the node came into its phase and what it waits for there, in words: for these ``monitors``, or what it
-        ``lacks`` for a lease. ``ails``: what keeps it from acting."""
-        lacks = "the coordinator to admit it" if self.question else lacks
-        waits = PHASES[self.phase].waits if monitors or self.phase is not NodePhase.STARTING else ""
+    def describe(self, monitors: list[str], missing: str, problems: str) -> str:
+        """Describe why the node entered its phase and what it is waiting for.
+
+        ``monitors`` are those that are not ready, ``missing`` is what the node needs for a lease, and ``problems``
+        describes its health problems.
+        """
+        missing = "the coordinator to admit it" if self.open_request else missing
+        waits = PHASES[self.phase].waits_for if monitors or self.phase is not NodePhase.STARTING else ""
         return "; ".join(
-            part for part in (self.note, waits.format(monitors=", ".join(monitors), lacks=lacks), ails) if part
+            part for part in (self.note, waits.format(monitors=", ".join(monitors), missing=missing), problems) if part
         )
 
-    def _end(self, ending: Ending, note: str) -> None:
-        way = PHASES[self.phase].ways.get(ending)
-        assert way is not None, (self.phase, ending)
-        self.phase, self.note, self.question, self.until_ms = way.to, note, 0, None
-        self.farewell_ms = None
-        self.acts = PHASES[way.to].acts
-        self.cleans_up = Ending.CLEAN in PHASES[way.to].ways
+    def _transition(self, trigger: Trigger, note: str) -> None:
+        transition = PHASES[self.phase].transitions.get(trigger)
+        assert transition is not None, (self.phase, trigger)
+        self.phase, self.note, self.open_request, self.until_ms = transition.to, note, 0, None
+        self.active = PHASES[transition.to].acts
+        self.cleaning_up = Trigger.CLEAN in PHASES[transition.to].transitions
 
-    # --- asking (rule R2) -------------------------------------------------------------------------------------------
+    # --- requesting admission (rule R2) -------------------------------------------------------------------------------
 
-    def ask(self) -> None:
-        """A lease runs, and nothing of an earlier incarnation does."""
+    def request_admission(self) -> None:
+        """Open a new request. The lease must be valid, and nothing from an earlier incarnation may be running."""
         assert self.phase is NodePhase.ASKING
-        self.questions += 1
-        self.question = self.questions
+        self.request_count += 1
+        self.open_request = self.request_count
 
     @property
-    def has_asked(self) -> bool:
-        """In this life of the service."""
-        return self.questions > 0
+    def has_requested(self) -> bool:
+        """Whether this service process has ever requested admission."""
+        return self.request_count > 0
 
-    def close_question(self) -> None:
-        """The lease had a gap, or is another one: what was asked before must not be answered after it."""
-        self.question = 0
+    def cancel_request(self) -> None:
+        """Void the open request, because the lease had a gap or the quorum changed."""
+        self.open_request = 0
 
-    def answered(self, known: Node, boot: int) -> bool:
-        """Whether what the log says of this node answers the open question."""
-        if self.phase is not NodePhase.ASKING or not self.question:
+    def is_granted(self, member: Node, boot: int) -> bool:
+        """Return whether the node's entry in the configuration grants the open request."""
+        if self.phase is not NodePhase.ASKING or not self.open_request:
             return False
-        if (known.boot, known.attempt) != (boot, self.question):
+        if (member.boot, member.attempt) != (boot, self.open_request):
             return False
-        if not known.up:
-            # Admitted and declared down, in entries of which a snapshot brought nothing but their outcome.
-            self.close_question()
-        return known.up
+        if not member.up:
+            # A snapshot skipped over both the admission and a later NodeDown.
+            self.cancel_request()
+        return member.up
 
     def admitted(self, incarnation: int) -> None:
-        """The node acts from now on."""
-        self._end(Ending.ADMITTED, "")
+        """Enter MEMBER with the given incarnation."""
+        self._transition(Trigger.ADMITTED, "")
         self.incarnation = incarnation
 
-    # --- letting go (rules R2 to R4) --------------------------------------------------------------------------------
+    # --- releasing resources (rules R2 to R4) -------------------------------------------------------------------------
 
-    def why_over(self, known: Node | None) -> str:
-        """Why a member is none any more, by what the log says of it; empty if it is."""
+    def membership_end_reason(self, member: Node | None) -> str:
+        """Return why the configuration ends this node's membership, or an empty string if it does not."""
         if self.phase is not NodePhase.MEMBER:
             return ""
-        if known is None:
+        if member is None:
             return "this node was evicted"
-        if known.up and known.incarnation == self.incarnation:
+        if member.up and member.incarnation == self.incarnation:
             return ""
-        return f"the others declared this node down ({known.down_because or 'admitted anew'})"
+        return f"the other nodes declared this node down ({member.down_because or 'it was readmitted'})"
 
-    def released(self, why: str, until_ms: int) -> None:
-        """The incarnation is over; everything has to be terminated until then."""
-        self._end(Ending.OVER, f"it terminated its resources because {why}")
+    def released(self, reason: str, until_ms: int) -> None:
+        """End the incarnation. All resources must be terminated by ``until_ms``."""
+        self._transition(Trigger.OVER, f"it terminated its resources because {reason}")
         self.until_ms = until_ms
 
     def overdue(self, now_ms: int) -> str:
-        """Why the node may have to be stopped from outside: its time to clean up is over. Said once."""
-        if not self.cleans_up or self.until_ms is None or now_ms < self.until_ms:
+        """Return the reason to self-fence if the clean-up deadline has passed. The reason is returned only once."""
+        if not self.cleaning_up or self.until_ms is None or now_ms < self.until_ms:
             return ""
         self.until_ms = None
         if self.phase is NodePhase.STARTING:
-            return f"what an earlier life of the service left was not terminated within {LEFTOVERS_TIMEOUT_MS} ms"
+            return (
+                f"resources left by the previous service process were not terminated within {LEFTOVERS_TIMEOUT_MS} ms"
+            )
         return "resources were not terminated within the release budget"
 
     def paused(self, until_ms: int) -> None:
-        """The service stood still; what the monitors have said meanwhile is heard first, until then."""
-        if self.cleans_up and self.until_ms is not None:
+        """Extend the clean-up deadline after a pause of the process, so that queued monitor reports are
+        handled first.
+        """
+        if self.cleaning_up and self.until_ms is not None:
             self.until_ms = max(self.until_ms, until_ms)
 
     def cleaned(self) -> None:
-        """Nothing of an earlier incarnation is left."""
-        self._end(Ending.CLEAN, self.note if self.incarnation else "")
+        """Record that nothing from an earlier incarnation is left."""
+        self._transition(Trigger.CLEAN, self.note if self.incarnation else "")
 
     def unclean(self) -> None:
-        """Only when its monitors have cleaned up can this node say again that it holds nothing."""
-        self._end(Ending.UNCLEAN, self.note)
+        """Return to STARTING: the node cannot claim to run nothing until its monitors have cleaned up."""
+        self._transition(Trigger.UNCLEAN, self.note)
 
-    # --- the end ----------------------------------------------------------------------------------------------------
+    # --- stopping -----------------------------------------------------------------------------------------------------
 
     def leave(self, now_ms: int) -> bool:
-        """A member is to hand its groups over; whether the time for that is over."""
+        """Start or continue handing over a member's groups. Return whether the time for that has expired."""
         self.stop_wanted = True
         if self.until_ms is None:
             self.until_ms = now_ms + STOP_TIMEOUT_MS
         return now_ms >= self.until_ms
 
     def handed_over(self, until_ms: int) -> None:
-        """What is left is terminated, until then at the latest."""
-        self._end(Ending.HANDED_OVER, "it is being stopped")
+        """Enter STOPPING. The remaining resources must be terminated by ``until_ms``."""
+        self._transition(Trigger.HANDED_OVER, "it is stopping")
         self.until_ms = until_ms
 
     def ended(self) -> None:
-        """The service ends."""
-        self._end(Ending.ENDED, self.note)
+        """Enter STOPPED."""
+        self._transition(Trigger.ENDED, self.note)

@@ -1,24 +1,26 @@
-"""Fencing: which nodes the coordinator has switched off, by which device, and what follows from the result.
+"""Fencing (STONITH) decisions: which nodes the coordinator powers off, with which devices, and what follows.
 
-Pure. A node is fenced when it is *suspected*: a majority has heard nothing of it for a whole lease, so that it must
-have let go, or it is heard and says itself that it cannot let go. Its devices with the same Order form a *level*,
-such as the two power feeds of one server. The levels are tried one after the other, and again after a pause when all
-have failed. A level whose devices have all succeeded confirms the death, and nobody waits for the rest of the silence
-(rule R1: a group changes hands when its owner was fenced).
+A node is fenced when it is *suspected*: either a majority has received nothing from it for a whole lease, so it should
+have stopped its resources, or its own heartbeats show that it cannot stop them. Its devices with the same Order form a
+*level*, such as the two power feeds of one server. Levels are tried in turn, and again after a pause if all fail. When
+every device of a level succeeds, the node is down without waiting for the rest of the silence (rule R1: a group may
+move once its owner is fenced).
 
-Fencing never stands in the way of anything by itself: the silence of a node goes on being judged beside it (rule R3),
-unless an administrator wants fencing to be required; and then the devices are tried for ever, and the word of an
-administrator ends the wait. Two coordinators may fence one node at the same time; being switched off twice does no
-harm.
+By default fencing blocks nothing: the node can still be declared down for its silence (rule R3). If the administrator
+makes fencing required, the devices are retried indefinitely, until one succeeds or an administrator confirms that the
+node is down. Two coordinators may fence the same node at once, which is harmless.
 
-The coordinator itself may be heard and unable to let go. Then the first of the other members has it fenced; its
-silence is for the next coordinator to judge.
+If the coordinator itself is reachable but cannot stop its resources, the first other member fences it. A silent
+coordinator is left to the next coordinator.
 
-A device may take longer than a node needs to be heard again. What it has begun against an earlier incarnation would
-then hit the next one, again and again; so a node is not admitted while a device is still at work on it. One that
-asks meanwhile holds nothing, so it is declared down, and its groups do not wait for the device.
+A device may take longer than the node needs to come back. An operation against the old incarnation would then hit the
+new one, over and over. A node is therefore not admitted while a device is still working on it. A node that requests
+admission meanwhile runs no resources, so it is declared down and its groups do not wait for the device.
 
-What a device says is not simply believed. A node that is heard after it was said to be off is not off, whoever says so.
+A device's success is not trusted blindly. A node whose heartbeats arrive afterwards is not off.
+
+The sequence of levels is Pacemaker's fencing topology. Only a node with quorum fences, so the two sides of a partition
+cannot enter a fence race, and no fence delay is needed.
 """
 
 from __future__ import annotations
@@ -27,86 +29,87 @@ import itertools
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from clussvc.global_update.update import FencingFailed, NodeDown, NodeFenced
+from clussvc.global_update.updates import FencingFailed, NodeDown, NodeFenced
+from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.jury import Jury
-from clussvc.membership.regroup import RESTART_GRACE_MS, asks_anew, proven_silence_ms, waiting_ms
+from clussvc.membership.regroup import RESTART_GRACE_MS, requests_readmission, required_silence_ms, waiting_ms
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.states import NodePhase
 
 RETRY_MS = 10_000
-"""How long to wait after all devices of a node have failed before they are tried anew."""
+"""Pause before retrying after all fence devices of a node have failed."""
 
-LET_GO_GRACE_MS = 2_000
-"""How much longer than its release budget a node that is heard may take to let go. It fences itself before, if it has
-means of its own."""
+RELEASE_GRACE_MS = 2_000
+"""Time beyond the release budget that a reachable node gets to stop its resources. If it has a self-fencing method, it
+uses that first.
+"""
 
 RUNS_MAX = 4
-"""How often a device's agent may run for one order, its questions for the status included."""
+"""Maximum number of agent runs for one order, including status checks."""
 
 LEVEL_RUNS_MAX = RUNS_MAX + 2
-"""The same in a level of several devices, which checks all of them again and may have to switch them back on."""
+"""The same limit for a level of several devices, which rechecks all of them and may have to power them on again."""
 
 IN_FLIGHT_MS = 200
-"""What was sent before a node was switched off may be heard so long after that."""
+"""How long after a power-off a heartbeat that was already in flight may still arrive."""
 
-WHY_LENGTH_MAX = 1_000
-"""The longest reason that goes into the log."""
+REASON_LENGTH_MAX = 1_000
+"""Maximum length of a reason in the replicated log."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FenceOrder:
-    """Have all devices of one level switch the node off. ``ticket`` comes back with the result."""
+    """Order to power off a node with all devices of one level. ``ticket`` is returned with the result."""
 
     ticket: int
     devices: tuple[FenceDevice, ...]
-    why: str
+    reason: str
 
 
 def fence_levels(config: Config, node: NodeId) -> list[tuple[FenceDevice, ...]]:
-    """The devices of a node grouped by Order, in the order in which the levels are tried."""
+    """Return a node's devices grouped by Order, in the order in which the levels are tried."""
     return [tuple(level) for _, level in itertools.groupby(config.fence_devices_of(node), lambda each: each.order)]
 
 
 def level_name(devices: Sequence[FenceDevice]) -> str:
-    """A level in messages: ``PDU-A + PDU-B``."""
+    """Return the name of a level for messages, such as ``PDU-A + PDU-B``."""
     return " + ".join(device.name for device in devices)
 
 
 @dataclass(slots=True)
 class _Attempt:
-    """What is under way against one incarnation of a node."""
+    """Progress of fencing one incarnation of a node."""
 
     incarnation: int
-    why: str
+    reason: str
     tried: list[FenceDeviceId] = field(default_factory=list)
     ticket: int | None = None
-    """The order whose result is awaited."""
+    """Ticket of the order in progress."""
     device: str = ""
-    """The name of the level of that order, or of the one that succeeded."""
+    """Name of the level in progress, or of the level that succeeded."""
     off_ms: int | None = None
-    """When the device said that the node is off."""
+    """When the device reported that the node is off."""
     failures: list[str] = field(default_factory=list)
-    told: str = ""
-    """The failure that has been proposed for the history."""
-    again_ms: int | None = None
+    reported_failure: str = ""
+    """The failure text proposed for the event history."""
+    retry_ms: int | None = None
 
 
-class Fencing:
-    """The memory of one node that has others fenced; another one begins without any."""
+class FenceCoordinator:
+    """State of the fencing attempts that this node is running. It is not passed to the next coordinator."""
 
     def __init__(self) -> None:
         self._attempts: dict[NodeId, _Attempt] = {}
         self._releasing: dict[NodeId, tuple[tuple[int, int], int]] = {}
-        """Since when each node has said that it is releasing, with its boot and incarnation."""
+        """Boot and incarnation of each node that reports RELEASING, and since when it has done so."""
         self._ticket = 0
-        self._at_work: dict[int, tuple[FenceDevice, int, int]] = {}
-        """Devices that were given an order, by ticket: until when their node is not admitted, and the lease."""
-        self._jury = Jury(voters=frozenset())
+        self._in_progress: dict[int, tuple[FenceDevice, int, int]] = {}
+        """Orders by ticket: the slowest device, until when its node is not admitted, and the lease length."""
+        self._failure_quorum = FailureQuorum(voters=frozenset())
 
-    def forget(self) -> None:
-        """This node has nobody fenced any more; results of what it ordered are not waited for."""
+    def reset(self) -> None:
+        """Abandon all attempts. Results of outstanding orders are ignored."""
         self._attempts.clear()
         self._releasing.clear()
 
@@ -117,36 +120,36 @@ class Fencing:
         *,
         node: NodeId,
         coordinator: NodeId | None,
-        jury: Jury,
+        failure_quorum: FailureQuorum,
         now_ms: int,
     ) -> list[FenceOrder]:
-        """Look at every node that ``node`` may have fenced, and say which devices are to begin now."""
+        """Check every node that ``node`` is responsible for fencing, and return the orders to start now."""
         if not config.fence_devices:
-            self.forget()
+            self.reset()
             return []
-        for fenced in [known for known in self._attempts if not self._concerns(config, known)]:
+        for fenced in [known for known in self._attempts if not self._is_current(config, known)]:
             del self._attempts[fenced]
-        self._jury = jury
+        self._failure_quorum = failure_quorum
         orders = []
-        for member in _whom(config, node, coordinator):
-            self._watch(member, table, now_ms)
+        for member in _fence_targets(config, node, coordinator):
+            self._track_releasing(member, table, now_ms)
             attempt = self._attempts.get(member.id)
             if attempt is None:
-                why = self._suspicion(config, table, member, now_ms, silence=node == coordinator)
-                if not why or not config.fence_devices_of(member.id):
+                reason = self._fence_reason(config, table, member, now_ms, silence=node == coordinator)
+                if not reason or not config.fence_devices_of(member.id):
                     continue
-                attempt = self._attempts[member.id] = _Attempt(incarnation=member.incarnation, why=why)
-            order = self._next(config, table, member, attempt, now_ms)
+                attempt = self._attempts[member.id] = _Attempt(incarnation=member.incarnation, reason=reason)
+            order = self._next_order(config, table, member, attempt, now_ms)
             if order is not None:
                 orders.append(order)
         return orders
 
-    def ended(self, ticket: int, *, off: bool, detail: str, now_ms: int) -> None:
-        """The result of an order; one that nobody waits for is ignored."""
-        if ticket in self._at_work:
-            device, _, lease_ms = self._at_work[ticket]
-            # A question that the node has asked right before is not answered any more.
-            self._at_work[ticket] = device, now_ms + lease_ms + 1, lease_ms
+    def record_result(self, ticket: int, *, off: bool, detail: str, now_ms: int) -> None:
+        """Record the result of an order. The result of an abandoned order is ignored."""
+        if ticket in self._in_progress:
+            device, _, lease_ms = self._in_progress[ticket]
+            # Wait one more lease, so that an admission request made just before the power-off expires.
+            self._in_progress[ticket] = device, now_ms + lease_ms + 1, lease_ms
         for attempt in self._attempts.values():
             if attempt.ticket == ticket:
                 attempt.ticket = None
@@ -155,94 +158,101 @@ class Fencing:
                 else:
                     attempt.failures.append(f"{attempt.device}: {detail}")
 
-    def still_hit(self, config: Config, table: HeartbeatTable, now_ms: int) -> dict[NodeId, str]:
-        """The nodes that are down, or ask to be admitted anew, and that a device is still at work on, each with the
-        reason not to admit it yet."""
-        self._at_work = {ticket: held for ticket, held in self._at_work.items() if now_ms < held[1]}
+    def blocked_nodes(self, config: Config, table: HeartbeatTable, now_ms: int) -> dict[NodeId, str]:
+        """Return the nodes that are down or request readmission while a device is still working on them.
+
+        Each is mapped to the reason for not admitting it yet.
+        """
+        self._in_progress = {ticket: held for ticket, held in self._in_progress.items() if now_ms < held[1]}
         return {
-            member.id: f"fence device {device.name} is still switching it off"
-            for device, _, _ in self._at_work.values()
-            if (member := config.nodes.get(device.node)) and (not member.up or asks_anew(config, table, member, now_ms))
+            member.id: f"fence device {device.name} is still powering it off"
+            for device, _, _ in self._in_progress.values()
+            if (member := config.nodes.get(device.node))
+            and (not member.up or requests_readmission(config, table, member, now_ms))
         }
 
     def updates(self, config: Config, table: HeartbeatTable, now_ms: int) -> list[NodeFenced | FencingFailed]:
-        """What to propose now, until the log shows it."""
+        """Return the updates to propose. They are returned until the configuration reflects them."""
         found: list[NodeFenced | FencingFailed] = []
         for node, attempt in self._attempts.items():
             member = config.nodes.get(node)
             if member is None:
                 continue
             if attempt.off_ms is not None and self._silent(table, member, config.timing.lease_ms, now_ms):
-                because = f"fence device {attempt.device} switched it off, since {attempt.why}"
+                because = f"fence device {attempt.device} powered it off because {attempt.reason}"
                 found.append(NodeFenced(node=node, incarnation=attempt.incarnation, because=because))
-            if attempt.told and attempt.told != member.fence_failure:
-                found.append(FencingFailed(node=node, incarnation=attempt.incarnation, because=attempt.told))
+            if attempt.reported_failure and attempt.reported_failure != member.fence_failure:
+                found.append(
+                    FencingFailed(node=node, incarnation=attempt.incarnation, because=attempt.reported_failure)
+                )
         return found
 
-    # --- parts ------------------------------------------------------------------------------------------------------
+    # --- helpers ------------------------------------------------------------------------------------------------------
 
-    def _concerns(self, config: Config, node: NodeId) -> bool:
-        """Whether what was begun against a node is still about the incarnation that is up."""
+    def _is_current(self, config: Config, node: NodeId) -> bool:
+        """Return whether the attempt against a node still targets the incarnation that is up."""
         member = config.nodes.get(node)
         return member is not None and member.up and member.incarnation == self._attempts[node].incarnation
 
-    def _watch(self, member: Node, table: HeartbeatTable, now_ms: int) -> None:
+    def _track_releasing(self, member: Node, table: HeartbeatTable, now_ms: int) -> None:
         heartbeat = table.last(member.id)
         if heartbeat is None or heartbeat.phase is not NodePhase.RELEASING:
             self._releasing.pop(member.id, None)
             return
-        life = heartbeat.boot, heartbeat.incarnation
-        if self._releasing.get(member.id, (None, 0))[0] != life:
-            self._releasing[member.id] = life, now_ms
+        run = heartbeat.boot, heartbeat.incarnation
+        if self._releasing.get(member.id, (None, 0))[0] != run:
+            self._releasing[member.id] = run, now_ms
 
-    def _suspicion(
+    def _fence_reason(
         self, config: Config, table: HeartbeatTable, member: Node, now_ms: int, *, silence: bool = True
     ) -> str:
-        """Why the node should be switched off; empty if it should not. ``silence``: whether it may be for that."""
+        """Return why the node should be fenced, or an empty string. ``silence`` allows silence as a reason."""
         timing = config.timing
         limit_ms = timing.lease_ms + 1 + timing.lease_ms * timing.drift_ppm // 1_000_000
-        silence_ms = proven_silence_ms(config, table, member, self._jury, now_ms)
+        silence_ms = required_silence_ms(config, table, member, self._failure_quorum, now_ms)
         if silence and silence_ms >= limit_ms:
             who = "the owner of the quorum disk" if config.quorum.on_disk else "a majority of the voters"
-            return f"{who} had heard nothing from it for {silence_ms} ms"
+            return f"{who} had received no heartbeat from it for {silence_ms} ms"
         silent_ms = table.silent_ms(member.id, now_ms)
         if silent_ms is None or silent_ms > timing.lease_ms:
             return ""
         if member.id in self._releasing:
             stuck_ms = now_ms - self._releasing[member.id][1]
-            if stuck_ms > timing.release_budget_ms + LET_GO_GRACE_MS:
+            if stuck_ms > timing.release_budget_ms + RELEASE_GRACE_MS:
                 return f"it had not terminated its resources after {stuck_ms} ms"
         waits_ms = waiting_ms(table, member, now_ms)
         if waits_ms >= RESTART_GRACE_MS:
             return f"its service had not cleaned up {waits_ms} ms after its start"
         return ""
 
-    def _next(
+    def _next_order(
         self, config: Config, table: HeartbeatTable, member: Node, attempt: _Attempt, now_ms: int
     ) -> FenceOrder | None:
-        """The next level, if it is time for one."""
-        if attempt.off_ms is not None and self._heard_after(table, member, attempt.off_ms):
-            # It lies, or switches another machine off.
-            attempt.failures.append(f"{attempt.device}: it said that {member.name} is off, but {member.name} was heard")
+        """Return the order for the next level, if one is due."""
+        if attempt.off_ms is not None and self._heartbeat_after(table, member, attempt.off_ms):
+            # The device reports false results, or powers off another machine.
+            attempt.failures.append(
+                f"{attempt.device}: it reported {member.name} as off, but {member.name} is still sending heartbeats"
+            )
             attempt.off_ms = None
         if attempt.ticket is not None or attempt.off_ms is not None:
             return None
-        if attempt.again_ms is not None:
-            if now_ms < attempt.again_ms:
+        if attempt.retry_ms is not None:
+            if now_ms < attempt.retry_ms:
                 return None
-            if not (why := self._suspicion(config, table, member, now_ms)):
-                # It has recovered by itself.
+            if not (reason := self._fence_reason(config, table, member, now_ms)):
+                # The node has recovered on its own.
                 del self._attempts[member.id]
                 return None
-            attempt.again_ms, attempt.why = None, why
+            attempt.retry_ms, attempt.reason = None, reason
             attempt.tried.clear()
             attempt.failures.clear()
         levels = fence_levels(config, member.id)
         left = [level for level in levels if any(device.id not in attempt.tried for device in level)]
         if not left:
-            failures = "; ".join(attempt.failures) or "it has no fence device any more"
-            attempt.told = failures[:WHY_LENGTH_MAX]
-            attempt.again_ms = now_ms + RETRY_MS
+            failures = "; ".join(attempt.failures) or "it no longer has a fence device"
+            attempt.reported_failure = failures[:REASON_LENGTH_MAX]
+            attempt.retry_ms = now_ms + RETRY_MS
             return None
         self._ticket += 1
         level = left[0]
@@ -250,12 +260,12 @@ class Fencing:
         attempt.ticket, attempt.device = self._ticket, level_name(level)
         slowest = max(level, key=lambda device: device.timeout_ms)
         limit_ms = (RUNS_MAX if len(level) == 1 else LEVEL_RUNS_MAX) * slowest.timeout_ms
-        self._at_work[self._ticket] = slowest, now_ms + limit_ms, config.timing.lease_ms
-        return FenceOrder(ticket=self._ticket, devices=level, why=attempt.why)
+        self._in_progress[self._ticket] = slowest, now_ms + limit_ms, config.timing.lease_ms
+        return FenceOrder(ticket=self._ticket, devices=level, reason=attempt.reason)
 
     @staticmethod
-    def _heard_after(table: HeartbeatTable, member: Node, off_ms: int) -> bool:
-        """Whether this boot of the node was heard when it should have been off for long."""
+    def _heartbeat_after(table: HeartbeatTable, member: Node, off_ms: int) -> bool:
+        """Return whether a heartbeat of this boot arrived well after the node was reported off."""
         heartbeat, quiet_from_ms = table.last(member.id), table.quiet_from_ms(member.id)
         if heartbeat is None or quiet_from_ms is None or heartbeat.boot > member.boot:
             return False
@@ -263,30 +273,35 @@ class Fencing:
 
     @staticmethod
     def _silent(table: HeartbeatTable, member: Node, lease_ms: int, now_ms: int) -> bool:
-        """Whether nothing contradicts a device. A node that was heard shortly before must fall silent first; one that
-        was fenced for its silence has done so."""
+        """Return whether the heartbeats agree that the node is off.
+
+        A node that was reachable until recently must first be silent for a lease. A node fenced for silence already is.
+        """
         heartbeat, quiet_from_ms = table.last(member.id), table.quiet_from_ms(member.id)
         if heartbeat is None or quiet_from_ms is None or heartbeat.boot > member.boot:
             return True
         return now_ms - quiet_from_ms >= lease_ms
 
 
-def declare_waiting_down(config: Config, still_hit: Mapping[NodeId, str]) -> list[NodeDown]:
-    """The end of the incarnations whose nodes ask to be admitted anew and have to wait for a device."""
+def declare_waiting_down(config: Config, blocked: Mapping[NodeId, str]) -> list[NodeDown]:
+    """Return a NodeDown for each node that requests readmission but must wait for a fence device."""
     return [
         NodeDown(
             node=node,
             incarnation=config.nodes[node].incarnation,
             voters_version=config.voters_version,
-            because=f"it has let go of everything, and {why}",
+            because=f"it has stopped all its resources, and {reason}",
         )
-        for node, why in still_hit.items()
+        for node, reason in blocked.items()
         if config.nodes[node].up
     ]
 
 
-def _whom(config: Config, node: NodeId, coordinator: NodeId | None) -> list[Node]:
-    """The nodes that this one may have fenced: all others, or the coordinator if this is the first other member."""
+def _fence_targets(config: Config, node: NodeId, coordinator: NodeId | None) -> list[Node]:
+    """Return the nodes that ``node`` may fence.
+
+    The coordinator may fence all others. The first other member may fence the coordinator.
+    """
     up = [member for member in config.nodes.values() if member.up]
     if node == coordinator:
         return [member for member in up if member.id != node]
@@ -294,7 +309,7 @@ def _whom(config: Config, node: NodeId, coordinator: NodeId | None) -> list[Node
     return [member for member in up if member.id == coordinator] if node == first else []
 
 
-def parameters_of(device: FenceDevice, action: str, node: str) -> Mapping[str, str]:
-    """What an agent reads on its standard input (fence-agents: FenceAgentAPI)."""
+def agent_parameters(device: FenceDevice, action: str, node: str) -> Mapping[str, str]:
+    """Return the parameters for an agent's standard input (fence-agents: FenceAgentAPI)."""
     given = {name: str(value) for name, value in device.private.items()}
     return {"nodename": node, **given, "action": action}

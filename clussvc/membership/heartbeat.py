@@ -1,36 +1,39 @@
-"""Heartbeats, silences and leases (rules R2 and R3): the arithmetic on which safety rests.
+"""Heartbeats, leases and failure detection (rules R2 and R3): the arithmetic that prevents split brain.
 
-The heartbeats themselves are sent, received and given their times by the compiled extension (``clussvc/native``), which
-keeps on time while the interpreter is busy; here is what they mean.
+The C extension (``clussvc/native``) sends, receives and timestamps heartbeats, and stays on time while the interpreter
+is busy. This module interprets them.
 
-**Lease.** Every heartbeat says, for each peer, the last sequence number heard from it. So a node knows which of its
-own heartbeats a peer has heard, and its lease from that peer runs for ``lease_ms`` from the moment it *sent* that
-heartbeat, on its own clock. Nothing that happened on the way can make the lease longer than the peer believes.
+**Lease renewal.** Every heartbeat acknowledges the last sequence number received from each peer. A node's lease from a
+peer runs for ``lease_ms`` from the moment it *sent* the acknowledged heartbeat, on its own clock. No network delay can
+make the lease last longer than the peer assumes.
 
-**Silence.** A peer's heartbeat also says for how long each other node has been silent *there*. The receiver turns this
-into an interval on its own clock during which the peer certainly heard nothing: it begins at the latest at the arrival
-minus the reported silence, and it lasts at least until the receiver sent the newest of its own heartbeats that this
-report acknowledges, since the report was written after that one had arrived. Reports made at different times can
-so be compared: a node may be declared down when a majority of the voters has been silent *at the same time* for lease
-plus release budget. (Two silences of that length that do not overlap prove nothing: the node may have held its
-majority through the one and then through the other.)
+**Silence** is time without a heartbeat from a node. Every heartbeat reports how long each other node has been silent at
+the sender. The receiver converts that into an interval on its own clock in which the sender certainly received nothing.
+The interval starts no later than the arrival time minus the reported silence. It lasts at least until the receiver sent
+the newest heartbeat that the report acknowledges, because the report was written after that heartbeat arrived. This
+makes reports from different times comparable. A node may be declared down once it has been silent at a majority of the
+voters *simultaneously* for a lease plus the release budget. Silences that do not overlap prove nothing: the node may
+have kept its majority through one voter and then through another.
 
-Why this is safe: let M be such a majority and [s, e] the common silence. Every lease that a member of M gave the node
-ends before s + lease, because the heartbeat it acknowledges was sent before s. The node's own majority meets M in a
-voter, so by s + lease it knows that it does not hold quorum, and by s + lease + budget <= e everything is terminated. A
-lost lease ends the incarnation, so nothing that arrives later revives it. Only the rates of the clocks enter.
+Proof: let M be such a majority and [s, e] the common silence. Every lease that a member of M gave the node ends before
+s + lease, because the acknowledged heartbeat was sent before s. Any majority of the node's own shares a voter with M,
+so by s + lease the node knows that it has lost quorum, and by s + lease + budget <= e it has terminated all resources.
+A lost lease ends the incarnation, so no late message revives it. The argument depends only on the rates of the clocks.
 
-What the receiver's clock cannot see: a node that was restarted may have given leases in its earlier life, and a node
-that was forgotten and is met again may still hold one. So a silence never begins before this life of the reporter, nor
-before the reporter began to keep account of that node.
+Two rules limit where a silence can start:
 
-Where the quorum is a disk, only its owner gives leases, with heartbeats that say so; and it alone judges silences. See
-:mod:`clussvc.membership.jury`. Both accounts are kept at all times, so that none begins empty when the quorum changes;
-which of them counts is said by :mod:`clussvc.membership.mandate`.
+* Not before the reporter's current process started, nor before it began tracking the node. A restarted reporter may
+  have given leases before the restart, and a node that was dropped from tracking may still hold one.
+* Not before the deciding node has read the admission of the current incarnation from the log. An older silence proves
+  nothing about the new incarnation's leases: a node that was silent, returned and was admitted could otherwise be
+  declared down for its earlier absence while it runs resources.
 
-Nor does it begin before the judging node has read in the log that the present incarnation was admitted. An older one
-says nothing of the leases that the new incarnation was given after it: a node that was silent, came back and was
-admitted could be declared down for its former absence, while it acts.
+With a quorum disk, only the owner grants leases, through heartbeats with the ``grants`` flag, and only the owner's
+silences count; see :mod:`clussvc.membership.failure_quorum`. Both kinds of lease are always tracked, so neither starts
+empty when the quorum changes. :mod:`clussvc.quorum.lease` selects the one that applies.
+
+This failure detector uses fixed timeouts and direct heartbeats between all nodes, not gossip or phi accrual. In a
+network partition, a side without quorum loses its lease before the other side declares it down.
 """
 
 from __future__ import annotations
@@ -41,23 +44,23 @@ from typing import NamedTuple
 
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import Timing
-from clussvc.model.states import Ailment, NodePhase
+from clussvc.model.states import HealthFault, NodePhase
 
 
-class Hearing(NamedTuple):
-    """What a node heard of another one. A tuple, since each heartbeat brings one for every node of the cluster."""
+class PeerReport(NamedTuple):
+    """A heartbeat's report on one other node. A tuple for speed, since each heartbeat has one for every node."""
 
     node: NodeId
     boot: int
     seq: int
-    """The newest sequence number heard of that boot; 0: none."""
+    """The newest sequence number received from that boot; 0 if there is none."""
     silent_ms: int
-    """Since then, or since the reporting node began to keep account of it."""
+    """Time since that heartbeat, or since the reporter began tracking the node."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Heartbeat:
-    """One datagram to all peers, authenticated by the extension."""
+    """One heartbeat datagram, sent to all peers and authenticated by the C extension."""
 
     sender: NodeId
     boot: int
@@ -65,66 +68,68 @@ class Heartbeat:
     incarnation: int
     phase: NodePhase
     attempt: int
-    """Which request for admission of this boot is open; 0: the node does not ask."""
+    """Number of this boot's open admission request; 0 if there is none."""
     index: int
     """The log index that the sender has applied."""
     voters_version: int
-    heard: tuple[Hearing, ...]
+    reports: tuple[PeerReport, ...]
     grants: bool = False
-    """The sender owned the quorum disk when it said so; where the quorum is a disk, nobody else gives leases."""
-    fit: bool = False
-    """Its log is led, and it can write; see :mod:`clussvc.membership.fitness`. Older releases never say so."""
-    ailment: Ailment = Ailment.NONE
+    """Whether the sender owned the quorum disk when it sent this. With a quorum disk, no other node grants leases."""
+    healthy: bool = False
+    """Whether the sender's log has a leader and its disk is writable; see :mod:`clussvc.membership.node_health`. Older
+    releases never set it.
+    """
+    fault: HealthFault = HealthFault.NONE
     level: int = 0
-    """The newest functional level that the sender's release knows; see :mod:`clussvc.model.levels`."""
+    """The highest functional level that the sender's release supports; see :mod:`clussvc.model.levels`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Heard:
-    """A heartbeat of a peer and what belongs to its arrival, in milliseconds of this node's boot-time clock."""
+class ReceivedHeartbeat:
+    """A peer's heartbeat with its timestamps, in milliseconds of this node's boot-time clock."""
 
     heartbeat: Heartbeat
     received_ms: int
     acknowledged_ms: int | None
-    """When the newest heartbeat of this node that the peer had heard was sent; None if none is known."""
+    """When this node sent the newest heartbeat that the peer acknowledges; None if unknown."""
 
 
-def later_life(heard: Heard, node: NodeId, *, boot: int, seq: int, quiet_ms: int) -> int:
-    """The boot of a later life of ``node`` that the sender remembers; 0 if it remembers none. ``boot`` and ``seq`` are
-    the node's present boot and its newest heartbeat.
+def remembered_later_boot(received: ReceivedHeartbeat, node: NodeId, *, boot: int, seq: int, quiet_ms: int) -> int:
+    """Return a later boot of ``node`` that the sender remembers, or 0 if there is none.
 
-    A node can only have been put back to an earlier moment then, unless somebody goes on with that life: a copy of the
-    machine. So it counts when the sender has heard nothing of it for ``quiet_ms``.
+    ``boot`` and ``seq`` identify the node's newest heartbeat. If a peer remembers a later one, either the node was
+    reverted to an earlier state or a clone of the machine is running. To rule out a clone, the later boot counts only
+    after it has been silent at the sender for ``quiet_ms``.
     """
-    if heard.acknowledged_ms is not None:
+    if received.acknowledged_ms is not None:
         return 0
-    for hearing in heard.heartbeat.heard:
-        if hearing.node == node:
-            later = (hearing.boot, hearing.seq) > (boot & 0xFFFFFFFF, seq)
-            return hearing.boot if later and hearing.silent_ms >= quiet_ms else 0
+    for report in received.heartbeat.reports:
+        if report.node == node:
+            later = (report.boot, report.seq) > (boot & 0xFFFFFFFF, seq)
+            return report.boot if later and report.silent_ms >= quiet_ms else 0
     return 0
 
 
 @dataclass(slots=True)
 class _Peer:
-    """What this node knows of one other node. ``quiet_from_ms`` is when its present silence began."""
+    """State of one peer. ``quiet_from_ms`` is the start of its current silence."""
 
     quiet_from_ms: int
-    ever_heard: bool = False
+    ever_received: bool = False
     boot: int = 0
     boot_from_ms: int = 0
     """When the first heartbeat of this boot arrived."""
     seq: int = 0
     lease_until_ms: int = -1
     granted_until_ms: int = -1
-    """Until when the lease runs that it granted as owner of a quorum disk."""
+    """Expiry of the lease that the peer granted as owner of the quorum disk."""
     last: Heartbeat | None = None
     silences: dict[NodeId, tuple[int, int]] | None = None
-    """For each third node: from when to when this peer certainly heard nothing of it, on our clock."""
+    """For each third node, the interval on our clock in which this peer certainly received nothing from it."""
 
 
 class HeartbeatTable:
-    """All that one node knows from heartbeats. Times are this node's boot-time clock in milliseconds."""
+    """Table of everything that one node knows from heartbeats. Times are milliseconds of its boot-time clock."""
 
     def __init__(self, *, node: NodeId, timing: Timing) -> None:
         self._node = node
@@ -132,22 +137,22 @@ class HeartbeatTable:
         self._timing = timing
         self._peers: dict[NodeId, _Peer] = {}
         self._admitted: dict[NodeId, tuple[int, int]] = {}
-        """The incarnation of each node, and when this node read of it in the log."""
-        self._leases = 0
-        """Raised whenever a lease was extended or a peer forgotten; what was counted before does not hold any more."""
-        self._counted_at = -1
+        """The incarnation of each node, and when this node read it from the log."""
+        self._lease_version = 0
+        """Incremented whenever a lease is extended or a peer is removed, to invalidate the cache below."""
+        self._cached_version = -1
         self._majority_until_ms: dict[frozenset[NodeId], int] = {}
-        """For each set that was asked for since; there are two at most, as long as the voters stay the same."""
+        """Cached quorum expiry for each voter set. It has at most two entries while the voters stay the same."""
 
     def set_timing(self, timing: Timing) -> None:
-        """Use other timings from now on; leases already counted keep their end."""
+        """Switch to another timing profile. Existing leases keep their expiry times."""
         self._timing = timing
 
     def set_peers(self, peers: Collection[NodeId], now_ms: int) -> None:
-        """Keep account of exactly these from now on; nothing is believed of the time before."""
+        """Track exactly these peers. Nothing is assumed about a new peer's past."""
         for node in [node for node in self._peers if node not in peers]:
             del self._peers[node]
-            self._leases += 1
+            self._lease_version += 1
         for node in [node for node in self._admitted if node not in peers]:
             del self._admitted[node]
         for node in peers:
@@ -155,101 +160,103 @@ class HeartbeatTable:
                 self._peers[node] = _Peer(quiet_from_ms=now_ms)
 
     def resume(self, leases_until_ms: Mapping[NodeId, int]) -> None:
-        """The process before this one had these, in the same life."""
+        """Restore the leases of the previous process after an in-place restart."""
         for node, until_ms in leases_until_ms.items():
             self._peers[node].lease_until_ms = until_ms
-        self._leases += 1
+        self._lease_version += 1
 
-    def know_incarnation(self, node: NodeId, incarnation: int, now_ms: int) -> None:
-        """The log says so now; silences from before count no more for a new incarnation."""
+    def record_incarnation(self, node: NodeId, incarnation: int, now_ms: int) -> None:
+        """Record a node's incarnation from the log. Earlier silence does not count against a new incarnation."""
         if self._admitted.get(node, (-1, 0))[0] != incarnation:
             self._admitted[node] = incarnation, now_ms
 
-    # --- hearing ----------------------------------------------------------------------------------------------------
+    # --- receiving ----------------------------------------------------------------------------------------------------
 
-    def hear(self, heard: Heard) -> bool:
-        """Take in a heartbeat; False when it is a stranger's, or older than one already heard, and was ignored."""
-        heartbeat = heard.heartbeat
+    def record(self, received: ReceivedHeartbeat) -> bool:
+        """Record a heartbeat. Return False if it was ignored because its sender is unknown or it is out of date."""
+        heartbeat = received.heartbeat
         peer = self._peers.get(heartbeat.sender)
         if peer is None or (heartbeat.boot, heartbeat.seq) <= (peer.boot, peer.seq):
             return False
         if heartbeat.phase is NodePhase.STOPPED:
-            # The last will of a boot is no sign of life: it ends no silence, and it gives no lease.
+            # A last will is not a sign of life: it neither ends a silence nor gives a lease.
             peer.boot, peer.seq, peer.last = heartbeat.boot, heartbeat.seq, heartbeat
             return True
         if heartbeat.boot != peer.boot:
-            peer.boot_from_ms = heard.received_ms
+            peer.boot_from_ms = received.received_ms
         peer.boot, peer.seq = heartbeat.boot, heartbeat.seq
-        peer.ever_heard = True
-        peer.quiet_from_ms = max(peer.quiet_from_ms, heard.received_ms)
+        peer.ever_received = True
+        peer.quiet_from_ms = max(peer.quiet_from_ms, received.received_ms)
         peer.last = heartbeat
-        self._take_lease(peer, heard)
-        self._take_silences(peer, heard)
+        self._extend_lease(peer, received)
+        self._record_silences(peer, received)
         return True
 
-    def _take_lease(self, peer: _Peer, heard: Heard) -> None:
-        """Extends the lease from that peer, and what it grants."""
-        if heard.heartbeat.grants:
-            self._last_grant_ms = max(self._last_grant_ms, heard.received_ms)
-        if heard.acknowledged_ms is None:
+    def _extend_lease(self, peer: _Peer, received: ReceivedHeartbeat) -> None:
+        """Extend the lease from a peer, and its grant if it owns the quorum disk."""
+        if received.heartbeat.grants:
+            self._last_grant_ms = max(self._last_grant_ms, received.received_ms)
+        if received.acknowledged_ms is None:
             return
-        until_ms = heard.acknowledged_ms + self._timing.lease_ms
+        until_ms = received.acknowledged_ms + self._timing.lease_ms
         peer.lease_until_ms = max(peer.lease_until_ms, until_ms)
-        self._leases += 1
-        if heard.heartbeat.grants:
+        self._lease_version += 1
+        if received.heartbeat.grants:
             peer.granted_until_ms = max(peer.granted_until_ms, until_ms)
 
-    def _take_silences(self, peer: _Peer, heard: Heard) -> None:
-        if heard.acknowledged_ms is None:
-            # Without an acknowledgement nobody can say when the report was written; it may be arbitrarily old.
+    def _record_silences(self, peer: _Peer, received: ReceivedHeartbeat) -> None:
+        if received.acknowledged_ms is None:
+            # Without an acknowledgement the report could be arbitrarily old.
             peer.silences = None
             return
         peer.silences = {
-            hearing.node: (heard.received_ms - hearing.silent_ms, heard.acknowledged_ms)
-            for hearing in heard.heartbeat.heard
+            report.node: (received.received_ms - report.silent_ms, received.acknowledged_ms)
+            for report in received.heartbeat.reports
         }
 
-    # --- answers ----------------------------------------------------------------------------------------------------
+    # --- queries ------------------------------------------------------------------------------------------------------
 
     @property
     def peers(self) -> Set[NodeId]:
-        """The nodes of which account is kept."""
+        """The tracked nodes."""
         return self._peers.keys()
 
     def unheard_ms(self, node: NodeId, now_ms: int) -> int:
-        """For how long nothing was heard of a peer, or account of it has been kept in vain; 0 for a stranger."""
+        """Return the time since a peer's last heartbeat, or since tracking began. Return 0 for an unknown node."""
         peer = self._peers.get(node)
         return now_ms - peer.quiet_from_ms if peer else 0
 
     def last(self, node: NodeId) -> Heartbeat | None:
-        """The newest heartbeat of a peer."""
+        """Return the newest heartbeat of a peer."""
         peer = self._peers.get(node)
         return peer.last if peer else None
 
     def silent_ms(self, node: NodeId, now_ms: int) -> int | None:
-        """For how long a peer has been silent here; None if it was never heard in this life."""
+        """Return how long a peer has been silent, or None if this process has never received its heartbeat."""
         peer = self._peers.get(node)
-        return now_ms - peer.quiet_from_ms if peer and peer.ever_heard else None
+        return now_ms - peer.quiet_from_ms if peer and peer.ever_received else None
 
     def quiet_from_ms(self, node: NodeId) -> int | None:
-        """When the present silence of a peer began here; None if it was never heard in this life."""
+        """Return when a peer's current silence began, or None if this process has never received its heartbeat."""
         peer = self._peers.get(node)
-        return peer.quiet_from_ms if peer and peer.ever_heard else None
+        return peer.quiet_from_ms if peer and peer.ever_received else None
 
-    def boot_heard_ms(self, node: NodeId, now_ms: int) -> int | None:
-        """For how long the present boot of a peer has been heard here; None if it was never heard in this life."""
+    def boot_received_ms(self, node: NodeId, now_ms: int) -> int | None:
+        """Return the time since the first heartbeat of a peer's current boot, or None if there has been no
+        heartbeat.
+        """
         peer = self._peers.get(node)
-        return now_ms - peer.boot_from_ms if peer and peer.ever_heard else None
+        return now_ms - peer.boot_from_ms if peer and peer.ever_received else None
 
     def lease_until_ms(self, node: NodeId) -> int:
-        """When the lease from a peer ends (or ended); -1 if there never was one."""
+        """Return the expiry of the lease from a peer, or -1 if there never was one."""
         peer = self._peers.get(node)
         return peer.lease_until_ms if peer else -1
 
     def quorum_until_ms(self, voters: frozenset[NodeId], now_ms: int) -> int:
-        """Until when this node holds quorum if it hears nothing more; not after ``now_ms``: it does not hold it.
+        """Return until when this node has quorum without further heartbeats. A time up to ``now_ms`` means no quorum.
 
-        A node alone in its majority (one voter, itself) holds it for one lease at a time, so that its deadman works.
+        A sole voter gets one lease at a time, so that the deadman timers of its monitors still work.
         """
         if not voters:
             return -1
@@ -258,8 +265,8 @@ class HeartbeatTable:
             votes -= 1
         if votes == 0:
             return now_ms + self._timing.lease_ms
-        if self._counted_at != self._leases:
-            self._counted_at = self._leases
+        if self._cached_version != self._lease_version:
+            self._cached_version = self._lease_version
             self._majority_until_ms.clear()
         until_ms = self._majority_until_ms.get(voters)
         if until_ms is None:
@@ -268,26 +275,26 @@ class HeartbeatTable:
         return until_ms
 
     def granted_by_ms(self, node: NodeId) -> int:
-        """When the lease ends (or ended) that a peer granted as owner of a quorum disk; -1 if there never was one."""
+        """Return the expiry of the lease that a peer granted as quorum disk owner, or -1 if there never was one."""
         peer = self._peers.get(node)
         return peer.granted_until_ms if peer else -1
 
     def granted_until_ms(self) -> int:
-        """Until when any lease runs that the owner of a quorum disk granted; -1 if there is none."""
+        """Return the latest expiry of any lease granted by a quorum disk owner, or -1 if there is none."""
         return max((peer.granted_until_ms for peer in self._peers.values()), default=-1)
 
     @property
     def last_grant_ms(self) -> int:
-        """When an owner of the quorum disk was heard last; -1: never."""
+        """When the last heartbeat of a quorum disk owner arrived; -1 if none has."""
         return self._last_grant_ms
 
     def forget_grants(self) -> None:
-        """No lease that was granted counts any more."""
+        """Discard all leases granted by quorum disk owners."""
         for peer in self._peers.values():
             peer.granted_until_ms = -1
 
     def votes_held(self, voters: frozenset[NodeId], now_ms: int) -> int:
-        """How many voters' leases run now, this node's own vote included."""
+        """Return the number of voters whose leases are valid, including this node's own vote."""
         return sum(1 for voter in voters if voter == self._node or self.lease_until_ms(voter) > now_ms)
 
     def common_silence_ms(
@@ -299,12 +306,12 @@ class HeartbeatTable:
         newborn_grace_ms: int,
         blocking: bool = False,
     ) -> int:
-        """For how long some majority of the voters has heard nothing of ``node`` at the same time; 0 if none has.
-        ``blocking``: so many of them that the rest is no majority, which is enough to end its leases.
+        """Return how long ``node`` has been silent at a majority of the voters simultaneously, or 0.
 
-        Only silence since its present incarnation was read of counts.
-        ``newborn_grace_ms`` is added for a node that was never heard here in this life: right after a start of the
-        whole cluster the others deserve the time to appear.
+        With ``blocking``, just enough voters count that the rest are not a majority, which suffices to end the node's
+        quorum. Only silence since the node's current incarnation was read from the log counts. If this process has
+        never received the node's heartbeat, its silence starts ``newborn_grace_ms`` later, to give nodes time to appear
+        when the whole cluster starts.
         """
         needed = len(voters) // 2 + 1
         needed = len(voters) - needed + 1 if blocking else needed
@@ -330,7 +337,7 @@ class HeartbeatTable:
             if voter == self._node:
                 peer = self._peers.get(node)
                 if peer is not None:
-                    yield peer.quiet_from_ms + (0 if peer.ever_heard else newborn_grace_ms), now_ms
+                    yield peer.quiet_from_ms + (0 if peer.ever_received else newborn_grace_ms), now_ms
                 continue
             reporter = self._peers.get(voter)
             if reporter and reporter.silences and node in reporter.silences:

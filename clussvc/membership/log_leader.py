@@ -1,31 +1,38 @@
-"""Who leads the log that this node takes part in, as the log itself says."""
+"""The leader and members of this node's replicated log, as the log reports them."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
 from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.regroup import last_will_heard
+from clussvc.membership.regroup import last_will_received
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 
 
 @dataclass(slots=True)
 class LogLeader:
-    """As of a node that has just begun, or has left its log: nobody is known."""
+    """The known leader. There is none after a start or after a switch to another log."""
 
     node: NodeId | None = None
     here: bool = False
-    """This node leads, so it is the coordinator."""
+    """Whether this node is the leader, and therefore the coordinator."""
     members: frozenset[NodeId] = frozenset()
-    """Who takes part in the log."""
+    """The members of the replicated log."""
     _forgotten: tuple[NodeId, int] | None = None
-    """The leader that this node has called dead last, and its incarnation."""
+    """The leader that was last reported dead, and its incarnation."""
 
     def newly_dead(self, config: Config, table: HeartbeatTable) -> NodeId | None:
-        """The leader, once, if its last will was heard: it need not be waited for (docs/decisions/last-wills.md)."""
+        """Return the leader, once, if its last will has arrived, so that the log need not wait for it.
+
+        See docs/decisions/last-wills.md.
+        """
         leader = config.nodes.get(self.node) if self.node is not None else None
-        if leader is None or self._forgotten == (leader.id, leader.incarnation) or not last_will_heard(table, leader):
+        if (
+            leader is None
+            or self._forgotten == (leader.id, leader.incarnation)
+            or not last_will_received(table, leader)
+        ):
             return None
         self._forgotten = leader.id, leader.incarnation
         return leader.id

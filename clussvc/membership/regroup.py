@@ -1,41 +1,47 @@
-"""Regroup: from silences and requests to the next view of the membership.
+"""Regroup: computes the next membership change from silences and admission requests.
 
-Pure. The coordinator asks it after every heartbeat and every entry of the log; what it answers goes through the log
-with preconditions, so an answer that has become wrong meanwhile is refused there.
+The coordinator calls these functions after every heartbeat and log entry. The resulting updates carry preconditions, so
+the log refuses any that have become stale.
+
+Regroup is MSCS's name for the membership protocol (view change) that handles a node failure or a node join.
 """
 
 from __future__ import annotations
 
-from clussvc.global_update.apply_member import lost_without
-from clussvc.global_update.update import ClearQuarantine, NodeDown, NodeSettled, NodeUp, RemoveNode, SetVoter
+from clussvc.global_update.apply.members import down_voters_needed
+from clussvc.global_update.updates import ClearQuarantine, NodeDown, NodeSettled, NodeUp, RemoveNode, SetVoter
+from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.jury import Jury
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import slowest_silence_ms
 from clussvc.model.settings import SELF_FENCE_MS
-from clussvc.model.states import Ailment, NodePhase
-from clussvc.quorum.majority import is_majority
+from clussvc.model.states import HealthFault, NodePhase
 
 FORMATION_GRACE_MS = 3_000
-"""How long a coordinator waits for nodes that it has not heard in its own life before it counts their silence. At a
-start of the whole cluster the machines come one after the other; groups that stay where they were move least."""
+"""How long a new coordinator process waits for a node's first heartbeat before counting its silence. When the whole
+cluster starts, the machines come up one by one, and waiting avoids needless group moves.
+"""
 
 
 RESTART_GRACE_MS = 10_000
-"""How long a service that was started anew may take to clean up after its earlier life; a node that cannot fences
-itself then. Until lease and release budget have passed after that, its groups wait for it."""
+"""Time for a restarted service to clean up after the previous process. A node that takes longer self-fences. Its groups
+move once this time, a lease and the release budget have passed.
+"""
 
 
 def declare_down(
-    config: Config, table: HeartbeatTable, *, node: NodeId, jury: Jury, now_ms: int
+    config: Config, table: HeartbeatTable, *, node: NodeId, failure_quorum: FailureQuorum, now_ms: int
 ) -> tuple[NodeDown, ...]:
-    """The nodes that a majority of the jury has heard nothing from for long enough (rule R3), those whose service
-    was started anew and does not come to ask for admission, and those whose last will was heard."""
+    """Return a NodeDown for each node that is proven down.
+
+    That is a node that has been silent at the failure quorum for long enough (rule R3), whose restarted service does
+    not request admission, or whose last will or withdrawal has arrived.
+    """
     found = []
     for member in config.nodes.values():
-        if member.up and member.id != node and (because := _why_down(config, table, member, jury, now_ms)):
+        if member.up and member.id != node and (because := _down_reason(config, table, member, failure_quorum, now_ms)):
             found.append(
                 NodeDown(
                     node=member.id,
@@ -47,34 +53,38 @@ def declare_down(
     return tuple(found)
 
 
-def _why_down(config: Config, table: HeartbeatTable, member: Node, jury: Jury, now_ms: int) -> str:
-    """What proves that this incarnation of the node is over and holds nothing; empty if nothing does."""
-    if last_will_heard(table, member):
-        return f"the service of {member.name} ended, and its resource monitors have terminated everything"
-    if let_go_heard(table, member):
-        return "it has let go of everything"
+def _down_reason(
+    config: Config, table: HeartbeatTable, member: Node, failure_quorum: FailureQuorum, now_ms: int
+) -> str:
+    """Return the proof that the node's incarnation has ended and runs nothing, or an empty string."""
+    if last_will_received(table, member):
+        return f"the service on {member.name} exited, and its resource monitors have terminated all resources"
+    if withdrawal_received(table, member):
+        return "it has stopped all its resources"
     needed_ms = silence_needed_ms(config, table, member) + SELF_FENCE_MS
-    silence_ms = proven_silence_ms(config, table, member, jury, now_ms)
-    let_go_ms = jury.not_before_ms(member.id, silence_ms=needed_ms, lease_ms=config.timing.lease_ms)
-    proven = silence_ms >= needed_ms and now_ms >= let_go_ms
-    if proven and not (config.fencing_required and config.fence_devices_of(member.id)):
+    silence_ms = required_silence_ms(config, table, member, failure_quorum, now_ms)
+    released_ms = failure_quorum.not_before_ms(member.id, silence_ms=needed_ms, lease_ms=config.timing.lease_ms)
+    certainly_down = silence_ms >= needed_ms and now_ms >= released_ms
+    if certainly_down and not (config.fencing_required and config.fence_devices_of(member.id)):
         who = "the owner of the quorum disk" if config.quorum.on_disk else "a majority of the voters"
-        return f"{who} has heard nothing from {member.name} for {silence_ms} ms (limit {needed_ms} ms)"
+        return f"{who} has received no heartbeat from {member.name} for {silence_ms} ms (limit {needed_ms} ms)"
     if stuck_ms := _stuck_ms(config, table, member, now_ms):
         return (
-            f"its service was started anew {stuck_ms} ms ago and has not asked to be admitted since;"
-            f" see the service log of {member.name}"
+            f"its service was restarted {stuck_ms} ms ago and has not requested admission; see the service log of "
+            f"{member.name}"
         )
     return ""
 
 
-def proven_silence_ms(config: Config, table: HeartbeatTable, member: Node, jury: Jury, now_ms: int) -> int:
-    """For how long those who judge the node have heard nothing of it.
+def required_silence_ms(
+    config: Config, table: HeartbeatTable, member: Node, failure_quorum: FailureQuorum, now_ms: int
+) -> int:
+    """Return how long the node has been silent at the failure quorum.
 
-    One that may act by the majority that gave way to a quorum disk, or by a grant of the disk's owner, has let go only
-    when both are over: the owner has heard nothing, and so many of the former voters that the rest is no majority.
+    After a change from a majority to a quorum disk, an unsettled node (see ``Node.unsettled``) may run on either kind
+    of lease. It must then be silent both at the owner and at so many former voters that the rest are not a majority.
     """
-    silence_ms = jury.silence_ms(table, member.id, now_ms, newborn_grace_ms=FORMATION_GRACE_MS)
+    silence_ms = failure_quorum.silence_ms(table, member.id, now_ms, newborn_grace_ms=FORMATION_GRACE_MS)
     if member.unsettled and silence_ms:
         by_voters_ms = table.common_silence_ms(
             member.id, config.voters, now_ms, newborn_grace_ms=FORMATION_GRACE_MS, blocking=True
@@ -83,101 +93,77 @@ def proven_silence_ms(config: Config, table: HeartbeatTable, member: Node, jury:
     return silence_ms
 
 
-def settled(config: Config, table: HeartbeatTable, *, node: NodeId, said_version: int) -> tuple[NodeSettled, ...]:
-    """The nodes that have said that they act by the quorum disk alone, in the life and the incarnation that the log
-    knows; ``said_version`` is what this node itself says."""
+def settled(config: Config, table: HeartbeatTable, *, node: NodeId, announced_version: int) -> tuple[NodeSettled, ...]:
+    """Return a NodeSettled for each node that announces that it relies on the quorum disk alone.
+
+    The announcement must come from the boot and incarnation in the configuration. ``announced_version`` is this node's
+    own.
+    """
     found = []
     for member in config.nodes.values():
         if not member.unsettled:
             continue
         if member.id == node:
-            said = said_version
+            announced = announced_version
         else:
             heartbeat = table.last(member.id)
             if heartbeat is None or heartbeat.phase not in (NodePhase.MEMBER, NodePhase.STOPPING):
                 continue
             if (heartbeat.boot, heartbeat.incarnation) != (member.boot, member.incarnation):
                 continue
-            said = heartbeat.voters_version
-        if said >= config.settling_version:
+            announced = heartbeat.voters_version
+        if announced >= config.settling_version:
             found.append(
                 NodeSettled(node=member.id, incarnation=member.incarnation, settling_version=config.settling_version)
             )
     return tuple(found)
 
 
-def why_no_cut(
-    config: Config, table: HeartbeatTable, *, node: NodeId, said_version: int, to_majority: bool, now_ms: int
-) -> str:
-    """Why the log cannot be changed now, in a sentence; empty if it can.
+def level_blocker(config: Config, table: HeartbeatTable, level: int, *, node: NodeId, now_ms: int) -> str:
+    """Return why the functional level cannot be raised to ``level`` now, or an empty string.
 
-    Every node that is up must be heard, and act by the present voters and timing, so that nobody is more than one step
-    behind. Before a majority takes over from a disk all of them must hear each other, and be a majority; else the
-    change itself would take somebody's quorum.
+    Every node must be reachable and support the level. A node that cannot read a log entry cannot continue, and the
+    level cannot be lowered again.
     """
-    up = [member for member in config.nodes.values() if member.up]
-    fresh_ms = 3 * config.timing.heartbeat_interval_ms
-    for member in up:
-        said = said_version
-        if member.id != node:
-            heartbeat, silent_ms = table.last(member.id), table.silent_ms(member.id, now_ms)
-            if heartbeat is None or silent_ms is None or silent_ms > fresh_ms:
-                return f"nothing is heard of {member.name} at this moment; wait until it is heard, or known to be down"
-            said = heartbeat.voters_version
-        if said != config.voters_version:
-            return f"{member.name} does not act by the newest voters and timings yet; try again in a few seconds"
-    if not to_majority:
-        return ""
-    for listener in up:
-        for speaker in up:
-            if listener is not speaker and not _hears(config, table, listener.id, speaker.id, node=node, now_ms=now_ms):
-                return f"{listener.name} does not hear {speaker.name}; all nodes that are up must hear each other"
-    if not is_majority({member.id for member in up}, config.voters):
-        missing = ", ".join(config.node_name(each) for each in sorted(config.voters) if not config.nodes[each].up)
-        return f"no majority of the voters is up; start {missing} first"
-    return ""
-
-
-def why_no_level(config: Config, table: HeartbeatTable, level: int, *, node: NodeId, now_ms: int) -> str:
-    """Why the functional level cannot be raised to this one now; empty: it can. Every member must be heard and say that
-    its release knows the level: who cannot read an entry of the log cannot go on, and there is no way back."""
     if level <= config.level:
-        return f"it is {config.level} already"
+        return f"it is already {config.level}"
     for member in config.nodes.values():
         if member.id == node:
             known = LEVEL_MAX
         else:
             heartbeat, silent_ms = table.last(member.id), table.silent_ms(member.id, now_ms)
             if heartbeat is None or silent_ms is None or silent_ms > config.timing.lease_ms or not member.up:
-                return f"{member.name} is not up, and nobody can tell its release; start it, or evict it, first"
+                return f"{member.name} is not up, so its release is unknown; start it or evict it first"
             known = heartbeat.level
         if known < level:
-            return f"{member.name} runs a release that knows level {known} at most; bring it to this release first"
+            return f"{member.name} runs a release that supports only level {known}; upgrade it first"
     return ""
 
 
 def silence_needed_ms(config: Config, table: HeartbeatTable, member: Node) -> int:
-    """How long a majority must have heard nothing of the node until it has let go, or fences itself (rule R3).
+    """Return the silence after which the node has stopped its resources or is self-fencing (rule R3).
 
-    That is known when the node has said that it acts by the present timing. A service says so only when its leases of a
-    slower kind have run out, so it is enough to have heard it once. It speaks for itself alone: the next one may begin
-    with what was stored before the change (docs/decisions/timing-profiles.md).
+    The current timing applies only if the node has announced that it uses it. A service announces that only after its
+    longer leases have expired, so one such heartbeat is enough. It covers only that process: the next one may start
+    from a configuration stored before the change (docs/decisions/timing-profiles.md).
     """
     heartbeat = table.last(member.id)
-    said = heartbeat.voters_version if heartbeat is not None and heartbeat.boot == member.boot else -1
-    present_ms, former_ms = config.timing.silence_ms(), config.quorum.former_silence_ms
-    if said >= config.timing_version or not config.timing_version:
-        return present_ms
-    if former_ms and said == config.timing_version - 1:
-        # It has not said that it knows of the present quorum, but that nothing slower is left than what was before it
+    announced = heartbeat.voters_version if heartbeat is not None and heartbeat.boot == member.boot else -1
+    current_ms, former_ms = config.timing.silence_ms(), config.quorum.former_silence_ms
+    if announced >= config.timing_version or not config.timing_version:
+        return current_ms
+    if former_ms and announced == config.timing_version - 1:
+        # The node has not acknowledged the current quorum, but it has no lease longer than those of the previous one
         # (docs/decisions/change-of-quorum.md).
-        return max(present_ms, former_ms)
+        return max(current_ms, former_ms)
     return slowest_silence_ms(config.quorum)
 
 
-def last_will_heard(table: HeartbeatTable, member: Node) -> bool:
-    """Whether the incarnation in the log is over and holds nothing, by its own word: the process of its service has
-    ended, and every one of its monitors has terminated everything (docs/decisions/last-wills.md)."""
+def last_will_received(table: HeartbeatTable, member: Node) -> bool:
+    """Return whether the last will of the node's current incarnation has arrived.
+
+    It proves that the service has exited and every monitor has terminated all resources (docs/decisions/last-wills.md).
+    """
     heartbeat = table.last(member.id)
     return (
         heartbeat is not None
@@ -186,76 +172,80 @@ def last_will_heard(table: HeartbeatTable, member: Node) -> bool:
     )
 
 
-def let_go_heard(table: HeartbeatTable, member: Node) -> bool:
-    """Whether a node that cannot act says that it has ended the incarnation in the log, and holds nothing.
+def withdrawal_received(table: HeartbeatTable, member: Node) -> bool:
+    """Return whether a faulty node reports that it has ended its current incarnation and runs nothing.
 
-    It says so of an incarnation under which it has acted, which it can never take up again: a new question gives it
-    another one, and then the log refuses this death. Of one that it has not read of it cannot speak
-    (docs/decisions/fitness.md).
+    The node reports this only for an incarnation in which it was active, and it can never resume that one. A new
+    admission gives it another incarnation, after which the log refuses this NodeDown. It cannot report on an
+    incarnation that it has not read from the log (docs/decisions/fitness.md).
     """
     heartbeat = table.last(member.id)
     return (
         heartbeat is not None
-        and heartbeat.ailment is not Ailment.NONE
+        and heartbeat.fault is not HealthFault.NONE
         and (heartbeat.phase, heartbeat.attempt) == (NodePhase.ASKING, 0)
         and (heartbeat.boot, heartbeat.incarnation) == (member.boot, member.incarnation)
     )
 
 
 def _stuck_ms(config: Config, table: HeartbeatTable, member: Node, now_ms: int) -> int:
-    """For how long a new service of this node has been heard without asking, once that proves that the incarnation
-    in the log is over and holds nothing (docs/decisions/restarted-service.md); 0 before."""
-    heard_ms = waiting_ms(table, member, now_ms)
-    return heard_ms if heard_ms >= RESTART_GRACE_MS + config.timing.silence_ms() else 0
+    """Return how long a restarted service has run without requesting admission, or 0 if it is too early to judge.
+
+    After the limit, the previous incarnation has provably ended and runs nothing (docs/decisions/restarted-service.md).
+    """
+    received_ms = waiting_ms(table, member, now_ms)
+    return received_ms if received_ms >= RESTART_GRACE_MS + config.timing.silence_ms() else 0
 
 
 def waiting_ms(table: HeartbeatTable, member: Node, now_ms: int) -> int:
-    """For how long a new service of this node has been heard without asking to be admitted; 0 if there is none."""
-    heartbeat, heard_ms = table.last(member.id), table.boot_heard_ms(member.id, now_ms)
-    if heartbeat is None or heard_ms is None or heartbeat.boot <= member.boot:
+    """Return how long a restarted service has sent heartbeats without requesting admission, or 0."""
+    heartbeat, received_ms = table.last(member.id), table.boot_received_ms(member.id, now_ms)
+    if heartbeat is None or received_ms is None or heartbeat.boot <= member.boot:
         return 0
     waits = heartbeat.phase in (NodePhase.STARTING, NodePhase.ASKING) and heartbeat.attempt == 0
-    return heard_ms if waits else 0
+    return received_ms if waits else 0
 
 
 def admit(
     config: Config, table: HeartbeatTable, *, node: NodeId, own: tuple[int, int] | None, now_ms: int, wall_ms: int
 ) -> tuple[NodeUp | ClearQuarantine, ...]:
-    """The nodes that ask to be admitted, are heard now and are not in quarantine. ``own`` is this node's boot and
-    attempt if it asks.
+    """Return the updates that admit every reachable node that requests it and is not in quarantine.
 
-    A quarantine that has longer to run than it lasts was begun by a clock that showed another time, and is ended.
+    ``own`` is this node's boot and attempt if it requests admission itself. A quarantine that ends further in the
+    future than its duration was set by a wrong clock, and is cleared.
     """
     found: list[NodeUp | ClearQuarantine] = []
     for member in config.nodes.values():
-        asks = own if member.id == node else _asks(table, member.id, now_ms, config.timing.lease_ms)
-        if asks is None or asks <= (member.boot, member.attempt):
+        request = own if member.id == node else _admission_request(table, member.id, now_ms, config.timing.lease_ms)
+        if request is None or request <= (member.boot, member.attempt):
             continue
         if config.quarantined(member, wall_ms):
             if member.quarantined_until_ms <= wall_ms + config.quarantine_duration_s * 1_000:
                 continue
             found.append(ClearQuarantine(node=member.id))
-        boot, attempt = asks
+        boot, attempt = request
         found.append(
             NodeUp(
                 node=member.id,
                 incarnation=member.incarnation,
                 boot=boot,
                 attempt=attempt,
-                because=f"{member.name} asked to be admitted and holds nothing",
+                because=f"{member.name} requested admission and runs no resources",
             )
         )
     return tuple(found)
 
 
-def asks_anew(config: Config, table: HeartbeatTable, member: Node, now_ms: int) -> bool:
-    """Whether the node asks a question that the log has not answered. Then it holds nothing, and the incarnation in the
-    log is over: only an answer lets it act, and that gives it another one."""
-    asks = _asks(table, member.id, now_ms, config.timing.lease_ms)
-    return asks is not None and asks > (member.boot, member.attempt)
+def requests_readmission(config: Config, table: HeartbeatTable, member: Node, now_ms: int) -> bool:
+    """Return whether the node has an unanswered admission request.
+
+    If so, it runs nothing and its recorded incarnation has ended: only a new admission lets it run resources again.
+    """
+    request = _admission_request(table, member.id, now_ms, config.timing.lease_ms)
+    return request is not None and request > (member.boot, member.attempt)
 
 
-def _asks(table: HeartbeatTable, node: NodeId, now_ms: int, fresh_ms: int) -> tuple[int, int] | None:
+def _admission_request(table: HeartbeatTable, node: NodeId, now_ms: int, fresh_ms: int) -> tuple[int, int] | None:
     heartbeat = table.last(node)
     silent_ms = table.silent_ms(node, now_ms)
     if heartbeat is None or silent_ms is None or silent_ms > fresh_ms:
@@ -266,18 +256,17 @@ def _asks(table: HeartbeatTable, node: NodeId, now_ms: int, fresh_ms: int) -> tu
 
 
 def next_change(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: int) -> SetVoter | RemoveNode | None:
-    """The next change of the voters or of the members, once every node that is up uses the present set of voters.
+    """Return the next change of voters or members, once every node that is up uses the current voters.
 
-    That precondition makes the majorities of what any acting node believes and of what the log says overlap: the two
-    sets differ by one node at most.
+    This precondition keeps any active node's voter set within one node of the log's, so their majorities overlap.
     """
     if any(member.unsettled for member in config.nodes.values()):
         return None
-    if not all_use_present_voters(config, table, node=node, now_ms=now_ms):
+    if not all_use_current_voters(config, table, node=node, now_ms=now_ms):
         return None
     if eviction := next_eviction(config):
         return eviction
-    candidates = _candidates(config, table, node=node, now_ms=now_ms)
+    candidates = _vote_candidates(config, table, node=node, now_ms=now_ms)
     if config.dynamic_votes and not config.quorum.on_disk:
         return _dynamic_change(config, candidates)
     if not candidates:
@@ -285,8 +274,8 @@ def next_change(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: 
     return SetVoter(node=candidates[0], voter=True, voters_version=config.voters_version)
 
 
-def all_use_present_voters(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: int) -> bool:
-    """Whether every node that is up has said so lately."""
+def all_use_current_voters(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: int) -> bool:
+    """Return whether every node that is up has recently announced the current voters version."""
     for member in config.nodes.values():
         if not member.up or member.id == node:
             continue
@@ -300,35 +289,38 @@ def all_use_present_voters(config: Config, table: HeartbeatTable, *, node: NodeI
 
 
 def _dynamic_change(config: Config, candidates: list[NodeId]) -> SetVoter | None:
-    """With dynamic votes: nodes that are down, or stop, lose theirs, and an even number becomes an odd one unless there
-    is a witness to break a tie. One that stops and has the only vote hands it on first."""
+    """Return the next vote change under dynamic quorum.
+
+    Nodes that are down or stopping lose their votes, and an even number of votes is made odd unless a witness breaks
+    ties. A stopping node with the only vote first passes it on.
+    """
     version, voters = config.voters_version, [config.nodes[each] for each in sorted(config.voters)]
     for voter in voters:
-        if not voter.up and len(voters) > 1 and not lost_without(config, voter):
+        if not voter.up and len(voters) > 1 and not down_voters_needed(config, voter):
             return SetVoter(node=voter.id, voter=False, voters_version=version)
     candidates = [each for each in candidates if not config.nodes[each].stopping]
     stopping = [voter for voter in voters if voter.stopping]
     if len(voters) == 1 and stopping and candidates:
         return SetVoter(node=candidates[0], voter=True, voters_version=version)
     for voter in stopping:
-        if len(voters) > 1 and not lost_without(config, voter):
+        if len(voters) > 1 and not down_voters_needed(config, voter):
             return SetVoter(node=voter.id, voter=False, voters_version=version)
-    even_will_do = config.witness.chosen
-    if candidates and (even_will_do or len(voters) % 2 == 0 or len(candidates) > 1):
+    even_allowed = config.witness.configured
+    if candidates and (even_allowed or len(voters) % 2 == 0 or len(candidates) > 1):
         return SetVoter(node=candidates[0], voter=True, voters_version=version)
-    if len(voters) % 2 == 0 and not even_will_do and all(voter.up for voter in voters):
+    if len(voters) % 2 == 0 and not even_allowed and all(voter.up for voter in voters):
         return SetVoter(node=voters[-1].id, voter=False, voters_version=version)
     return None
 
 
 def next_eviction(config: Config) -> SetVoter | RemoveNode | None:
-    """The next step towards what administrators want evicted: first the vote, then the node.
+    """Return the next step of a requested eviction: first remove the vote, then the node.
 
-    A vote without which those that are up would be no majority stays until more are up, or its node is.
+    If the nodes that are up would be no majority without the vote, it stays until more nodes are up.
     """
     for member in config.nodes.values():
         if member.evicting and not member.up:
-            if member.voter and lost_without(config, member):
+            if member.voter and down_voters_needed(config, member):
                 continue
             if member.voter:
                 return SetVoter(node=member.id, voter=False, voters_version=config.voters_version)
@@ -336,16 +328,18 @@ def next_eviction(config: Config) -> SetVoter | RemoveNode | None:
     return None
 
 
-def _candidates(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: int) -> list[NodeId]:
-    """The nodes that could get a vote. Each and every node that is up must hear each other, or the change itself would
-    take the quorum from somebody."""
+def _vote_candidates(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: int) -> list[NodeId]:
+    """Return the nodes that could be given a vote.
+
+    A candidate and every node that is up must reach each other, or the change itself would cost some node its quorum.
+    """
     up = [member.id for member in config.nodes.values() if member.up]
     return [
         candidate
         for candidate in up
         if not config.nodes[candidate].voter
         and all(
-            _hears(config, table, one, other, node=node, now_ms=now_ms)
+            receives_from(config, table, one, other, node=node, now_ms=now_ms)
             for peer in up
             if peer != candidate
             for one, other in ((peer, candidate), (candidate, peer))
@@ -353,15 +347,15 @@ def _candidates(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: 
     ]
 
 
-def _hears(
-    config: Config, table: HeartbeatTable, listener: NodeId, speaker: NodeId, *, node: NodeId, now_ms: int
+def receives_from(
+    config: Config, table: HeartbeatTable, receiver: NodeId, sender: NodeId, *, node: NodeId, now_ms: int
 ) -> bool:
-    """Whether a node has heard another one lately, as far as this node knows."""
+    """Return whether ``receiver`` has recently received a heartbeat from ``sender``, as far as this node knows."""
     fresh_ms = config.timing.lease_ms // 2
-    if listener == node:
-        silent_ms = table.silent_ms(speaker, now_ms)
+    if receiver == node:
+        silent_ms = table.silent_ms(sender, now_ms)
         return silent_ms is not None and silent_ms <= fresh_ms
-    heartbeat = table.last(listener)
+    heartbeat = table.last(receiver)
     return heartbeat is not None and any(
-        hearing.node == speaker and hearing.seq > 0 and hearing.silent_ms <= fresh_ms for hearing in heartbeat.heard
+        report.node == sender and report.seq > 0 and report.silent_ms <= fresh_ms for report in heartbeat.reports
     )

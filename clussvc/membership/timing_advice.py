@@ -1,8 +1,7 @@
-"""Which timing profile suits a network and a machine, from how late things were while the cluster ran.
+"""Timing profile recommendation, based on the latency and jitter measured in a running cluster.
 
-Pure; the figures come from the heartbeats themselves (the longest gap between two of each peer, how late this node's
-own were sent) and from the core (how late its turns were). They are the worst of a time, not averages: one late
-heartbeat is enough to lose a lease.
+The figures come from the heartbeats (the longest gap per peer, the delay of this node's own) and from the delay of the
+core's loop. They are maxima, not averages, because one late heartbeat can cost a lease.
 """
 
 from __future__ import annotations
@@ -13,57 +12,60 @@ from dataclasses import dataclass, field
 from clussvc.model.settings import FAST, LAN, WAN, Timing
 
 CANDIDATES = (FAST, LAN, WAN)
-"""Fastest first. ``loopback`` is for tests and demonstrations and recommended to nobody."""
+"""Fastest first. ``loopback`` is only for tests and demos, and is never recommended."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TimingMeasured:
-    """The worst of a time; milliseconds."""
+    """The worst delays in a measuring period, in milliseconds."""
 
     interval_ms: int
-    """How often heartbeats were sent meanwhile."""
+    """The heartbeat interval during the period."""
     sender_late_ms: int
-    """How late this node's own heartbeats were sent at most."""
+    """The longest delay in sending this node's heartbeats."""
     core_late_ms: int
-    """How late the core took a turn at most."""
+    """The longest delay of the core's loop."""
     gaps_ms: Mapping[str, int]
-    """The longest time between two heartbeats of each peer, by its name."""
+    """The longest gap between two heartbeats of each peer, by name."""
     round_trips_ms: Mapping[str, int] = field(default_factory=dict)
-    """The typical round trip between pairs of nodes, by a text that names both."""
+    """The typical round-trip time of each pair of nodes, keyed by a text that names both."""
 
     @property
     def round_trip_ms(self) -> int:
-        """The longest of them."""
+        """The longest of the round-trip times."""
         return max(self.round_trips_ms.values(), default=0)
 
     @property
     def jitter_ms(self) -> int:
-        """By how much a heartbeat was late at most, on the way or on either end."""
+        """The longest delay of a heartbeat, whether in the network or at either end."""
         return max([self.sender_late_ms, *(gap_ms - self.interval_ms for gap_ms in self.gaps_ms.values()), 0])
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Advice:
-    """What is said of one profile."""
+class ProfileAdvice:
+    """The assessment of one timing profile."""
 
     profile: str
     fits: bool
     because: str
 
 
-def advise(measured: TimingMeasured) -> tuple[Advice, ...]:
-    """One for each profile that may be recommended, fastest first; the first that fits is recommended."""
+def advise(measured: TimingMeasured) -> tuple[ProfileAdvice, ...]:
+    """Assess each candidate profile, fastest first. The first that fits is the recommended one."""
     return tuple(_advice(timing, measured) for timing in CANDIDATES)
 
 
 def delay_max_ms(timing: Timing) -> int:
-    """The round trip plus jitter that a lease tolerates. It runs from when a heartbeat is sent, the acknowledgement
-    comes with the peer's next heartbeat, and one heartbeat may be lost."""
+    """Return the round-trip time plus jitter that a lease tolerates.
+
+    The lease starts when a heartbeat is sent, the acknowledgement comes with the peer's next heartbeat, and one
+    heartbeat may be lost.
+    """
     return timing.lease_ms - 3 * timing.heartbeat_interval_ms
 
 
 def ruled_out(timing: Timing, round_trips_ms: Mapping[str, int]) -> str:
-    """Why the round trip alone rules out this timing; empty if it does not."""
+    """Return why the round-trip time alone rules out this timing, or an empty string."""
     pair = max(round_trips_ms, key=round_trips_ms.__getitem__, default=None)
     if pair is None or round_trips_ms[pair] <= delay_max_ms(timing):
         return ""
@@ -73,19 +75,20 @@ def ruled_out(timing: Timing, round_trips_ms: Mapping[str, int]) -> str:
     )
 
 
-def _advice(timing: Timing, measured: TimingMeasured) -> Advice:
+def _advice(timing: Timing, measured: TimingMeasured) -> ProfileAdvice:
     jitter_max_ms = delay_max_ms(timing) - measured.round_trip_ms
-    # A core that is late feeds the monitors late; a quarter of the lease is what their feeding has in reserve.
+    # If the core is late, it renews the monitors' deadman timers late. The renewal has a margin of a quarter of a
+    # lease.
     core_max_ms = timing.lease_ms // 4
     problems = []
     if too_far := ruled_out(timing, measured.round_trips_ms):
         problems.append(too_far)
     elif measured.jitter_ms > jitter_max_ms:
-        problems.append(f"heartbeats were up to {measured.jitter_ms} ms late, and it bears {jitter_max_ms} ms")
+        problems.append(f"heartbeats were up to {measured.jitter_ms} ms late, and it tolerates {jitter_max_ms} ms")
     if measured.core_late_ms > core_max_ms:
-        problems.append(f"the service was up to {measured.core_late_ms} ms late, and it bears {core_max_ms} ms")
+        problems.append(f"the service was up to {measured.core_late_ms} ms late, and it tolerates {core_max_ms} ms")
     because = "; ".join(problems) or (
-        f"it bears heartbeats that are {jitter_max_ms} ms late ({measured.jitter_ms} ms seen) and a service that is"
-        f" {core_max_ms} ms late ({measured.core_late_ms} ms seen)"
+        f"it tolerates a heartbeat delay of {jitter_max_ms} ms ({measured.jitter_ms} ms measured) and a service delay "
+        f"of {core_max_ms} ms ({measured.core_late_ms} ms measured)"
     )
-    return Advice(profile=timing.profile, fits=not problems, because=because)
+    return ProfileAdvice(profile=timing.profile, fits=not problems, because=because)

@@ -1,9 +1,9 @@
-"""Reverting a change to a faster timing profile when the network cannot sustain its lease.
+"""Automatic rollback of a change to a faster timing profile when the network cannot sustain its lease.
 
 For a while after such a change, a node compares its lease with the one that the previous profile would have given it.
-If it loses the real lease while the previous one would have run without a gap, the profile is at fault and not the
-network. The node then proposes the previous profile. This is an ordinary entry of the log, so rules R2 and R3 hold as
-for any change to a slower profile; no node lengthens its lease by itself (docs/decisions/timing-profiles.md).
+If it loses the real lease while the previous one would have had no gap, the profile is at fault and not the network.
+The node then proposes the previous profile. This is an ordinary log entry, so rules R2 and R3 hold as for any change to
+a slower profile. No node lengthens its lease on its own (docs/decisions/timing-profiles.md).
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ RETRY_MS: Final = 500
 
 
 class TimingTrial:
-    """The state of one node. Times are on its own clock."""
+    """State of the timing trial on one node. Times are on the node's own clock."""
 
     def __init__(self) -> None:
         self._previous: Timing | None = None
@@ -31,7 +31,7 @@ class TimingTrial:
 
     def timing_changed(self, before: Timing, after: Timing, now_ms: int) -> None:
         """Begin a trial if the new profile is a faster one; any other change ends it."""
-        self._previous = before if after.profile != before.profile and after.quicker_than(before) else None
+        self._previous = before if after.profile != before.profile and after.faster_than(before) else None
         self._until_ms = now_ms + before.lease_ms + TRIAL_MS
         self._lost_ms, self.failed = None, False
 
@@ -41,7 +41,7 @@ class TimingTrial:
         return self._previous is not None
 
     def observe(self, timing: Timing, lease_until_ms: int, now_ms: int) -> bool:
-        """Take in the end of this node's lease. Returns true once, when the trial fails."""
+        """Record the expiry of this node's lease. Return True once, when the trial fails."""
         if self._previous is None or self.failed:
             return False
         if lease_until_ms + self._previous.lease_ms - timing.lease_ms <= now_ms:
@@ -55,13 +55,13 @@ class TimingTrial:
         return self.failed
 
     def log_timing(self, timing: Timing) -> Timing:
-        """The present leases with the previous election timeouts, so that the log can elect a leader again."""
+        """Return the current leases with the previous election timeouts, so that Raft can elect a leader again."""
         assert self._previous is not None
         previous = self._previous
         return replace(timing, raft_heartbeat_ms=previous.raft_heartbeat_ms, raft_election_ms=previous.raft_election_ms)
 
     def profile_to_propose(self, now_ms: int) -> str:
-        """The previous profile if it is time to propose it; otherwise empty."""
+        """Return the previous profile if it is time to propose it, otherwise an empty string."""
         if not self.failed or self._previous is None or now_ms < self._next_attempt_ms:
             return ""
         self._next_attempt_ms = now_ms + RETRY_MS

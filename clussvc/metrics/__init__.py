@@ -1,1 +1,1 @@
-"""What a monitoring system and a load balancer ask a node over HTTP."""
+"""Prometheus metrics and HTTP health checks for load balancers."""

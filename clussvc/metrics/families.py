@@ -1,8 +1,8 @@
-"""What a node tells Prometheus: its own facts, and the cluster as it knows it.
+"""The Prometheus metrics of a node: its own state, and the cluster as it sees it.
 
-Nothing falls silent when it goes wrong: each thing that exists has its lines, with 0 where the answer is no. A state
-has one line for each possible value. A node that cannot act says that no group is online, since it would not know: so
-``max by (group)`` over all nodes is the truth. Groups are told by every node, resources by the owner of their group.
+No series disappears on a failure: every existing object has its series, with 0 for "no", and a state has one series per
+possible value. A node that cannot act reports every group as not online, because it cannot know; so ``max by (group)``
+over all nodes is correct. Every node reports groups; resources are reported by their owner.
 """
 
 from __future__ import annotations
@@ -14,52 +14,52 @@ from dataclasses import dataclass
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from clussvc import __version__
-from clussvc.groups.standing import GroupStanding, group_standing
+from clussvc.groups.reporting.status import GroupSummary, group_summary
 from clussvc.membership.connectivity import interface_states
+from clussvc.metrics.event_counts import EventCounts
 from clussvc.metrics.health import can_act
-from clussvc.metrics.tally import Tally
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.states import GroupState, InterfaceState, NodeState, ResourceState
 from clussvc.model.view import LiveView
 
 Row = tuple[str | float, ...]
-"""The values of the labels, then the number."""
+"""The label values, followed by the sample value."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Seen:
-    """Everything that one answer is made of."""
+class MetricsInput:
+    """The input for one scrape."""
 
     config: Config
     view: LiveView
     certificates: Mapping[str, str]
-    """The day on which each ends."""
+    """The expiry date of each certificate."""
     losses: Mapping[NodeId, Sequence[str]]
-    """What speaks against the failing of each node that is up."""
-    tally: Tally
+    """For each node that is up, the reasons why its failure would not be tolerated."""
+    tally: EventCounts
 
 
-def families(seen: Seen) -> Iterator[Metric]:
-    """All metrics."""
-    yield from _own(seen)
-    yield from _nodes(seen)
-    yield from _groups(seen)
-    yield from _resources(seen)
+def families(data: MetricsInput) -> Iterator[Metric]:
+    """Yield all metric families."""
+    yield from _own(data)
+    yield from _nodes(data)
+    yield from _groups(data)
+    yield from _resources(data)
 
 
-class _Writer:
-    """Makes families that all bear the name of the cluster."""
+class _FamilyBuilder:
+    """Builds metric families that all have the label ``cluster``."""
 
     def __init__(self, cluster: str) -> None:
         self._cluster = cluster
 
     def gauge(self, name: str, text: str, labels: str, rows: Iterable[Row]) -> Metric:
-        """``labels``: their names, with blanks between them."""
+        """Build a gauge. ``labels`` has the label names, separated by spaces."""
         return self._filled(GaugeMetricFamily(f"clussvc_{name}", text, labels=["cluster", *labels.split()]), rows)
 
     def counter(self, name: str, text: str, labels: str, rows: Iterable[Row]) -> Metric:
-        """What only grows, as long as the service runs."""
+        """Build a counter, which increases for as long as the service runs."""
         return self._filled(CounterMetricFamily(f"clussvc_{name}", text, labels=["cluster", *labels.split()]), rows)
 
     def _filled(self, family: GaugeMetricFamily | CounterMetricFamily, rows: Iterable[Row]) -> Metric:
@@ -68,112 +68,114 @@ class _Writer:
         return family
 
 
-def _own(seen: Seen) -> Iterator[Metric]:
-    view, write = seen.view, _Writer(seen.config.name)
-    yield write.gauge("build_info", "The release that the node runs.", "version", [(__version__, 1)])
-    yield write.gauge("quorate", "Whether the node holds quorum.", "", [(view.holds_quorum,)])
-    yield write.gauge("member", "Whether the node is a member that can act.", "", [(can_act(view),)])
-    votes = [("held", view.votes_held), ("needed", view.votes_needed), ("total", len(seen.config.voters))]
-    yield write.gauge("votes", "Votes that the node holds, needs, and that there are.", "type", votes)
+def _own(data: MetricsInput) -> Iterator[Metric]:
+    view, build = data.view, _FamilyBuilder(data.config.name)
+    yield build.gauge("build_info", "The release that the node runs.", "version", [(__version__, 1)])
+    yield build.gauge("quorate", "Whether the node has quorum.", "", [(view.holds_quorum,)])
+    yield build.gauge("member", "Whether the node is a member that can act.", "", [(can_act(view),)])
+    votes = [("held", view.votes_held), ("needed", view.votes_needed), ("total", len(data.config.voters))]
+    yield build.gauge("votes", "Votes that the node holds, votes needed for quorum, and total votes.", "type", votes)
     lease_s = view.quorum_lease_ms / 1000
-    yield write.gauge(
-        "quorum_lease_seconds", "For how long the node may act if it hears nothing more.", "", [(lease_s,)]
+    yield build.gauge(
+        "quorum_lease_seconds", "How long the node may keep acting without further heartbeats.", "", [(lease_s,)]
     )
-    trouble = view.disk_trouble if seen.config.quorum.on_disk else view.witness_trouble
-    usable = [] if trouble is None else [(not trouble,)]
-    yield write.gauge("quorum_device_usable", "Whether the node can use the quorum disk or the witness.", "", usable)
-    yield write.gauge("log_index", "The newest entry of the log that the node has applied.", "", [(view.index,)])
+    problem = view.disk_problem if data.config.quorum.on_disk else view.witness_problem
+    usable = [] if problem is None else [(not problem,)]
+    yield build.gauge("quorum_device_usable", "Whether the node can use the quorum disk or the witness.", "", usable)
+    yield build.gauge(
+        "log_index", "Index of the last replicated log entry that the node has applied.", "", [(view.index,)]
+    )
     ends = [
-        (whose, datetime.datetime.fromisoformat(day).replace(tzinfo=datetime.UTC).timestamp())
-        for whose, day in seen.certificates.items()
+        (holder, datetime.datetime.fromisoformat(day).replace(tzinfo=datetime.UTC).timestamp())
+        for holder, day in data.certificates.items()
     ]
-    yield write.gauge("certificate_expiry_timestamp_seconds", "When certificates end.", "certificate", ends)
+    yield build.gauge("certificate_expiry_timestamp_seconds", "Expiry time of the certificate.", "certificate", ends)
 
 
-def _nodes(seen: Seen) -> Iterator[Metric]:
-    config, view, write = seen.config, seen.view, _Writer(seen.config.name)
+def _nodes(data: MetricsInput) -> Iterator[Metric]:
+    config, view, build = data.config, data.view, _FamilyBuilder(data.config.name)
     nodes = list(config.nodes.values())
     states = [(node.name, state.value, node.state is state) for node in nodes for state in NodeState]
-    yield write.gauge("node_state", "1 for the state that the node has.", "node state", states)
+    yield build.gauge("node_state", "1 for the current state of the node.", "node state", states)
     coordinates = [(node.name, view.coordinator == node.id) for node in nodes]
-    yield write.gauge("coordinator", "1 for the node that coordinates.", "node", coordinates)
+    yield build.gauge("coordinator", "1 for the node that is the coordinator.", "node", coordinates)
     peers = [(config.node_name(node), peer) for node, peer in view.peers.items() if node in config.nodes]
     silence = [(name, float("inf") if peer.silent_ms is None else peer.silent_ms / 1000) for name, peer in peers]
-    yield write.gauge("heartbeat_silence_seconds", "Since the last heartbeat of another node came.", "node", silence)
+    yield build.gauge("heartbeat_silence_seconds", "Time since the last heartbeat from another node.", "node", silence)
     leases = [(name, peer.lease_ms / 1000) for name, peer in peers]
-    yield write.gauge("lease_seconds", "For how long the lease from another node still runs.", "node", leases)
-    bearable = [(node.name, can_act(view) and not seen.losses.get(node.id, ())) for node in nodes]
+    yield build.gauge("lease_seconds", "Time left on the lease from another node.", "node", leases)
+    bearable = [(node.name, can_act(view) and not data.losses.get(node.id, ())) for node in nodes]
     text = "Whether everything would be online again if the node failed now."
-    yield write.gauge("node_loss_bearable", text, "node", bearable)
+    yield build.gauge("node_loss_bearable", text, "node", bearable)
     unfenced = [(node.name, bool(node.fence_failure)) for node in nodes]
-    yield write.gauge("node_fence_failed", "Whether the node could not be fenced.", "node", unfenced)
+    yield build.gauge("node_fence_failed", "Whether the node could not be fenced.", "node", unfenced)
     interfaces = [
         (config.node_name(node), network.name, state is InterfaceState.UP)
         for network in config.all_networks
         for node, state in interface_states(config, network).items()
     ]
-    yield write.gauge("interface_up", "Whether the address of a node works on a network.", "node network", interfaces)
+    yield build.gauge("interface_up", "Whether the node's interface on the network is up.", "node network", interfaces)
 
 
-def _groups(seen: Seen) -> Iterator[Metric]:
-    config, known, write = seen.config, can_act(seen.view), _Writer(seen.config.name)
-    groups = [(group, group_standing(config, group)) for group in config.groups.values() if group.instance_of is None]
+def _groups(data: MetricsInput) -> Iterator[Metric]:
+    config, known, build = data.config, can_act(data.view), _FamilyBuilder(data.config.name)
+    groups = [(group, group_summary(config, group)) for group in config.groups.values() if group.instance_of is None]
     states = [
         (
             group.name,
-            stands.node if known else "",
+            status.node if known else "",
             state.value,
-            state is (stands.state if known else GroupState.UNKNOWN),
+            state is (status.state if known else GroupState.UNKNOWN),
         )
-        for group, stands in groups
+        for group, status in groups
         for state in GroupState
     ]
-    yield write.gauge("group_state", "1 for the state that the group has on its owner.", "group node state", states)
-    wanted = [(group.name, stands.wanted > 0) for group, stands in groups]
-    yield write.gauge("group_wanted_online", "Whether anything of the group is to be online.", "group", wanted)
-    online = [(group.name, known and _serves(stands)) for group, stands in groups]
-    text = "Whether everything of the group that is to be online is."
-    yield write.gauge("group_online", text, "group", online)
-    halted = [(group.name, stands.halted) for group, stands in groups]
-    yield write.gauge("group_halted", "Whether it is kept offline after too many failures.", "group", halted)
-    moves = [(group.name, seen.tally.moves[group.id]) for group, _ in groups]
-    yield write.counter("group_moves", "Changes of the owner.", "group", moves)
-    failovers = [(group.name, seen.tally.failovers[group.id]) for group, _ in groups]
-    yield write.counter("group_failovers", "Changes of the owner after a failure.", "group", failovers)
+    yield build.gauge("group_state", "1 for the current state of the group on its owner.", "group node state", states)
+    wanted = [(group.name, status.wanted > 0) for group, status in groups]
+    yield build.gauge("group_wanted_online", "Whether any resource of the group should be online.", "group", wanted)
+    online = [(group.name, known and _is_online(status)) for group, status in groups]
+    text = "Whether all resources of the group that should be online are online."
+    yield build.gauge("group_online", text, "group", online)
+    halted = [(group.name, status.halted) for group, status in groups]
+    yield build.gauge("group_halted", "Whether the group is kept offline after too many failures.", "group", halted)
+    moves = [(group.name, data.tally.moves[group.id]) for group, _ in groups]
+    yield build.counter("group_moves", "Owner changes of the group.", "group", moves)
+    failovers = [(group.name, data.tally.failovers[group.id]) for group, _ in groups]
+    yield build.counter("group_failovers", "Owner changes of the group after a failure.", "group", failovers)
 
 
-def _serves(stands: GroupStanding) -> bool:
-    wanted = [each for each in stands.resources if each.persistent_state]
+def _is_online(status: GroupSummary) -> bool:
+    wanted = [each for each in status.resources if each.persistent_state]
     return bool(wanted) and all(each.state is ResourceState.ONLINE for each in wanted)
 
 
-def _resources(seen: Seen) -> Iterator[Metric]:
-    config, view, write = seen.config, seen.view, _Writer(seen.config.name)
+def _resources(data: MetricsInput) -> Iterator[Metric]:
+    config, view, build = data.config, data.view, _FamilyBuilder(data.config.name)
     known = can_act(view)
-    own = [each for each in config.resources.values() if _tells(config.groups[each.group], view)]
+    own = [each for each in config.resources.values() if _reports_resources(config.groups[each.group], view)]
     states = [
         (each.name, config.groups[each.group].name, each.type, state.value, state is _state(each, known=known))
         for each in own
         for state in ResourceState
     ]
-    text = "1 for the state that the resource has; told by the owner of its group."
-    yield write.gauge("resource_state", text, "resource group type state", states)
+    text = "1 for the current state of the resource; reported by the owner of its group."
+    yield build.gauge("resource_state", text, "resource group type state", states)
     restarts = [(each.name, config.groups[each.group].name, _restarts(each, view)) for each in own]
-    text = "Restarts of the resource within its RestartPeriod; told by the owner of its group."
-    yield write.gauge("resource_restarts", text, "resource group", restarts)
-    warnings = [(each.name, config.groups[each.group].name, len(each.concerns)) for each in own]
+    text = "Restarts of the resource within its RestartPeriod; reported by the owner of its group."
+    yield build.gauge("resource_restarts", text, "resource group", restarts)
+    warnings = [(each.name, config.groups[each.group].name, len(each.warning_messages)) for each in own]
     text = "Warnings of the resource, a failed reload included; reported by the owner of its group."
-    yield write.gauge("resource_warnings", text, "resource group", warnings)
+    yield build.gauge("resource_warnings", text, "resource group", warnings)
     failures = [
-        (each.name, config.groups[each.group].name, seen.tally.failures[each.id])
+        (each.name, config.groups[each.group].name, data.tally.failures[each.id])
         for each in config.resources.values()
         if each.instance_of is None
     ]
-    yield write.counter("resource_failures", "Failures of the resource.", "resource group", failures)
+    yield build.counter("resource_failures", "Failures of the resource.", "resource group", failures)
 
 
-def _tells(group: Group, view: LiveView) -> bool:
-    """The coordinator speaks for what nobody owns."""
+def _reports_resources(group: Group, view: LiveView) -> bool:
+    """Return whether this node reports the group's resources: as its owner, or as coordinator if it has no owner."""
     if group.parallel:
         return False
     return group.owned == view.node or (group.owned is None and view.coordinator == view.node)

@@ -1,6 +1,6 @@
-"""What load balancers ask: can this node act, and does a group run here?
+"""Health checks for load balancers: whether this node can act, and whether a group is online on it.
 
-Only a member that holds quorum says yes: any other one has let go of everything, whatever the log said last.
+Only a member with quorum passes them. Any other node has stopped all its resources, whatever its configuration shows.
 """
 
 from __future__ import annotations
@@ -11,53 +11,53 @@ from http import HTTPStatus
 from clussvc.model.config import Config, Group
 from clussvc.model.states import GroupState, NodePhase
 from clussvc.model.view import LiveView
-from clussvc.resources.aggregate import group_state
+from clussvc.resources.group_state import group_state
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Verdict:
-    """A status for programs and a sentence for people."""
+class HealthStatus:
+    """An HTTP status with an explanation."""
 
     status: HTTPStatus
     because: str
 
 
 def can_act(view: LiveView) -> bool:
-    """Whether the node is a member under a lease."""
+    """Return whether the node is a member with a valid quorum lease."""
     return view.phase is NodePhase.MEMBER and view.holds_quorum
 
 
-def of_node(view: LiveView) -> Verdict:
-    """200 for a member that can act, 503 for any other node."""
+def node_health(view: LiveView) -> HealthStatus:
+    """Return 200 for a member that can act, and 503 otherwise."""
     if can_act(view):
-        return Verdict(status=HTTPStatus.OK, because="This node is a member and can act.")
-    why = f" ({view.note})" if view.note else ""
-    return Verdict(
+        return HealthStatus(status=HTTPStatus.OK, because="This node is a member and can act.")
+    reason = f" ({view.note})" if view.note else ""
+    return HealthStatus(
         status=HTTPStatus.SERVICE_UNAVAILABLE,
-        because=f"This node cannot act{why}: it is {view.phase.value} and holds {view.votes_held} of"
-        f" {view.votes_needed} votes needed.",
+        because=f"This node cannot act{reason}: it is {view.phase.value} and has {view.votes_held} of "
+        f"{view.votes_needed} required votes.",
     )
 
 
-def of_group(config: Config, view: LiveView, name: str) -> Verdict:
-    """200 where the group is online, 503 elsewhere, 404 for a group that does not exist."""
+def group_health(config: Config, view: LiveView, name: str) -> HealthStatus:
+    """Return 200 if the group is online on this node, 503 if not, and 404 if there is no such group."""
     group = config.group_named(name)
     if group is None:
-        return Verdict(status=HTTPStatus.NOT_FOUND, because=f"There is no group {name!r}.")
+        return HealthStatus(status=HTTPStatus.NOT_FOUND, because=f"There is no group {name!r}.")
     if not can_act(view):
-        return of_node(view)
+        return node_health(view)
     here = next((each for each in (group, *config.instances_of(group.id)) if each.owned == view.node), None)
     if here is None:
-        owner = f"it is on {config.node_name(group.owned)}" if group.owned is not None else "no node has it"
-        why = "it has no instance here" if group.parallel else owner
-        return Verdict(status=HTTPStatus.SERVICE_UNAVAILABLE, because=f"Group {group.name} is not here: {why}.")
-    return _of_own(config, here)
+        owner = f"it is on {config.node_name(group.owned)}" if group.owned is not None else "it has no owner"
+        reason = "it has no instance here" if group.parallel else owner
+        return HealthStatus(status=HTTPStatus.SERVICE_UNAVAILABLE, because=f"Group {group.name} is not here: {reason}.")
+    return _local_group_health(config, here)
 
 
-def _of_own(config: Config, group: Group) -> Verdict:
+def _local_group_health(config: Config, group: Group) -> HealthStatus:
     state = group_state(config.resources_of(group.id))
     online = state is GroupState.ONLINE
-    return Verdict(
+    return HealthStatus(
         status=HTTPStatus.OK if online else HTTPStatus.SERVICE_UNAVAILABLE,
         because=f"Group {group.name} is here and {state.value}.",
     )

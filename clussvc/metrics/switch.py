@@ -1,6 +1,6 @@
-"""Serves metrics while the cluster wants it: ``cluster /priv MetricsPort=9345``, on every node, at once.
+"""Starts and stops the metrics server on every node when ``cluster /priv MetricsPort=9345`` changes.
 
-Without the property there is neither thread nor socket, and the library is not loaded.
+Without the property there is no thread or socket, and the library is not imported.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 PROPERTY = "MetricsPort"
-"""The private property of the cluster; 0 or nothing: off."""
+"""The private cluster property. If it is 0 or unset, metrics are off."""
 
 
 class MetricsSwitch:
-    """Follows the property."""
+    """Keeps the metrics server in line with the property."""
 
     def __init__(self, access: ClusterAccess, host: str) -> None:
         self._access = access
@@ -31,24 +31,24 @@ class MetricsSwitch:
         self._wanted: object = None
         self._lock = threading.Lock()
         self._server: MetricsServer | None = None
-        self.trouble = ""
-        """Why there are no metrics though they are wanted."""
+        self.problem = ""
+        """Why metrics are not served although they are enabled."""
 
-    def follow(self, config: Config) -> None:
-        """There is a configuration. Returns at once."""
+    def on_config(self, config: Config) -> None:
+        """Handle a new configuration without blocking."""
         wanted = next((value for name, value in config.private.items() if name.casefold() == PROPERTY.casefold()), None)
         if wanted != self._wanted:
             self._wanted = wanted
             threading.Thread(target=self._change, name="metrics-switch", daemon=True).start()
 
     def stop(self) -> None:
-        """Serve nothing any more."""
+        """Stop the metrics server."""
         self._wanted = None
         self._change()
 
     @property
     def port(self) -> int | None:
-        """Where metrics are served; None: nowhere."""
+        """The port on which metrics are served, or None."""
         return self._server.port if self._server is not None else None
 
     def _change(self) -> None:
@@ -56,14 +56,14 @@ class MetricsSwitch:
             if self._server is not None:
                 self._server.stop()
                 self._server = None
-            self.trouble = ""
+            self.problem = ""
             try:
                 port = _port(self._wanted)
                 if port:
                     self._server = self._serve(port)
                     log.info("metrics.served at %s:%s", self._host, port)
             except ClusterError as error:
-                self.trouble = error.message
+                self.problem = error.message
                 log.warning("metrics.refused: %s", error.message)
 
     def _serve(self, port: int) -> MetricsServer:

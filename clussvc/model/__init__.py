@@ -1,4 +1,4 @@
-"""The vocabulary of the product: identifiers, states, the configuration, events, actions, reports.
+"""Data model: identifiers, states, the replicated configuration, messages and reports.
 
-Plain values of floor 0. Every other package speaks in these terms and none of these modules knows any other package.
+Everything here is a plain value of layer 0. All other packages use these types, and this package imports none of them.
 """

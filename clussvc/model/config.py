@@ -1,8 +1,10 @@
-"""The replicated configuration: what every node knows equally at an equal index of the log.
+"""The replicated cluster configuration, which is identical on all nodes at the same index of the replicated log.
 
-One immutable value, changed only by :func:`clussvc.global_update.apply.apply`. It holds what administrators set, the
-membership, and the ownership of groups with its epochs. Observations that need no agreement (who hears whom, restart
-counters) are not in it.
+It is one immutable value that only :func:`clussvc.global_update.apply.entry.apply` changes. It holds the
+administrators' settings, the membership, and group ownership with its epochs. Observations that need no consensus
+(reachability, restart counters) are not part of it.
+
+Field names and enum values are part of the stored format and cannot be renamed.
 """
 
 from __future__ import annotations
@@ -10,13 +12,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
-from clussvc.model.copies import History, Standing
 from clussvc.model.ids import ClusterId, FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.index import index_of
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report
-from clussvc.model.resource_type import RegisteredType
+from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
+from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.settings import LAN, Timing
 from clussvc.model.states import MoveCause, NodeState, ResourceState
 from clussvc.model.tags import tagged
@@ -25,63 +27,65 @@ from clussvc.model.witness import Witness
 FAILOVER_TYPE = "failover"
 """GroupType of a group that runs on one node."""
 PARALLEL_TYPE = "parallel"
-"""GroupType of a group that runs in instances, on several nodes at once."""
+"""GroupType of a group that runs as instances on several nodes at once."""
 INSTANCE_SIGN = "#"
-"""Between the name (or the identifier) of a thing of a parallel group and the number of the instance."""
+"""Separates the name (or id) of a parallel group or one of its resources from the instance number."""
 
 PING_TARGETS = "PingTargets"
-"""The private property of a network that names what a node should be able to reach there."""
+"""The private network property that lists the addresses a node must be able to ping on that network."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Interface:
-    """What a node tells of its own address on one network; what follows is in ``membership.connectivity``."""
+    """A node's report about its own address on one network. :mod:`clussvc.membership.connectivity` derives states from
+    it.
+    """
 
     position: int
-    """The network, as the place of the address in the node's list."""
+    """Identifies the network: the index of the address in ``Node.addresses``."""
     address: str
     prefix: int = 0
-    """How many bits of the address name the subnet; 0: unknown."""
+    """The prefix length of the subnet; 0 if unknown."""
     adapter: str = ""
-    """The system's name of the interface that has the address; empty: unknown."""
+    """The name of the network interface that has the address; empty if unknown."""
     trouble: str = ""
-    """Why it does not work, as far as the node itself can tell: link, address and ping targets. Empty: it works."""
+    """The fault that the node itself detects in the link, the address or the ping targets. Empty if there is none."""
     silent: tuple[NodeId, ...] = ()
-    """The nodes that are up but whose heartbeats have not come here for a while, in the order of their numbers."""
+    """The nodes that are up but whose heartbeats have stopped arriving on this network, sorted by node number."""
 
 
 @tagged("Network")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Network:
-    """Something that connects nodes: all addresses at one place of the nodes' lists."""
+    """A network that connects nodes. It consists of the addresses at the same index of every node's address list."""
 
     id: NetworkId
     name: str
     position: int
-    """The place in ``Node.addresses``, from 0 on."""
+    """The zero-based index in ``Node.addresses``."""
     description: str = ""
     role: int = 3
-    """0: not used. 1: internal, for heartbeats and the log. 2: for clients. 3: both."""
+    """0: unused. 1: internal, for heartbeats and the replicated log. 2: for clients. 3: both."""
     priority: int = 0
-    """Internal networks with a smaller number are used first for the log; equal ones in the order of addresses."""
+    """The replicated log prefers internal networks with a lower number. Ties follow the order of the addresses."""
     address: str = ""
-    """The subnet; empty: no node has told yet."""
+    """The subnet address; empty until a node has reported it."""
     prefix: int = 0
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
 
     @property
     def internal(self) -> bool:
-        """Whether nodes talk to each other here."""
+        """Whether the network carries traffic between nodes."""
         return self.role in (1, 3)
 
     @property
     def client(self) -> bool:
-        """Whether clients reach the cluster here."""
+        """Whether the network carries client traffic."""
         return self.role in (2, 3)
 
     @property
     def mask(self) -> str:
-        """The mask of an IPv4 subnet in dots, else the number of its bits; empty while it is unknown."""
+        """The subnet mask: dotted for IPv4, the prefix length for IPv6, and empty while unknown."""
         if not self.prefix:
             return ""
         if ":" in self.address:
@@ -91,13 +95,13 @@ class Network:
 
     @property
     def ping_targets(self) -> tuple[str, ...]:
-        """The addresses of which at least one must answer for the network to work on a node; none: the link decides."""
+        """Addresses of which a node must reach at least one. If there are none, only the link state counts."""
         value = next((each for name, each in self.private.items() if name.casefold() == PING_TARGETS.casefold()), ())
         return value if isinstance(value, tuple) else (value,) if isinstance(value, str) and value else ()
 
 
 def default_network(position: int) -> Network:
-    """The network of that place while nothing else has been said of it."""
+    """Return the network at that index with all default settings."""
     return Network(
         id=NetworkId(f"network-{position + 1}"),
         name=f"Cluster Network {position + 1}",
@@ -108,60 +112,66 @@ def default_network(position: int) -> Network:
 @tagged("Node")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Node:
-    """A member of the cluster, up or not."""
+    """A cluster member, whether it is up or down."""
 
     id: NodeId
     name: str
     addresses: tuple[str, ...]
-    """Host addresses, one for each network that carries heartbeats, best first."""
+    """Host addresses, one for each heartbeat network, in order of preference."""
     port: int
-    """UDP port of heartbeats and TCP port of streams alike."""
+    """The UDP port for heartbeats, which is also the TCP port for streams."""
     admin_port: int = 0
-    """TCP port of remote administration; 0: none."""
+    """The TCP port for remote administration; 0 if disabled."""
     voter: bool = False
     up: bool = False
     joining: bool = True
-    """True until the node was admitted for the first time."""
+    """True until the node is admitted for the first time."""
     paused: bool = False
     incarnation: int = 0
-    """Raised by every admission (rule R2)."""
+    """Incremented by every admission (rule R2)."""
     boot: int = 0
     """The boot counter of the admitted process."""
     attempt: int = 0
-    """Which request for admission of that boot was granted."""
+    """The number of the admission request that was granted during that boot."""
     stopping: bool = False
-    """The node was asked to stop; it hands its groups over and receives none."""
+    """The node was asked to stop. It hands over its groups and accepts no new ones."""
     down_because: str = ""
     evicting: bool = False
-    """An administrator evicts the node: it loses its vote when every node that is up agrees on the present voters, and
-    is removed then."""
+    """An administrator is evicting the node. It loses its vote once all up nodes agree on the current voters, and is
+    then removed.
+    """
     description: str = ""
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
     losses: tuple[int, ...] = ()
-    """When the node was lost without having been stopped, wall clock in ms; as long as it counts for quarantine."""
+    """The wall-clock times in ms at which the node failed without a clean stop, as long as they count towards
+    quarantine.
+    """
     quarantined_until_ms: int = 0
-    """Not admitted before that moment (wall clock), after too many losses; 0: not in quarantine."""
+    """The node is not admitted before this wall-clock time because it failed too often; 0 if not quarantined."""
     fence_failure: str = ""
-    """Why the last attempt to fence this incarnation failed; empty once it is over."""
+    """Why the last attempt to fence this incarnation failed. Cleared when the incarnation ends."""
     interfaces: tuple[Interface, ...] = ()
-    """What this incarnation told last of its addresses, in their order; empty: nothing yet, all of them work."""
+    """This incarnation's latest report on each of its addresses. If empty, all addresses are assumed to work."""
     unsettled: bool = False
-    """This incarnation was up when a majority gave way to a quorum disk, and may act by the majority's leases still
-    (docs/decisions/change-of-quorum.md)."""
+    """This incarnation was up when the quorum changed from a majority to a disk, and may still be using leases from the
+    majority (docs/decisions/change-of-quorum.md).
+    """
     lacking: tuple[str, ...] = ()
-    """The resource types of the cluster that are not installed there, as it told last; their names in folded case."""
+    """The case-folded names of the cluster's resource types that are not installed on the node, as last reported."""
     drained: tuple[GroupId, ...] = ()
-    """What was moved away when the node was paused; it comes back when the pause ends."""
+    """The groups that were drained when the node was paused. They move back when it is resumed."""
     unready: Mapping[ResourceId, str] = field(default_factory=dict)
-    """Why it could not bring these resources online, which others have, as it told last: a program is missing, say."""
+    """Why the node could not take over these resources from their owners, as last reported (a missing program, for
+    example).
+    """
     quorum_trouble: str = ""
-    """Why it cannot use the quorum disk or the witness, as it reported last; empty if it can."""
+    """Why the node cannot use the quorum disk or the witness, as it last reported; empty if it can."""
     secret_properties: tuple[str, ...] = ()
     """The private properties that the user has marked as secret."""
 
     @property
     def state(self) -> NodeState:
-        """The state that administrators see."""
+        """The state shown to administrators."""
         if self.up:
             return NodeState.PAUSED if self.paused else NodeState.UP
         return NodeState.JOINING if self.joining else NodeState.DOWN
@@ -169,10 +179,10 @@ class Node:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Move:
-    """A change of ownership that has been decided and is waiting for the owner to let go."""
+    """A pending move: a change of ownership that is decided and waits for the owner to release the group."""
 
     to: NodeId | None
-    """None: the coordinator chooses when the group is released."""
+    """The target node. If None, the coordinator chooses one when the group is released."""
     cause: MoveCause
     because: str
     bring_online: bool = False
@@ -180,32 +190,32 @@ class Move:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailoverRequest:
-    """The owner's word that its restart policy is exhausted and the group should go elsewhere."""
+    """The owner's request to fail the group over because the restart policy of a resource is exhausted."""
 
     resource: ResourceId
     because: str
     at_ms: int
-    """Wall clock of the owner, milliseconds since 1970."""
+    """The owner's wall-clock time in milliseconds since 1970."""
 
 
 @tagged("Group")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Group:
-    """A unit of failover: resources that always run together on one node.
+    """A resource group, the unit of failover: resources that always run together on one node.
 
-    A *parallel* group is never owned itself. It is the pattern of its instances, which are groups with owners and
-    epochs of their own (docs/decisions/parallel-groups.md); what is set on it is copied to them.
+    A *parallel* group never has an owner. It is the parent of its instances, which are groups with their own owners and
+    epochs and which inherit its settings (docs/decisions/parallel-groups.md).
     """
 
     id: GroupId
     name: str
     group_type: str = FAILOVER_TYPE
     max_instances: int = 0
-    """How many instances a parallel group has at most; 0: one on every possible owner."""
+    """The maximum number of instances of a parallel group; 0 means one on every possible owner."""
     instance_of: GroupId | None = None
-    """The parallel group of which this is an instance; None: it is none."""
+    """The parallel group that this group is an instance of, or None."""
     instance: int = 0
-    """The number of the instance among those of its group, from 1 on."""
+    """The instance number, starting at 1."""
     description: str = ""
     persistent_state: bool = False
     failover_threshold: int = 10
@@ -214,33 +224,42 @@ class Group:
     failback_window_start_h: int = -1
     failback_window_end_h: int = -1
     failback_delay_s: int = 10
-    """For how long a node must have been up before the group fails back to it; see ``groups.probation``."""
+    """How long a node must have been up before the group fails back to it; see
+    :mod:`clussvc.groups.planning.failback_delay`.
+    """
     anti_affinity: tuple[str, ...] = ()
     preferred_owners: tuple[NodeId, ...] = ()
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
     owner: NodeId | None = None
-    """Who owns the group under ``epoch``, or owned it last when ``released``."""
+    """The owner under ``epoch``, or the last owner if the group is ``released``."""
     epoch: int = 0
     released: bool = True
-    """True when the owner let go, was declared down, or was admitted anew; only then can the group be assigned."""
+    """True once the owner has released the group, was declared down or was readmitted. Only a released group can be
+    assigned.
+    """
     released_because: str = ""
     released_cause: MoveCause = MoveCause.FIRST_PLACEMENT
     move: Move | None = None
     failover: FailoverRequest | None = None
     failovers: tuple[int, ...] = ()
-    """When the group failed over for a failure of its own, wall clock in ms; the oldest are dropped after
-    FAILOVER_HISTORY_MAX. Below functional level 1 lost networks count here as well."""
+    """The wall-clock times in ms of failovers caused by the group's own failures (the fail count), limited to the
+    newest FAILOVER_HISTORY_MAX. Below functional level 1, failovers caused by network failures are included.
+    """
     network_failovers: tuple[int, ...] = ()
-    """When it left a node whose client network had failed; counted apart, from functional level 1 on."""
+    """The times at which the group left a node whose client network had failed. Counted separately from functional
+    level 1 on.
+    """
     halted: bool = False
-    """Failed over too often: everything is kept offline until somebody brings the group or a resource online."""
+    """The group failed over too often and stays offline until it or one of its resources is brought online."""
     placed_because: str = ""
     moved_by_hand: bool = False
-    """The last move was an administrator's; failback leaves the group where it was put."""
+    """The last move was manual, so automatic failback leaves the group where it is."""
     homecoming: bool = False
-    """A node that the group prefers to its owner came up, or ended its pause, since the group was placed. This is what
-    triggers failback (MSCS: when a node joins); without it a group that failed on its best node would go back there at
-    once."""
+    """Failback is pending: since the group was placed, a node that it prefers to its owner came up or was resumed.
+
+    As in MSCS, only such an event triggers failback. Otherwise a group that failed on its preferred node would return
+    there immediately.
+    """
     secret_properties: tuple[str, ...] = ()
     """The private properties that the user has marked as secret."""
 
@@ -251,7 +270,7 @@ class Group:
 
     @property
     def parallel(self) -> bool:
-        """Whether it runs in instances and is owned by nobody itself."""
+        """Whether the group runs as instances and has no owner itself."""
         return self.group_type == PARALLEL_TYPE
 
 
@@ -266,7 +285,7 @@ class ReloadFailure:
 
     @property
     def summary(self) -> str:
-        """A sentence without its subject, the resource."""
+        """A description that follows the name of the resource in a sentence."""
         names = ", ".join(self.last_good)
         return f"could not reload {names} on {self.node} and keeps the previous values: {self.reason.rstrip('.')}"
 
@@ -274,139 +293,149 @@ class ReloadFailure:
 @tagged("Resource")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Resource:
-    """Something that can be online on one node: an address, a process, a script."""
+    """A managed resource that can be online on one node, such as an IP address, a process or a script."""
 
     id: ResourceId
     name: str
     type: str
     group: GroupId
     instance_of: ResourceId | None = None
-    """The resource of a parallel group of which this is the copy in one instance; None: it is none."""
+    """The resource of a parallel group that this resource is an instance of, or None."""
     description: str = ""
     separate_monitor: bool = False
     persistent_state: bool = False
     looks_alive_poll_interval_ms: int | None = None
-    """None: as the type says. 0: event driven."""
+    """None uses the type's interval. 0 relies on events alone."""
     is_alive_poll_interval_ms: int | None = None
     restart_action: int = 2
     """0: do not restart. 1: restart, never affect the group. 2: restart, then fail the group over."""
     restart_threshold: int = 3
     restart_period_ms: int = 900_000
     retry_period_on_failure_ms: int | None = None
-    """None: as the owner sees fit; see ``resources.restart_policy``."""
+    """None lets the owner choose the backoff; see :mod:`clussvc.resources.restart_policy`."""
     pending_timeout_ms: int = 180_000
     alternatives: tuple[tuple[ResourceId, ...], ...] = ()
-    """Sets of its providers of which one is enough; a provider that is in none of them is always needed."""
+    """Alternative sets of dependencies, of which one must be fully online. A dependency that is in no set is always
+    required.
+    """
     depends_on: tuple[ResourceId, ...] = ()
     possible_owners: tuple[NodeId, ...] | None = None
-    """None: every node."""
+    """None means every node."""
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
     state: ResourceState = ResourceState.OFFLINE
-    """As the owner last reported under the group's epoch."""
+    """The state that the owner last reported under the group's epoch."""
     detail: str = ""
     online_ticket: int = 0
-    """Raised whenever an administrator brings the resource online; the owner then forgets earlier failures."""
+    """Incremented whenever an administrator brings the resource online. The owner then resets its fail count."""
     fail_ticket: int = 0
-    """Raised by the command /fail; the owner then treats the resource as failed."""
+    """Incremented by the command /fail. The owner then treats the resource as failed."""
     maintenance: bool = False
-    """Somebody works at it: while it is online, its failures count for nothing."""
+    """Maintenance mode of this resource: failures are ignored while it is online."""
     in_step: tuple[NodeId, ...] = ()
-    """For what leads copies: the nodes whose copies have every commit, and which alone may own it. Empty: all may."""
+    """For a primary resource, the synchronous set: the nodes whose replicas have every commit. Only these nodes may own
+    the resource. If the set is empty, any node may.
+    """
     term: int = 0
-    """Raised whenever one of them begins to lead."""
-    standings: tuple[Standing, ...] = ()
-    """What was last told of each of its copies."""
-    history: History | None = None
-    """The recorded position and timelines of the database that it leads."""
+    """Incremented whenever a replica is promoted."""
+    standings: tuple[ReplicaStatus, ...] = ()
+    """The last reported status of each replica."""
+    history: WalHistory | None = None
+    """The recorded WAL position and timelines of the database for which this is the primary resource."""
     unproven: int = 0
-    """The number of the change that created or reconfigured it, until it has run with those values; then 0."""
+    """The number (``Config.changes``) of the change that created or reconfigured the resource. It is reset to 0 once
+    the resource has run with those values.
+    """
     reload_failure: ReloadFailure | None = None
-    """Kept until an administrator sets private properties again."""
+    """Kept until an administrator next sets private properties."""
     warnings: Mapping[str, str] = field(default_factory=dict)
-    """What the resource has raised during its latest run, by key."""
+    """The warnings that the resource has raised during its latest run, by key."""
     secret_properties: tuple[str, ...] = ()
     """The private properties that the user has marked as secret."""
 
     @property
     def active_warnings(self) -> tuple[str, ...]:
-        """The texts of its warnings, unless it is offline."""
+        """The texts of the resource's warnings; none while it is offline."""
         return () if self.state is ResourceState.OFFLINE else tuple(self.warnings.values())
 
     @property
-    def concerns(self) -> tuple[str, ...]:
-        """A sentence for its failed reload and for each active warning."""
+    def warning_messages(self) -> tuple[str, ...]:
+        """One sentence for a failed reload and one for each active warning."""
         failed = [f"Resource {self.name} {self.reload_failure.summary}."] if self.reload_failure else []
         return (*failed, *(f"Resource {self.name} warns: {text.rstrip('.')}." for text in self.active_warnings))
 
     @property
     def effective_private(self) -> dict[str, PropertyValue]:
-        """The private properties that it runs with: after a failed reload, the last good ones."""
+        """The private properties that the resource runs with. After a failed reload, these are the last good values."""
         values = {**self.private, **(self.reload_failure.last_good if self.reload_failure else {})}
         return {name: value for name, value in values.items() if value is not None}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Checkpoint:
-    """A file or folder that follows a resource, as it was when it was saved last."""
+    """A checkpoint: a file or directory that moves with a resource, with its last saved content."""
 
     id: str
     resource: ResourceId
     path: str
     secret: bool = False
-    """It is encrypted wherever the configuration is stored."""
+    """The content is encrypted wherever the configuration is stored."""
     node: NodeId | None = None
-    """Where it was saved last; None: nowhere yet. There it is never restored, since what is there can only be newer."""
+    """The node that last saved the checkpoint, or None. The checkpoint is never restored on that node, whose local
+    files can only be newer.
+    """
     version: int = 0
-    """Raised whenever it is saved."""
+    """Incremented on every save."""
     content: str = ""
-    """What only monitors read (:mod:`clussvc.linux.archives`)."""
+    """An opaque archive that only monitors read (:mod:`clussvc.linux.archives`)."""
 
 
 @tagged("FenceDevice")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FenceDevice:
-    """Something that can switch a node off: an agent of the fence-agents collection with its parameters."""
+    """A fence device (STONITH): an agent from the fence-agents collection, with the parameters to power off
+    one node.
+    """
 
     id: FenceDeviceId
     name: str
     node: NodeId
-    """The node that it switches off."""
+    """The node that the device powers off."""
     agent: str
-    """The name of the program (``fence_ipmilan``), or its whole path."""
+    """The program name (``fence_ipmilan``) or its absolute path."""
     action: str = "reboot"
-    """``off``: the node stays off. ``reboot``: it is switched on again once it is known to be off."""
+    """``off`` leaves the node powered off. ``reboot`` powers it on again once it is known to be off."""
     order: int = 100
-    """The level: levels are tried in ascending order, and all devices of one level must succeed."""
+    """The fencing level. Levels are tried in ascending order, and all devices of a level must succeed."""
     timeout_ms: int = 20_000
-    """How long one run of the agent may take."""
+    """The timeout for one run of the agent."""
     verify: bool = True
-    """Nothing is believed before the agent's action ``status`` says that the node is off."""
+    """Fencing succeeds only when the agent's ``status`` action confirms that the node is off."""
     description: str = ""
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
-    """The agent's parameters, by the names of its metadata."""
+    """The agent's parameters, named as in its metadata."""
     secret_properties: tuple[str, ...] = ()
     """The private properties that the user has marked as secret."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinToken:
-    """A permission to join once. Only a hash of its secret is known to the cluster."""
+    """A single-use permission to join the cluster. The cluster stores only a hash of its secret."""
 
     id: str
     secret_sha256: str
     expires_ms: int
-    """Wall clock, milliseconds since 1970."""
+    """Wall-clock time in milliseconds since 1970."""
     node_name: str = ""
-    """The node it is meant for; empty: any."""
+    """The only node that may use the token; empty for any node."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Certificate:
-    """One of an administrator; see :mod:`clussvc.global_update.apply_certificate`."""
+    """An administrator's certificate; see :mod:`clussvc.global_update.apply.certificates`."""
 
     name: str
     key: str
-    """The beginning of the SHA-256 of its public key; empty: all of that name that were not noted."""
+    """A prefix of the SHA-256 of the public key. Empty stands for all unrecorded certificates with that name."""
     role: str = ""
     revoked: bool = False
 
@@ -414,97 +443,109 @@ class Certificate:
 @tagged("Config")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Config:
-    """The whole replicated state. Never changed in place."""
+    """The complete replicated state. It is never modified in place."""
 
     cluster: ClusterId
     name: str
     timing: Timing = LAN
-    """As the profile and the quorum want it; see Quorum.timing_of."""
+    """Derived from the timing profile and the quorum; see :meth:`Quorum.timing_of`."""
     quorum: Quorum = field(default_factory=Quorum)
     witness: Witness = field(default_factory=Witness)
     dynamic_votes: bool = False
-    """Nodes that are down, or stop, lose their vote, and get it back when they are up."""
+    """Nodes that are down or stopping lose their vote, and regain it when they are up."""
     description: str = ""
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
     utc_offset_min: int = 0
-    """Offset of the cluster's local time, for failback windows."""
+    """The UTC offset of the cluster's local time, for failback windows."""
     default_group: GroupId | None = None
     next_node_id: int = 1
     voters_version: int = 0
     timing_version: int = 0
-    """A node that is heard with this version of the voters, or a later one, acts by ``timing``, or by a faster one that
-    came before it; one that was heard last with an earlier version may still act by any slower timing."""
-    """Raised by every change of the voters or of the timings; proposals that count votes and silences carry it."""
+    """The ``voters_version`` of the last change to a faster timing.
+
+    A node that reports this version or a later one uses ``timing`` or an earlier, faster timing. A node that last
+    reported an earlier version may still use any slower timing.
+    """
     settling_version: int = 0
-    """A node that has said this version of the voters, or a later one, acts by the quorum disk alone."""
+    """A node that has reported this ``voters_version`` or a later one relies on the quorum disk alone."""
     nodes: Mapping[NodeId, Node] = field(default_factory=dict)
     groups: Mapping[GroupId, Group] = field(default_factory=dict)
     resources: Mapping[ResourceId, Resource] = field(default_factory=dict)
     tokens: Mapping[str, JoinToken] = field(default_factory=dict)
     fence_devices: Mapping[FenceDeviceId, FenceDevice] = field(default_factory=dict)
     networks: Mapping[NetworkId, Network] = field(default_factory=dict)
-    """The networks of which more is known than the default; :attr:`all_networks` has the others as well."""
+    """The networks that differ from the defaults. :attr:`all_networks` includes the others."""
     fencing_required: bool = False
-    """A silent node that has fence devices counts as down only when it was fenced, or an administrator confirmed it."""
+    """If true, an unreachable node that has fence devices counts as down only after it was fenced or an administrator
+    confirmed that it is down.
+    """
     quarantine_threshold: int = 0
-    """After so many losses within the period a node is kept out; 0: never."""
+    """A node is quarantined after this many failures within the period; 0 disables quarantine."""
     quarantine_period_s: int = 3_600
     quarantine_duration_s: int = 7_200
     evicted: tuple[NodeId, ...] = ()
     level: int = 0
-    """The functional level: what the nodes may write for each other; see :mod:`clussvc.model.levels`."""
+    """The functional level, which limits the formats that nodes may write; see :mod:`clussvc.model.levels`."""
     types: Mapping[str, RegisteredType] = field(default_factory=dict)
-    """The resource types, by their names in folded case. Empty below functional level 1; then those count that the
-    first release had (:mod:`clussvc.resources.known_types`)."""
+    """The resource types by case-folded name. Empty below functional level 1, where the types of release 0.1.0 apply
+    (:mod:`clussvc.resources.known_types`).
+    """
     checkpoints: Mapping[str, Checkpoint] = field(default_factory=dict)
-    """Files that follow resources, from functional level 1 on."""
+    """Checkpoints by id, from functional level 1 on."""
     holds: Mapping[str, int] = field(default_factory=dict)
-    """Until when (wall clock); see :mod:`clussvc.model.holds`. Each counts until its end stands in the log."""
+    """The wall-clock end of each maintenance period; see :mod:`clussvc.model.maintenance_mode`. A period lasts until
+    its end is committed to the replicated log.
+    """
     holds_left: Mapping[str, int] = field(default_factory=dict)
-    """The milliseconds that each hold had left when this was written. Where given, it decides when the hold ends."""
+    """The milliseconds that each maintenance period had left when this value was written. Where present, this value
+    determines the end of the period, instead of the wall-clock time in ``holds``.
+    """
     key_exchanges: int = 0
-    """How many were begun. From the first one on, only certificates count that were noted."""
+    """The number of key rotations started. After the first one, only recorded certificates are valid."""
     certificates: tuple[Certificate, ...] = ()
     changes: int = 0
-    """How often values have changed, from functional level 1 on. Who goes back in the history sees by it whether his
-    node has all of it."""
+    """The number of value changes, from functional level 1 on. A restore uses it to check that the node's event history
+    is complete.
+    """
     recent: Mapping[RequestId, Report | None] = field(default_factory=dict)
-    """Request ids applied lately with their refusal, oldest first (rule R1: proposed twice, effective once)."""
+    """Recently applied request ids with their refusals, oldest first. Makes a repeated proposal take effect once (rule
+    R1).
+    """
     secret_properties: tuple[str, ...] = ()
     """The private properties that the user has marked as secret."""
 
-    # --- questions; each is a plain look-up or a short scan -------------------------------------------------------
+    # --- Queries (each is a lookup or a short scan) -------------------------------------------------------------------
 
     @property
     def voters(self) -> frozenset[NodeId]:
-        """Whose leases and silences count."""
+        """The nodes that grant leases and whose votes can declare a node down."""
         return frozenset(node.id for node in self.nodes.values() if node.voter)
 
     @property
     def witness_open(self) -> bool:
-        """Whether the witness may decide for the present version of the voters, or has."""
-        return self.witness.chosen and self.witness.opened == self.voters_version
+        """Whether the witness may break a tie for the current ``voters_version``, or already has."""
+        return self.witness.configured and self.witness.opened == self.voters_version
 
     @property
     def all_networks(self) -> tuple[Network, ...]:
-        """Every network on which any node has an address, in the order of the addresses."""
+        """Every network on which any node has an address, in address order."""
         count = max((len(node.addresses) for node in self.nodes.values()), default=0)
         stored = {network.position: network for network in self.networks.values()}
         return tuple(stored.get(position) or default_network(position) for position in range(count))
 
     @property
     def internal_positions(self) -> tuple[int, ...]:
-        """The places of the internal networks, the one that is used first before the others."""
+        """The address indexes of the internal networks, in order of preference."""
         internal = [network for network in self.all_networks if network.internal]
         return tuple(each.position for each in sorted(internal, key=lambda each: (each.priority, each.position)))
 
     def setting(self, name: str) -> str:
-        """A private property of the cluster as a text, whatever the case of its name; empty: there is none."""
+        """Return a private cluster property as text, ignoring the case of its name. Empty if it is not set."""
         value = next((value for each, value in self.private.items() if each.casefold() == name.casefold()), "")
         return ",".join(value) if isinstance(value, tuple) else str(value).strip()
 
     def network_named(self, name: str) -> Network | None:
-        """The network of that name, whatever the case of its letters, or with that identifier."""
+        """Find a network by name (case-insensitive) or id."""
         wanted = name.casefold()
         for network in self.all_networks:
             if network.name.casefold() == wanted:
@@ -512,7 +553,7 @@ class Config:
         return next((network for network in self.all_networks if network.id == name), None)
 
     def node_named(self, name: str) -> Node | None:
-        """The node of that name, whatever the case of its letters; a node number is understood as well."""
+        """Find a node by name (case-insensitive) or number."""
         wanted = name.casefold()
         for node in self.nodes.values():
             if node.name.casefold() == wanted:
@@ -520,24 +561,26 @@ class Config:
         return self.nodes.get(NodeId(int(name))) if name.isdecimal() else None
 
     def group_named(self, name: str) -> Group | None:
-        """The group of that name, whatever the case of its letters, or with that identifier."""
+        """Find a group by name (case-insensitive) or id."""
         found = index_of(self.groups).ids.get(name.casefold())
         return self.groups.get(GroupId(name) if found is None else found)
 
     def resource_named(self, name: str) -> Resource | None:
-        """The resource of that name, whatever the case of its letters, or with that identifier."""
+        """Find a resource by name (case-insensitive) or id."""
         found = index_of(self.resources).ids.get(name.casefold())
         return self.resources.get(ResourceId(name) if found is None else found)
 
     def quarantined(self, node: Node, at_ms: int) -> bool:
-        """Whether the node is kept out at that moment (wall clock). When no other node is up a flapping one is better
-        than none, so then nobody is kept out."""
+        """Return whether the node is quarantined at that wall-clock time.
+
+        Quarantine does not apply while no other node is up, because a flapping node is better than none.
+        """
         if node.quarantined_until_ms <= at_ms:
             return False
         return any(other.up for other in self.nodes.values() if other.id != node.id)
 
     def fence_device_named(self, name: str) -> FenceDevice | None:
-        """The fence device of that name, whatever the case of its letters, or with that identifier."""
+        """Find a fence device by name (case-insensitive) or id."""
         wanted = name.casefold()
         for device in self.fence_devices.values():
             if device.name.casefold() == wanted:
@@ -545,43 +588,43 @@ class Config:
         return self.fence_devices.get(FenceDeviceId(name))
 
     def fence_devices_of(self, node: NodeId) -> list[FenceDevice]:
-        """The devices that can switch a node off, in the order in which they are tried."""
+        """Return the fence devices of a node in the order in which they are tried."""
         return sorted((each for each in self.fence_devices.values() if each.node == node), key=lambda each: each.order)
 
     def resources_of(self, group: GroupId) -> Iterator[Resource]:
-        """The resources of one group, in order of creation."""
+        """Return the resources of a group in order of creation."""
         return (self.resources[each] for each in index_of(self.resources).members.get(group, ()))
 
     def instances_of(self, group: GroupId) -> list[Group]:
-        """The instances of a parallel group, by number."""
+        """Return the instances of a parallel group, sorted by number."""
         found = (self.groups[each] for each in index_of(self.groups).members.get(group, ()))
         return sorted(found, key=lambda each: each.instance)
 
     @property
     def parallel_groups(self) -> list[Group]:
-        """The groups that run in instances, in order of creation."""
+        """The parallel groups in order of creation."""
         return [self.groups[each] for each in index_of(self.groups).parallel]
 
     def resources_by_group(self) -> dict[GroupId, list[Resource]]:
-        """All resources, by group; one pass, for callers that look at every group."""
+        """Return all resources by group in one pass, for callers that visit every group."""
         found: dict[GroupId, list[Resource]] = {group: [] for group in self.groups}
         for resource in self.resources.values():
             found[resource.group].append(resource)
         return found
 
     def groups_owned_by(self, node: NodeId) -> list[Group]:
-        """The groups that the node owns under their present epoch."""
+        """Return the groups that the node currently owns."""
         return [group for group in self.groups.values() if not group.released and group.owner == node]
 
     @property
-    def quorum_device_in_words(self) -> str:
-        """What every node has to reach besides the other nodes, for messages; empty if there is nothing."""
+    def quorum_device_description(self) -> str:
+        """The phrase "the quorum disk" or "the witness", for messages; empty if the cluster has neither."""
         if self.quorum.on_disk:
             return "the quorum disk"
-        return "the witness" if self.witness.chosen else ""
+        return "the witness" if self.witness.configured else ""
 
     def node_name(self, node: NodeId | None) -> str:
-        """The name of a node for people, also of one that is gone."""
+        """Return the display name of a node, even if it was evicted."""
         if node is None:
             return "(none)"
         known = self.nodes.get(node)
@@ -589,11 +632,12 @@ class Config:
 
 
 def failovers_in_period(group: Group, now_ms: int, *, of_networks: bool = False) -> list[int]:
-    """The moments of the failovers within the period that ends now (wall clock), oldest first; ``of_networks``: those
-    for lost networks instead of those for failures of its own.
+    """Return the wall-clock times of the failovers within the FailoverPeriod that ends now, oldest first.
 
-    Clocks disagree, and the order in the log does not: none was later than the next one. Who noted a moment that is
-    still to come had a wrong clock, and it does not count.
+    ``of_networks`` selects failovers caused by network failures instead of the group's own failures.
+
+    Node clocks can differ, but the order in the log is reliable, so each time is capped at the next one. A time in the
+    future came from a wrong clock and is not counted.
     """
     since_ms = now_ms - group.failover_period_h * 3_600_000
     found: list[int] = []
@@ -607,9 +651,9 @@ def failovers_in_period(group: Group, now_ms: int, *, of_networks: bool = False)
 
 
 def failback_window_open(group: Group, local_hour: int) -> bool:
-    """Whether the group may fail back in that hour (0-23) of cluster time.
+    """Return whether the group may fail back in that hour (0-23) of cluster time.
 
-    No window means always; [start, end) otherwise, and a start after the end spans midnight (MSCS: failback policy).
+    Without a window it always may. The window is [start, end), and spans midnight if start is after end (as in MSCS).
     """
     start, end = group.failback_window_start_h, group.failback_window_end_h
     if start < 0 or end < 0 or start == end:

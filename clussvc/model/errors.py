@@ -1,21 +1,21 @@
-"""The one exception type of the product: the world failed, or the other side broke a rule.
+"""The product's exception type, for external failures and protocol violations.
 
-Three kinds of trouble exist and only one of them is an exception (see the architecture page):
+There are three kinds of errors, and only one is an exception (see docs/architecture.md):
 
-* a broken invariant is an ``assert`` and ends the process, whose peers recover;
-* a refusal is a value, a :class:`~clussvc.model.reports.Report`;
-* the world failing (a file, a socket, a peer) is a :class:`ClusterError`.
+* A broken invariant is an ``assert``. It terminates the process, and the other nodes recover.
+* A refusal is a value, a :class:`~clussvc.model.reports.Report`.
+* A failure of a file, a socket or a peer is a :class:`ClusterError`.
 """
 
 from __future__ import annotations
 
 
 class ClusterError(Exception):
-    """Something outside this process failed, or was damaged, or broke the protocol.
+    """Something outside this process failed, is damaged or violated the protocol.
 
-    ``code`` is a stable word for programs (``journal-damaged``); ``message`` names the object and the way out, for
-    people; ``retryable`` says whether the same call may succeed later without anybody mending anything; ``remote``
-    says that the other side is at fault.
+    ``code`` is a stable identifier for programs, such as ``journal-damaged``. ``message`` names the object and the
+    remedy. ``retryable`` means that the same call may succeed later without intervention. ``remote`` means that the
+    peer is at fault.
     """
 
     def __init__(self, code: str, message: str, *, retryable: bool = False, remote: bool = False) -> None:

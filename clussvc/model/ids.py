@@ -1,8 +1,7 @@
-"""Identifiers: distinct types, so that a group can never be passed where a resource is meant.
+"""Identifier types. They are distinct so that a group id cannot be passed where a resource id is expected.
 
-Objects are known to programs by an identifier that never changes and to people by a name that may. Node numbers are
-given in the order of joining, start at 1 and are never used again within one cluster; they order nodes wherever MSCS
-orders by installation (Microsoft KB 299631).
+An object has an id that never changes and a name that may. Node numbers start at 1, are assigned in order of joining
+and are never reused within a cluster. They order nodes wherever MSCS orders them by installation (Microsoft KB 299631).
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ RequestId = NewType("RequestId", str)
 FenceDeviceId = NewType("FenceDeviceId", str)
 NetworkId = NewType("NetworkId", str)
 HostId = NewType("HostId", int)
-"""The priority of a host within one load-balanced cluster, 1..32; the lowest one that lives is the default host."""
+"""The priority of a host in an NLB cluster, 1..32. The live host with the lowest number is the default host."""
 
 NODES_MAX = 64
 NAME_LENGTH_MAX = 255

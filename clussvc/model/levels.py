@@ -1,8 +1,9 @@
 """Functional levels: which Raft log formats the nodes of a cluster may write.
 
-During a rolling upgrade, nodes of two releases apply the same Raft log and must reach the same configuration. A node
-therefore writes only what the cluster's level allows. A new cluster starts at the newest level of the release that
-creates it. ``cluster /upgrade`` raises the level once every node supports the new one, and cannot be undone.
+The level is a feature gate that keeps a mixed-version cluster backward compatible despite the version skew. During a
+rolling upgrade, nodes of two releases apply the same Raft log and must reach the same configuration. A node therefore
+writes only what the cluster's level allows. A new cluster starts at the newest level of the release that creates it.
+``cluster /upgrade`` raises the level once every node supports the new one, and cannot be undone.
 
 | level | first release | Raft log entries |
 |---|---|---|
@@ -25,5 +26,5 @@ LEVEL_ON_THE_WIRE_MAX: Final = 3
 """The highest level that a node may announce in heartbeats to releases before 0.3.0. Later releases read levels up to
 34 (clussvc/native/heartbeat_core.h), which a node may announce once the cluster is at level 2."""
 
-FORM_OF_LEVEL: Final = (12, 13, 14)
+FORMAT_OF_LEVEL: Final = (12, 13, 14)
 """The newest format version of Raft log entries at each level."""

@@ -1,12 +1,12 @@
-"""The common properties of every kind of object: names, kinds, defaults, ranges, and how they are stored.
+"""Common properties of every kind of object: names, kinds, defaults, ranges and storage.
 
-An administrator sets them by the names that MSCS published (``FailoverThreshold``); the configuration stores them in
-fields of its own (``failover_threshold``). The tables below are the only place where the two meet: the log validates
-with them, the command line lists with them.
+Administrators use the names that MSCS published (``FailoverThreshold``), and the configuration stores the values in its
+own fields (``failover_threshold``). The tables below are the only mapping between the two. Validation in ``apply``,
+listings, exports, the inheritance by instances and the stored format are all derived from them.
 
-The idea that needs care is the DWORD: MSCS shows -1 as 4294967295 (0xffffffff) and means "unset", "never" or "no
-window" by it. Here both spellings are understood on the way in, 4294967295 is shown on the way out, and the field
-holds what its own type says (None for an unset interval, -1 for no window).
+DWORDs need care. MSCS shows -1 as 4294967295 (0xffffffff) and uses it for "unset", "never" or "no window". Both
+spellings are accepted as input, and 4294967295 is displayed. The field holds the value natural to its type: None for an
+unset interval, -1 for no window.
 """
 
 from __future__ import annotations
@@ -17,71 +17,82 @@ from dataclasses import dataclass
 from typing import Literal
 
 from clussvc.model.config import FAILOVER_TYPE, PARALLEL_TYPE, Config, FenceDevice, Group, Network, Node, Resource
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property, read_only_property, unknown_property
-from clussvc.model.resource_type import TypeDeclaration
-from clussvc.model.secrets import MARKS
+from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.security.secrets import SECRET_PROPERTIES
 from clussvc.model.settings import INSTANCES_MAX, PROFILES, PROPERTY_BYTES_MAX, QUARANTINE_THRESHOLD_MAX, Timing
 
 DWORD_MAX = 2**32 - 1
 ULONG_MAX = 2**64 - 1
 PRIVATE_PROPERTIES_MAX = 256
-"""Private properties of one object."""
+"""The maximum number of private properties of one object."""
 PROPERTY_NAME_LENGTH_MAX = 255
 
 PropertyKind = Literal["D", "S", "M"]
 """DWORD, string, multi-string: the letters that ``/prop`` prints."""
 
-Form = Literal["plain", "flag", "optional", "signed", "profile"]
-"""How a value is stored: as it is; as a bool; as an int or None for -1; as an int that may be negative; as a Timing."""
+StorageForm = Literal["plain", "flag", "optional", "signed", "profile"]
+"""How a value is stored: unchanged, as a bool, as an int with None for -1, as a signed int, or as a Timing."""
 
-Stored = int | bool | str | tuple[str, ...] | Timing | None
-"""What a field of the configuration may hold for a common property."""
+StoredValue = int | bool | str | tuple[str, ...] | Timing | None
+"""The value of a common property as the configuration stores it."""
 
 _NUMBER = re.compile(r"[+-]?(?:0[xX][0-9a-fA-F]{1,16}|[0-9]{1,20})")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PropertyDef:
-    """One common property. The range is inclusive and holds for kind D; -1 stands for 4294967295."""
+    """The definition of a common property. The range is inclusive and applies to kind D; -1 stands for 4294967295."""
 
     name: str
     kind: PropertyKind
     attribute: str
-    """The field of the object in the configuration."""
+    """The name of the field that stores the value."""
     default: PropertyValue = ""
-    """What ``/usedefault`` sets it to."""
+    """The value that ``/usedefault`` sets."""
     minimum: int = 0
     maximum: int = DWORD_MAX
     also: tuple[int, ...] = ()
-    """Further numbers that are allowed outside the range."""
+    """Additional numbers that are allowed outside the range."""
     read_only: bool = False
-    form: Form = "plain"
+    form: StorageForm = "plain"
     choices: tuple[str, ...] = ()
-    """The only texts that are allowed, if there are any."""
+    """The allowed strings. If empty, any string is allowed."""
     level: int = 0
-    """The functional level that brought it; below that nodes of an older release would refuse it."""
+    """The functional level that introduced the property. Below it, nodes of an older release would refuse the
+    property.
+    """
+    inherited: bool = True
+    """Whether the instances of a parallel group get the value of their parent. Read-only properties never do."""
     doc: str = ""
 
     @property
     def letters(self) -> str:
-        """The type column of a listing: D, S or M, with an R if it cannot be set."""
+        """The type column of a listing: D, S or M, followed by R if the property is read-only."""
         return self.kind + ("R" if self.read_only else "")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BadValue:
-    """Why a value was not understood, as the end of a sentence."""
+    """Why a value is invalid, as a clause that ends a sentence."""
 
-    why: str
+    reason: str
 
 
 def _flag(
-    name: str, attribute: str, doc: str, *, read_only: bool = False, default: int = 0, level: int = 0
+    name: str,
+    attribute: str,
+    doc: str,
+    *,
+    read_only: bool = False,
+    default: int = 0,
+    level: int = 0,
+    inherited: bool = True,
 ) -> PropertyDef:
     return PropertyDef(
         name=name, kind="D", attribute=attribute, default=default, maximum=1, form="flag", read_only=read_only,
-        level=level, doc=doc,
+        level=level, inherited=inherited, doc=doc,
     )  # fmt: skip
 
 
@@ -91,11 +102,12 @@ def _name(name: str = "Name") -> PropertyDef:
 
 _DESCRIPTION = PropertyDef(name="Description", kind="S", attribute="description", doc="A comment.")
 _SECRETS = PropertyDef(
-    name=MARKS,
+    name=SECRET_PROPERTIES,
     kind="M",
     attribute="secret_properties",
     default=(),
     level=2,
+    inherited=False,
     doc="Private properties that are never shown, in addition to those that are secret by type or by name.",
 )
 
@@ -108,7 +120,7 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="timing",
         default="lan",
         form="profile",
-        doc="How quickly a death is noticed: lan, fast, wan or loopback. A running cluster can be made slower only.",
+        doc="How quickly a node failure is detected: lan, fast, wan or loopback.",
     ),
     PropertyDef(
         name="UtcOffsetMinutes",
@@ -123,12 +135,12 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
     _flag(
         "DynamicVotes",
         "dynamic_votes",
-        "1: nodes that are down or stop lose their vote until they are up, and an even number of votes becomes odd.",
+        "1: nodes that are down or stopping lose their vote until they are up, and the number of votes is kept odd.",
     ),
     _flag(
         "FencingRequired",
         "fencing_required",
-        "1: a silent node with fence devices counts as down only when it was fenced or confirmed to be down.",
+        "1: an unreachable node with fence devices counts as down only after it was fenced or confirmed to be down.",
     ),
     PropertyDef(
         name="QuarantineThreshold",
@@ -136,7 +148,7 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="quarantine_threshold",
         default=0,
         maximum=QUARANTINE_THRESHOLD_MAX,
-        doc="Losses within QuarantinePeriod after which a node is kept out; 0: never.",
+        doc="Failures within QuarantinePeriod after which a node is quarantined; 0: never.",
     ),
     PropertyDef(
         name="QuarantinePeriod",
@@ -144,7 +156,7 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="quarantine_period_s",
         default=3_600,
         minimum=1,
-        doc="Seconds over which the losses of a node are counted.",
+        doc="Seconds over which the failures of a node are counted.",
     ),
     PropertyDef(
         name="QuarantineDuration",
@@ -152,7 +164,7 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="quarantine_duration_s",
         default=7_200,
         minimum=1,
-        doc="Seconds for which a node is kept out.",
+        doc="Seconds for which a node is quarantined.",
     ),
     _SECRETS,
 )
@@ -162,7 +174,7 @@ NODE_PROPERTIES: tuple[PropertyDef, ...] = (_name("NodeName"), _DESCRIPTION, _SE
 GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
     _name(),
     _DESCRIPTION,
-    _flag("PersistentState", "persistent_state", "1: the group should be online; survives restarts."),
+    _flag("PersistentState", "persistent_state", "1: the group should be online; survives restarts.", inherited=False),
     PropertyDef(
         name="FailoverThreshold",
         kind="D",
@@ -178,7 +190,7 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         maximum=1193,
         doc="Hours over which failovers are counted.",
     ),
-    _flag("AutoFailbackType", "auto_failback", "1: return to a node that ranks higher in the preferred owners."),
+    _flag("AutoFailbackType", "auto_failback", "1: fail back to a node that ranks higher in the preferred owners."),
     PropertyDef(
         name="FailbackWindowStart",
         kind="D",
@@ -212,7 +224,8 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="group_type",
         default=FAILOVER_TYPE,
         choices=(FAILOVER_TYPE, PARALLEL_TYPE),
-        doc="failover: runs on one node. parallel: runs in instances, one on a node. Changed while it is offline.",
+        inherited=False,
+        doc="failover: runs on one node. parallel: runs one instance per node. Can be changed only while offline.",
     ),
     PropertyDef(
         name="MaxInstances",
@@ -220,7 +233,8 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="max_instances",
         default=0,
         maximum=INSTANCES_MAX,
-        doc="On how many nodes a parallel group runs at most; 0: on every possible owner.",
+        inherited=False,
+        doc="The maximum number of instances of a parallel group; 0: one on every possible owner.",
     ),
     PropertyDef(
         name="FailbackDelay",
@@ -229,7 +243,7 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         default=10,
         maximum=86_400,
         level=1,
-        doc="Seconds that a node must have been up before the group fails back to it; more if it was lost repeatedly.",
+        doc="Seconds that a node must have been up before the group fails back to it; longer if it failed repeatedly.",
     ),
     _SECRETS,
 )
@@ -238,8 +252,10 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
     _name(),
     PropertyDef(name="Type", kind="S", attribute="type", read_only=True, doc="Chosen when the resource is created."),
     _DESCRIPTION,
-    _flag("SeparateMonitor", "separate_monitor", "1: has a resource monitor process of its own."),
-    _flag("PersistentState", "persistent_state", "1: the resource should be online; survives restarts."),
+    _flag("SeparateMonitor", "separate_monitor", "1: runs in a resource monitor process of its own."),
+    _flag(
+        "PersistentState", "persistent_state", "1: the resource should be online; survives restarts.", inherited=False
+    ),
     PropertyDef(
         name="LooksAlivePollInterval",
         kind="D",
@@ -248,7 +264,7 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         minimum=10,
         also=(0,),
         form="optional",
-        doc="Milliseconds between cheap health checks; -1: as the type says; 0: by events alone.",
+        doc="Milliseconds between quick health checks; -1: the type's interval; 0: events only.",
     ),
     PropertyDef(
         name="IsAlivePollInterval",
@@ -257,7 +273,7 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         default=DWORD_MAX,
         minimum=10,
         form="optional",
-        doc="Milliseconds between thorough health checks; -1: as the type says.",
+        doc="Milliseconds between thorough health checks; -1: the type's interval.",
     ),
     PropertyDef(
         name="RestartAction",
@@ -265,7 +281,7 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="restart_action",
         default=2,
         maximum=2,
-        doc="0: never restart. 1: restart, leave the group alone. 2: restart, then fail the group over.",
+        doc="0: never restart. 1: restart, but never fail the group over. 2: restart, then fail the group over.",
     ),
     PropertyDef(
         name="RestartThreshold",
@@ -287,7 +303,7 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="retry_period_on_failure_ms",
         default=DWORD_MAX,
         form="optional",
-        doc="Milliseconds after which a resource that gave up is tried again; -1: pauses grow from 15 s to 15 min.",
+        doc="Milliseconds after which a resource that gave up is tried again; -1: backoff from 15 s to 15 min.",
     ),
     PropertyDef(
         name="PendingTimeout",
@@ -295,12 +311,12 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="pending_timeout_ms",
         default=180_000,
         minimum=10,
-        doc="Milliseconds of silence after which a pending resource has failed.",
+        doc="Milliseconds without progress after which a pending resource counts as failed.",
     ),
     _flag(
         "MaintenanceMode",
         "maintenance",
-        "1: somebody works at it; while it is online its failures count for nothing. Changed by /maint as well.",
+        "1: maintenance mode; failures are ignored while the resource is online. Also set by /maint.",
         level=1,
     ),
     _SECRETS,
@@ -316,7 +332,7 @@ FENCE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="action",
         default="reboot",
         choices=("off", "reboot"),
-        doc="reboot: switch the node on again once it is known to be off. off: leave it off.",
+        doc="reboot: power the node on again once it is known to be off. off: leave it off.",
     ),
     PropertyDef(
         name="Order",
@@ -335,13 +351,20 @@ FENCE_PROPERTIES: tuple[PropertyDef, ...] = (
         maximum=600_000,
         doc="Milliseconds that one run of the agent may take.",
     ),
-    _flag("Verify", "verify", "1: believe nothing before the agent's status says that the node is off.", default=1),
+    _flag(
+        "Verify",
+        "verify",
+        "1: fencing succeeds only when the agent's status action confirms that the node is off.",
+        default=1,
+    ),
     _SECRETS,
 )
 
 NETWORK_PROPERTIES: tuple[PropertyDef, ...] = (
     _name(),
-    PropertyDef(name="Address", kind="S", attribute="address", read_only=True, doc="The subnet, as the nodes tell it."),
+    PropertyDef(
+        name="Address", kind="S", attribute="address", read_only=True, doc="The subnet, as reported by the nodes."
+    ),
     PropertyDef(name="AddressMask", kind="S", attribute="mask", read_only=True, doc="The subnet's mask."),
     _DESCRIPTION,
     PropertyDef(
@@ -350,7 +373,7 @@ NETWORK_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="role",
         default=3,
         maximum=3,
-        doc="0: not used. 1: internal, for heartbeats and the log. 2: for clients. 3: both.",
+        doc="0: not used. 1: internal, for heartbeats and the replicated log. 2: for clients. 3: both.",
     ),
     PropertyDef(
         name="Priority",
@@ -358,7 +381,7 @@ NETWORK_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="priority",
         default=0,
         maximum=1_000,
-        doc="Of the internal networks the one with the smallest number carries the log.",
+        doc="The replicated log uses the internal network with the lowest number.",
     ),
 )
 
@@ -371,7 +394,7 @@ TYPE_PROPERTIES: tuple[PropertyDef, ...] = (
         attribute="looks_alive_interval_ms",
         minimum=10,
         also=(0,),
-        doc="Milliseconds between cheap health checks of resources that have no interval of their own.",
+        doc="Milliseconds between quick health checks of resources that have no interval of their own.",
     ),
     PropertyDef(
         name="IsAlivePollInterval",
@@ -385,7 +408,7 @@ TYPE_PROPERTIES: tuple[PropertyDef, ...] = (
         kind="M",
         attribute="required_dependencies",
         read_only=True,
-        doc="Types of which a resource needs one each, as the type declares it.",
+        doc="The types that a resource must depend on, as declared by its type.",
     ),
 )
 
@@ -398,19 +421,29 @@ PROPERTIES: Mapping[str, tuple[PropertyDef, ...]] = {
     "network": NETWORK_PROPERTIES,
     "resourcetype": TYPE_PROPERTIES,
 }
-"""The table of each kind of object, in the order of a listing."""
+"""The property table of each kind of object, in listing order."""
 
 
 def find_property(kind: str, name: str) -> PropertyDef | None:
-    """The common property of that name, whatever the case of its letters; None if that kind has none."""
+    """Find a common property by name (case-insensitive). Returns None if that kind of object has no such property."""
     wanted = name.casefold()
     return next((known for known in PROPERTIES[kind] if known.name.casefold() == wanted), None)
 
 
-def convert(definition: PropertyDef, value: PropertyValue) -> Stored | BadValue:
-    """What the configuration stores for ``value``, or why it cannot be stored.
+def inherited_fields(kind: str) -> tuple[str, ...]:
+    """Return the fields of the common properties that instances of a parallel group inherit."""
+    return tuple(each.attribute for each in PROPERTIES[kind] if each.inherited and not each.read_only)
 
-    A number may come as a decimal or 0x text, and a single text stands for a list of one; -1 is 4294967295.
+
+def later_fields(kind: str) -> tuple[str, ...]:
+    """Return the fields of the common properties that were introduced after functional level 0."""
+    return tuple(each.attribute for each in PROPERTIES[kind] if each.level)
+
+
+def convert(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadValue:
+    """Convert ``value`` to its stored form, or return why it is invalid.
+
+    A number may be given as decimal or 0x text, and -1 equals 4294967295. A single string is accepted as a list of one.
     """
     if definition.kind == "D":
         return _convert_number(definition, value)
@@ -419,46 +452,46 @@ def convert(definition: PropertyDef, value: PropertyValue) -> Stored | BadValue:
         if values == "":
             return ()
         if not isinstance(values, tuple) or not all(isinstance(item, str) for item in values):
-            return BadValue(why=f"{value!r} is not a list of texts")
+            return BadValue(reason=f"{value!r} is not a list of texts")
         return values if _bytes_of(values) <= PROPERTY_BYTES_MAX else _too_long()
     if not isinstance(value, str):
-        return BadValue(why=f"{value!r} is not a text")
+        return BadValue(reason=f"{value!r} is not a text")
     if _bytes_of(value) > PROPERTY_BYTES_MAX:
         return _too_long()
     if definition.form == "profile":
         timing = PROFILES.get(value.lower())
-        return timing if timing else BadValue(why=f"{value!r} is none of {', '.join(PROFILES)}")
+        return timing if timing else BadValue(reason=f"{value!r} is none of {', '.join(PROFILES)}")
     if definition.choices:
         chosen = value.strip().lower()
         return (
             chosen
             if chosen in definition.choices
-            else BadValue(why=f"{value!r} is none of {', '.join(definition.choices)}")
+            else BadValue(reason=f"{value!r} is none of {', '.join(definition.choices)}")
         )
     return value
 
 
-def _convert_number(definition: PropertyDef, value: PropertyValue) -> Stored | BadValue:
+def _convert_number(definition: PropertyDef, value: PropertyValue) -> StoredValue | BadValue:
     number = as_number(value)
     if number is None:
-        return BadValue(why=f"{value!r} is not a number such as 10 or 0xa")
+        return BadValue(reason=f"{value!r} is not a number such as 10 or 0xa")
     if not -(2**31) <= number <= DWORD_MAX:
-        return BadValue(why=f"{number} does not fit into 32 bits")
+        return BadValue(reason=f"{number} does not fit into 32 bits")
     if definition.form == "signed":
         number = number - 2**32 if number >= 2**31 else number
     elif number < -1:
-        return BadValue(why=f"{number} is outside {_range_of(definition)}")
+        return BadValue(reason=f"{number} is outside {_range_of(definition)}")
     else:
         number %= 2**32
     if definition.form == "optional" and number == DWORD_MAX:
         return None
     if not definition.minimum <= number <= definition.maximum and number not in definition.also:
-        return BadValue(why=f"{number} is outside {_range_of(definition)}")
+        return BadValue(reason=f"{number} is outside {_range_of(definition)}")
     return bool(number) if definition.form == "flag" else number
 
 
 def as_number(value: PropertyValue) -> int | None:
-    """The number that an int, or a decimal or 0x text, means; None if it means none."""
+    """Return the number given as an int or as decimal or 0x text, or None if the value is not a number."""
     if isinstance(value, int):
         return int(value)
     if not isinstance(value, str) or not _NUMBER.fullmatch(value.strip()):
@@ -474,7 +507,7 @@ def _range_of(definition: PropertyDef) -> str:
 
 
 def _too_long() -> BadValue:
-    return BadValue(why=f"the value is longer than {PROPERTY_BYTES_MAX} bytes")
+    return BadValue(reason=f"the value is longer than {PROPERTY_BYTES_MAX} bytes")
 
 
 def _bytes_of(value: PropertyValue) -> int:
@@ -484,8 +517,8 @@ def _bytes_of(value: PropertyValue) -> int:
     return sum(len(text.encode("utf-8", "surrogatepass")) + 1 for text in texts)
 
 
-def shown(definition: PropertyDef, stored: Stored) -> PropertyValue:
-    """The value as a listing shows it: every number a DWORD, so that -1 and None are 4294967295."""
+def display_value(definition: PropertyDef, stored: StoredValue) -> PropertyValue:
+    """Convert a stored value for display. Numbers are shown as DWORDs, so -1 and None become 4294967295."""
     if isinstance(stored, Timing):
         return stored.profile
     if stored is None:
@@ -496,15 +529,15 @@ def shown(definition: PropertyDef, stored: Stored) -> PropertyValue:
 
 
 def common_values(
-    thing: Config | Node | Group | Resource | FenceDevice | Network | TypeDeclaration,
+    obj: Config | Node | Group | Resource | FenceDevice | Network | TypeDeclaration,
 ) -> list[tuple[PropertyDef, PropertyValue]]:
-    """All common properties of an object with their present values, in the order of a listing."""
-    return [(known, shown(known, getattr(thing, known.attribute))) for known in PROPERTIES[kind_of(thing)]]
+    """Return all common properties of an object with their current values, in listing order."""
+    return [(known, display_value(known, getattr(obj, known.attribute))) for known in PROPERTIES[kind_of(obj)]]
 
 
-def kind_of(thing: Config | Node | Group | Resource | FenceDevice | Network | TypeDeclaration) -> str:
-    """The word for the kind of an object: cluster, node, group, resource, fence, network or resourcetype."""
-    if isinstance(thing, Config):
+def kind_of(obj: Config | Node | Group | Resource | FenceDevice | Network | TypeDeclaration) -> str:
+    """Return the kind of an object: cluster, node, group, resource, fence, network or resourcetype."""
+    if isinstance(obj, Config):
         return "cluster"
     kinds: dict[type, str] = {
         Node: "node",
@@ -514,18 +547,18 @@ def kind_of(thing: Config | Node | Group | Resource | FenceDevice | Network | Ty
         Network: "network",
         TypeDeclaration: "resourcetype",
     }
-    return kinds[type(thing)]
+    return kinds[type(obj)]
 
 
 def common_changes(
     kind: str, owner: str, values: Mapping[str, PropertyValue | None], *, level: int
-) -> dict[str, Stored] | Report:
-    """The fields to replace for these common properties, or the first thing that is wrong with them.
+) -> dict[str, StoredValue] | Report:
+    """Return the fields to replace for these common properties, or the first refusal.
 
-    ``owner`` names the object in the refusal ("group 'SQL'"); a value of None resets to the default. Of two spellings
-    of one property the last one counts. ``level`` is the functional level of the cluster.
+    ``owner`` names the object in the refusal ("group 'SQL'"). A value of None resets the property to its default. If a
+    property is given in two spellings, the last one wins. ``level`` is the cluster's functional level.
     """
-    changes: dict[str, Stored] = {}
+    changes: dict[str, StoredValue] = {}
     for name, value in values.items():
         known = find_property(kind, name)
         if known is None or known.level > level:
@@ -535,7 +568,7 @@ def common_changes(
             return read_only_property(owner, known.name)
         stored = convert(known, known.default if value is None else value)
         if isinstance(stored, BadValue):
-            return bad_property(owner, known.name, stored.why)
+            return bad_property(owner, known.name, stored.reason)
         changes[known.attribute] = stored
     return changes
 
@@ -543,10 +576,10 @@ def common_changes(
 def private_changes(
     owner: str, present: Mapping[str, PropertyValue], values: Mapping[str, PropertyValue | None]
 ) -> dict[str, PropertyValue] | Report:
-    """The private properties after setting ``values`` (None removes), or the first thing that is wrong with them.
+    """Return the private properties after setting ``values`` (None removes one), or the first refusal.
 
-    Names are compared without regard to case; the first spelling stays. Which names and kinds make sense is for the
-    resource type to say.
+    Names are case-insensitive and keep their first spelling. The resource type, not this function, decides which names
+    and kinds are valid.
     """
     merged = dict(present)
     spelling = {name.casefold(): name for name in merged}
@@ -570,14 +603,14 @@ def _private_problem(name: str, value: PropertyValue) -> str | None:
     if isinstance(value, int) and not -(2**31) <= value <= ULONG_MAX:
         return f"{value} does not fit into 64 bits"
     if _bytes_of(value) > PROPERTY_BYTES_MAX:
-        return _too_long().why
+        return _too_long().reason
     return None
 
 
 def is_printable(text: str) -> bool:
-    """Whether a text is free of control characters, line separators and halves of characters.
+    """Return whether a text is free of control characters, line separators and surrogates.
 
-    Ranges of our own: ``str.isprintable`` follows the Unicode tables of the Python release, and nodes may differ.
+    The ranges are hard-coded because ``str.isprintable`` depends on the Python version, which may differ between nodes.
     """
     return not any(
         ord(char) < 0x20 or 0x7F <= ord(char) < 0xA0 or ord(char) in (0x2028, 0x2029) or 0xD800 <= ord(char) < 0xE000
@@ -586,5 +619,7 @@ def is_printable(text: str) -> bool:
 
 
 def _is_fixed(known: PropertyDef, level: int) -> bool:
-    """Releases of level 0 refuse one more, and all nodes must answer alike."""
+    """Return whether the property is read-only. At level 0, SeparateMonitor is too, because release 0.1.0
+    refuses it.
+    """
     return known.read_only or (not level and known.name == "SeparateMonitor")

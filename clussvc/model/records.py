@@ -1,8 +1,8 @@
-"""What is worth remembering: one line of the cluster's event history.
+"""Records of the event history (audit trail).
 
-Records that :func:`~clussvc.global_update.apply.apply` returns are the same on every node and are numbered by their
-place in the log, so a reader's cursor is valid on any node. Event numbers are the published ones of MSCS where one
-exists (1069: a resource failed, 1135: a node was removed, ...), and 0 otherwise.
+The records that :func:`~clussvc.global_update.apply.entry.apply` returns are the same on every node and are numbered by
+their position in the replicated log, so a reader's cursor is valid on any node. Event numbers are those of MSCS where
+one exists (1069: a resource failed, 1135: a node was removed), and 0 otherwise.
 """
 
 from __future__ import annotations
@@ -10,48 +10,48 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Severity
 from clussvc.model.tags import tagged
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Author:
-    """Who wants a change, and why."""
+    """The administrator who requested a change, and their reason."""
 
     who: str = ""
     """The name in the administrator's certificate, or the account on the node."""
     place: str = ""
-    """The address from which they came, or the node on which they were."""
+    """The address that they connected from, or the node on which they ran the command."""
     why: str = ""
-    """What they said with /reason."""
+    """The text given with /reason."""
 
 
 NOBODY: Final = Author()
-"""The service itself."""
+"""The author of changes that the service makes by itself."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ValueChange:
-    """One value of an object before and after; None: there was none, or is none any more."""
+    """The old and new value of one property of an object. None means not set."""
 
     kind: str
     object: str
-    """As it is called afterwards; if it was deleted, as it was called before."""
+    """The object's name after the change, or its last name if it was deleted."""
     name: str
-    """As :mod:`clussvc.global_update.object_values` calls it."""
+    """The name of the value, as in :mod:`clussvc.global_update.object_values`."""
     old: PropertyValue | None = None
     new: PropertyValue | None = None
     partial: bool = False
-    """A secret, or longer than the history keeps."""
+    """The value is masked because it is secret, or truncated because it is too long for the history."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Record:
-    """One event, in words.
+    """One event.
 
-    ``name`` is the stable dotted word for programs (``group.moved``), ``message`` a whole sentence for people with the
-    reason in it, ``because`` the reason alone. ``kind`` is cluster, node, group, resource or network.
+    ``name`` is a stable dotted identifier for programs (``group.moved``). ``message`` is a complete sentence that
+    includes the reason, and ``because`` is the reason alone. ``kind`` is cluster, node, group, resource or network.
     """
 
     name: str
@@ -65,47 +65,47 @@ class Record:
     because: str = ""
     author: Author = NOBODY
     changes: tuple[ValueChange, ...] = ()
-    """All values that the update changed, in its first record."""
+    """All values that the update changed. Set only in its first record."""
     number: int = 0
-    """``Config.changes`` after it, if it has changes."""
+    """The value of ``Config.changes`` after this record, if it has changes."""
 
 
 @tagged("HistoryEntry")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HistoryEntry:
-    """A record with its place. ``cursor`` grows strictly and is comparable between nodes."""
+    """A record with its position in the history. ``cursor`` increases strictly and is comparable between nodes."""
 
     cursor: int
     """Log index * 1000 + position within the entry."""
     at_ms: int
-    """Wall clock of the proposer, milliseconds since 1970."""
+    """The proposer's wall-clock time in milliseconds since 1970."""
     record: Record
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Selection:
-    """Which events are wanted. What is empty, or 0, leaves all."""
+    """A filter for events. A field that is empty or 0 matches everything."""
 
     since_ms: int = 0
     until_ms: int = 0
     object: str = ""
-    """The name of what it is about, or of the node where it happened; here and below in letters of any case."""
+    """The name of the event's object or node. This field, ``who`` and ``kind`` are case-insensitive."""
     who: str = ""
     kind: str = ""
-    """A kind of object, or the word of an event, such as ``group.moved``."""
+    """A kind of object, or an event name such as ``group.moved``."""
     objects: tuple[str, ...] = ()
-    """Only about one of these, spelled exactly so."""
+    """Only events about one of these objects, spelled exactly."""
     names: tuple[str, ...] = ()
-    """Only events with one of these words."""
+    """Only events with one of these names."""
     before: int = 0
-    """Only with a smaller cursor."""
+    """Only events with a smaller cursor."""
     numbered: bool = False
-    """Only what has changed values."""
+    """Only events that changed values."""
     newest: bool = False
-    """If there are more than asked for, the last ones and not the first."""
+    """If more events match than were requested, return the newest instead of the oldest."""
 
-    def takes(self, entry: HistoryEntry) -> bool:
-        """Whether it is one of them."""
+    def matches(self, entry: HistoryEntry) -> bool:
+        """Return whether the entry passes the filter."""
         record = entry.record
         return (
             entry.at_ms >= self.since_ms
@@ -123,7 +123,7 @@ class Selection:
 EVERYTHING: Final = Selection()
 
 GAP: Final = "history.gap"
-"""The one event that nodes do not share: this one got a later state as a whole, without the events that led there."""
+"""The only node-local event: the node installed a snapshot and lacks the events that led to it."""
 
 RECORDS_PER_ENTRY_MAX = 1_000
-"""Further records of one log entry are counted in its last one; keeps cursors unique."""
+"""Keeps cursors unique. If a log entry has more records, its last record gives the number omitted."""

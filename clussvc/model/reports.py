@@ -1,8 +1,10 @@
-"""Refusals and findings, as values: what was wrong, with which object, and what to do about it.
+"""Refusals and findings as values: the problem, the object and the remedy.
 
-A :class:`Report` carries a stable ``code`` for programs, the ``status`` number that cluster.exe would return (the
-published Win32 cluster errors 5001-5910), the name of the object, and a sentence that names the way out. The functions
-below are the only places where these sentences are written.
+A :class:`Report` has a stable ``code`` for programs, the ``status`` that cluster.exe would return (the published Win32
+cluster errors 5001-5910), and a message.
+
+Do not reword a message that ``apply`` can return: it is stored in the replicated configuration. Change what users see
+in :mod:`clussvc.model.wording` instead.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from enum import Enum, unique
 
 @unique
 class Severity(Enum):
-    """How bad it is."""
+    """The severity of a report or event."""
 
     INFORMATION = "information"
     WARNING = "warning"
@@ -23,7 +25,9 @@ class Severity(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Report:
-    """One finding. ``force_code`` names the override that would turn this refusal into a warning, if one exists."""
+    """A refusal or finding. ``force_code`` names the override that would turn a refusal into a warning, if there is
+    one.
+    """
 
     code: str
     status: int
@@ -33,7 +37,7 @@ class Report:
 
 
 def node_not_found(name: str, known: Iterable[str]) -> Report:
-    """A node of that name is not a member."""
+    """No member has that name."""
     return Report(
         code="node-not-found",
         status=5042,
@@ -56,22 +60,24 @@ def resource_not_found(name: str) -> Report:
 
 
 def type_not_found(name: str, known: Iterable[str], *, installed: bool = False) -> Report:
-    """The cluster knows no resource type of that name; ``installed``: a package on the node that was asked has it."""
+    """The cluster has no resource type of that name. ``installed`` means that the type is installed on the queried node
+    but not registered.
+    """
     message = f"There is no resource type {name!r}; the types are: {_listed(known)}."
     if installed:
         message = (
-            f"The resource type {name!r} is installed on this node, but the cluster does not know it yet: register it"
-            f" with 'cluster restype \"{name}\" /create'."
+            f"The resource type {name!r} is installed on this node but not registered in the cluster. Register it "
+            f"with 'cluster restype \"{name}\" /create'."
         )
     return Report(code="type-not-found", status=5078, message=message)
 
 
-def type_refused(name: str, why: str) -> Report:
-    """A resource type cannot be known by that declaration."""
+def type_refused(name: str, reason: str) -> Report:
+    """The declaration of a resource type cannot be registered."""
     return Report(
         code="type-refused",
         status=87,
-        message=f"The resource type {name!r} cannot be registered: {why}. Nothing was changed.",
+        message=f"The resource type {name!r} cannot be registered: {reason}. Nothing was changed.",
     )
 
 
@@ -84,8 +90,8 @@ def type_in_use(name: str, resources: Iterable[str]) -> Report:
     )
 
 
-def type_fixed(name: str) -> Report:
-    """The type comes with the product."""
+def type_is_built_in(name: str) -> Report:
+    """A built-in type cannot be deleted."""
     return Report(
         code="type-fixed",
         status=5023,
@@ -94,7 +100,7 @@ def type_fixed(name: str) -> Report:
 
 
 def type_missing(group: str, node: str, resource: str, type_name: str) -> Report:
-    """A node has not installed what the group needs."""
+    """A resource type that the group needs is not installed on the node."""
     return Report(
         code="type-missing",
         status=5071,
@@ -103,13 +109,15 @@ def type_missing(group: str, node: str, resource: str, type_name: str) -> Report
     )
 
 
-def claimed_twice(resource: str, kind: str, thing: str, other: str, *, shared: bool = False) -> Report:
-    """What there is once belongs to somebody else; ``shared``: one of the two has it on several nodes at once."""
-    why = f" What several nodes have at once can be no other's {kind}." if shared else ""
+def claimed_twice(resource: str, kind: str, item: str, other: str, *, shared: bool = False) -> Report:
+    """An address, disk, name or port is already in use. ``shared`` means that one of the two resources uses the item on
+    several nodes at once.
+    """
+    reason = f" What several nodes have at once can be no other's {kind}." if shared else ""
     return Report(
         code=f"{kind}-in-use",
         status=5057,
-        message=f"Resource {resource!r} cannot have the {kind} {thing}: it belongs to {other}.{why} Choose"
+        message=f"Resource {resource!r} cannot have the {kind} {item}: it belongs to {other}.{reason} Choose"
         f" another {kind} for one of them. Nothing was changed.",
     )
 
@@ -121,14 +129,14 @@ def object_exists(kind: str, name: str) -> Report:
     )
 
 
-def bad_name(kind: str, name: str, why: str) -> Report:
+def bad_name(kind: str, name: str, reason: str) -> Report:
     """The name cannot be used."""
-    return Report(code="bad-name", status=87, message=f"{name!r} cannot name a {kind}: {why}.")
+    return Report(code="bad-name", status=87, message=f"{name!r} cannot name a {kind}: {reason}.")
 
 
-def bad_property(owner: str, name: str, why: str) -> Report:
-    """A property value was not accepted."""
-    return Report(code="bad-property", status=87, message=f"Property {name} of {owner}: {why}. Nothing was changed.")
+def bad_property(owner: str, name: str, reason: str) -> Report:
+    """A property value is invalid."""
+    return Report(code="bad-property", status=87, message=f"Property {name} of {owner}: {reason}. Nothing was changed.")
 
 
 def unknown_property(owner: str, name: str, known: Iterable[str]) -> Report:
@@ -141,21 +149,21 @@ def unknown_property(owner: str, name: str, known: Iterable[str]) -> Report:
 
 
 def read_only_property(owner: str, name: str) -> Report:
-    """The property cannot be set."""
-    way = _OTHER_WAYS.get(name, "It is shown for information only.")
-    return Report(code="read-only-property", status=5089, message=f"Property {name} of {owner} cannot be set. {way}")
+    """The property is read-only."""
+    remedy = _REMEDIES.get(name, "It is shown for information only.")
+    return Report(code="read-only-property", status=5089, message=f"Property {name} of {owner} cannot be set. {remedy}")
 
 
-_OTHER_WAYS = {
+_REMEDIES = {
     "Name": "Use /rename:NEW-NAME instead.",
     "Type": "Create a resource of the other type and delete this one.",
     "SeparateMonitor": "It is chosen with /separate when the resource is created.",
 }
-"""What to do about a property that cannot be set."""
+"""The remedy for each read-only property."""
 
 
-def not_set_up(resource: str, problems: str) -> Report:
-    """A resource was to be brought online before its private properties were complete."""
+def not_configured(resource: str, problems: str) -> Report:
+    """A resource cannot be brought online because its private properties are incomplete."""
     return Report(
         code="bad-property",
         status=87,
@@ -165,7 +173,7 @@ def not_set_up(resource: str, problems: str) -> Report:
 
 
 def group_not_empty(name: str, resources: Iterable[str]) -> Report:
-    """A group with resources was to be deleted."""
+    """A group that has resources cannot be deleted."""
     return Report(
         code="group-not-empty",
         status=5023,
@@ -174,7 +182,7 @@ def group_not_empty(name: str, resources: Iterable[str]) -> Report:
 
 
 def dependency_cycle(path: Iterable[str]) -> Report:
-    """The dependency would close a circle."""
+    """The dependency would create a cycle."""
     return Report(
         code="dependency-cycle",
         status=5069,
@@ -193,12 +201,12 @@ def dependency_other_group(resource: str, provider: str, group: str) -> Report:
 
 
 def dependency_exists(resource: str, provider: str) -> Report:
-    """It is there already."""
+    """The dependency already exists."""
     return Report(code="dependency-exists", status=5003, message=f"{resource!r} already depends on {provider!r}.")
 
 
 def dependency_not_found(resource: str, provider: str) -> Report:
-    """It is not there."""
+    """The dependency does not exist."""
     return Report(
         code="dependency-not-found",
         status=5002,
@@ -207,7 +215,7 @@ def dependency_not_found(resource: str, provider: str) -> Report:
 
 
 def dependents_exist(resource: str, dependents: Iterable[str]) -> Report:
-    """Others depend on the resource."""
+    """Other resources depend on the resource."""
     return Report(
         code="dependents-exist",
         status=5001,
@@ -216,7 +224,7 @@ def dependents_exist(resource: str, dependents: Iterable[str]) -> Report:
 
 
 def missing_dependency(resource: str, type_name: str, wanted: str) -> Report:
-    """A required dependency is not there."""
+    """A dependency that the type requires is missing."""
     return Report(
         code="missing-dependency",
         status=5002,
@@ -236,24 +244,24 @@ def not_possible_owner(group: str, node: str, resource: str, possible: Iterable[
 
 
 def node_is_down(node: str, because: str = "") -> Report:
-    """The node is not Up."""
-    why = f" ({because})" if because else ""
+    """The node is down."""
+    reason = f" ({because})" if because else ""
     return Report(
         code="node-down",
         status=5050,
-        message=f"Node {node} is down{why}; start its cluster service ('cluster node {node} /start')"
+        message=f"Node {node} is down{reason}; start its cluster service ('cluster node {node} /start')"
         " or choose another.",
     )
 
 
-def node_is_unfit(node: str, because: str) -> Report:
-    """The node is Up, and could do nothing with what it is given."""
-    message = f"Node {node} can take no groups now: {because}. Mend that, or choose another node."
+def node_is_unhealthy(node: str, because: str) -> Report:
+    """The node is up but unhealthy, so it cannot run groups."""
+    message = f"Node {node} is unhealthy and cannot take groups: {because}. Fix that or choose another node."
     return Report(code="node-unfit", status=5050, message=message)
 
 
 def node_is_paused(node: str) -> Report:
-    """The node accepts no groups."""
+    """The node is paused and accepts no groups."""
     return Report(
         code="node-paused",
         status=5070,
@@ -262,12 +270,12 @@ def node_is_paused(node: str) -> Report:
 
 
 def node_not_paused(node: str) -> Report:
-    """Resume without a pause."""
+    """A node that is not paused cannot be resumed."""
     return Report(code="node-not-paused", status=5058, message=f"Node {node} is not paused.")
 
 
 def node_in_quarantine(node: str) -> Report:
-    """The node was lost too often lately."""
+    """The node is quarantined because it failed too often."""
     return Report(
         code="node-quarantined",
         status=5050,
@@ -277,7 +285,7 @@ def node_in_quarantine(node: str) -> Report:
 
 
 def node_not_quarantined(node: str) -> Report:
-    """There is no quarantine to end."""
+    """The node is not quarantined."""
     return Report(code="node-not-quarantined", status=5058, message=f"Node {node} is not in quarantine.")
 
 
@@ -298,18 +306,17 @@ def network_not_found(name: str) -> Report:
 
 
 def no_fence_device(node: str) -> Report:
-    """The node cannot be switched off by anything that the cluster knows."""
+    """The node has no fencing configured."""
     return Report(
         code="no-fence-device",
         status=5007,
-        message=f"Node {node} has no fence device; make one with"
-        f" 'cluster fence NAME /create /node:{node} /agent:AGENT', or switch the node off yourself and confirm it with"
-        f" 'cluster node {node} /confirmdown'.",
+        message=f"Node {node} has no fence device. Create one with 'cluster fence NAME /create /node:{node} "
+        f"/agent:AGENT', or power the node off and confirm that with 'cluster node {node} /confirmdown'.",
     )
 
 
 def node_is_up(node: str, wanted: str) -> Report:
-    """What was asked needs a node that is down."""
+    """The operation requires the node to be down."""
     return Report(
         code="node-up",
         status=5056,
@@ -317,17 +324,8 @@ def node_is_up(node: str, wanted: str) -> Report:
     )
 
 
-def node_owns_groups(node: str, groups: Iterable[str]) -> Report:
-    """Evicting a node that still owns groups."""
-    return Report(
-        code="node-owns-groups",
-        status=5009,
-        message=f"Node {node} still owns {_listed(groups)}; move these groups away first.",
-    )
-
-
 def last_node(node: str) -> Report:
-    """The last node cannot be taken away."""
+    """The last voting node cannot be removed."""
     return Report(
         code="last-node",
         status=5009,
@@ -337,7 +335,7 @@ def last_node(node: str) -> Report:
 
 
 def vote_needed(node: str, down: Iterable[str]) -> Report:
-    """Without this node's vote those that are up would not be a majority."""
+    """Without this node's vote, the up nodes would not be a majority."""
     return Report(
         code="vote-needed",
         status=5009,
@@ -347,63 +345,53 @@ def vote_needed(node: str, down: Iterable[str]) -> Report:
 
 
 def voters_changed() -> Report:
-    """A proposal counted on another set of voters."""
+    """The proposal was based on a different set of voters."""
     return Report(code="voters-changed", status=5083, message="The set of voters changed meanwhile; try again.")
 
 
 def stale(what: str) -> Report:
-    """The precondition of an update no longer holds; somebody else was first. Never shown for commands."""
+    """The precondition of an update no longer holds because another update came first. Never shown for commands."""
     return Report(code="stale", status=5023, message=f"Nothing was done: {what}.")
 
 
 def no_quorum(node: str, detail: str) -> Report:
-    """This node cannot act for the cluster now."""
+    """This node has no quorum and cannot change anything."""
     return Report(
         code="no-quorum",
         status=5050,
-        message=f"Node {node} does not hold quorum ({detail}), so nothing can be changed here; ask a node of the"
-        " majority, or start the missing nodes; if the service has just started, try again in a moment. If the other"
-        " nodes or the quorum disk are gone for good, stop the service on all"
-        f" nodes and start this one with 'clussvc run /forcequorum:{node}'. Nothing was changed.",
+        message=f"Node {node} has no quorum ({detail}). Use a node of the majority or start the missing nodes; if the "
+        "service has just started, try again in a moment. If the other nodes or the quorum disk are "
+        "permanently lost, stop the service on all nodes and start this one with 'clussvc run "
+        f"/forcequorum:{node}'. Nothing was changed.",
     )
 
 
 def outcome_unknown(detail: str) -> Report:
-    """Nobody can say whether the change took effect."""
+    """It is unknown whether the change took effect."""
     return Report(
         code="outcome-unknown",
         status=1460,
-        message=f"It is unknown whether the change took effect ({detail}); look before you repeat it.",
+        message=f"It is unknown whether the change took effect ({detail}). Check before you repeat it.",
     )
 
 
 def needs_level(wanted: int, present: int) -> Report:
-    """A change that nodes of the release before could not read."""
+    """The change needs a higher functional level, because nodes of the previous release could not read it."""
     return Report(
         code="level-too-low",
         status=1306,
-        message=f"This needs functional level {wanted}, and the cluster is at {present}: bring every node to this"
-        " release, then run 'cluster /upgrade'.",
+        message=f"This needs functional level {wanted}, but the cluster is at level {present}. Upgrade every node to "
+        "this release, then run 'cluster /upgrade'.",
     )
 
 
-def level_stays(why: str) -> Report:
+def cannot_raise_level(reason: str) -> Report:
     """The functional level cannot be raised now."""
-    return Report(code="level-stays", status=1306, message=f"The functional level cannot be raised: {why}.")
-
-
-def group_has_no_owner(group: str) -> Report:
-    """Nobody owns the group at the moment."""
-    return Report(
-        code="group-unowned",
-        status=5012,
-        message=f"Group {group!r} has no owner now; no node that may run it is up."
-        f" 'cluster explain \"{group}\"' says why.",
-    )
+    return Report(code="level-stays", status=1306, message=f"The functional level cannot be raised: {reason}.")
 
 
 def group_is_moving(group: str, to: str) -> Report:
-    """A move is under way."""
+    """The group is already moving."""
     return Report(
         code="group-moving",
         status=5908,
@@ -411,17 +399,8 @@ def group_is_moving(group: str, to: str) -> Report:
     )
 
 
-def no_candidate(group: str, reasons: Iterable[str]) -> Report:
-    """Nobody can take the group."""
-    return Report(
-        code="no-candidate",
-        status=5036,
-        message=f"No other node can take group {group!r}: {'; '.join(reasons)}.",
-    )
-
-
 def not_online(resource: str, state: str) -> Report:
-    """What was asked needs an online resource."""
+    """The operation requires the resource to be online."""
     return Report(
         code="resource-not-online",
         status=5004,
@@ -429,8 +408,8 @@ def not_online(resource: str, state: str) -> Report:
     )
 
 
-def running_relation(resource: str) -> Report:
-    """The dependency would change what already runs."""
+def dependency_not_online(resource: str) -> Report:
+    """A running resource would depend on one that is not online."""
     return Report(
         code="resource-online",
         status=5019,
@@ -438,17 +417,17 @@ def running_relation(resource: str) -> Report:
     )
 
 
-def token_refused(why: str) -> Report:
+def token_refused(reason: str) -> Report:
     """A join token was not accepted."""
     return Report(
         code="token-refused",
         status=5,
-        message=f"The join token was refused: {why}. Make a new one with 'cluster /addnodes:NAME' on a member.",
+        message=f"The join token was refused: {reason}. Make a new one with 'cluster /addnodes:NAME' on a member.",
     )
 
 
 def joins_refused(cluster: str) -> Report:
-    """A local quorum is one node's own."""
+    """No node can join a cluster with a local quorum."""
     return Report(
         code="local-quorum",
         status=5039,
@@ -457,40 +436,41 @@ def joins_refused(cluster: str) -> Report:
     )
 
 
-def quorum_cannot_become(before: str, wanted: str, why: str) -> Report:
-    """A change of the quorum that is not possible here."""
+def quorum_cannot_become(before: str, wanted: str, reason: str) -> Report:
+    """The quorum cannot be changed in this way."""
     return Report(
         code="quorum-change-refused",
         status=5068,
-        message=f"The {before} cannot become a {wanted} now: {why}.",
+        message=f"The {before} cannot become a {wanted} now: {reason}.",
     )
 
 
-def witness_refused(why: str) -> Report:
-    """A file share witness that cannot be one."""
+def witness_refused(reason: str) -> Report:
+    """The file share cannot be the witness."""
     return Report(
         code="witness-refused",
         status=5069,
-        message=f"This cannot be the witness: {why}.",
+        message=f"This cannot be the witness: {reason}.",
     )
 
 
 def limit_reached(what: str, limit: int) -> Report:
-    """A stated maximum was met."""
+    """A documented limit was reached."""
     return Report(code="limit-reached", status=87, message=f"This cluster already has {limit} {what}, the maximum.")
 
 
 def bad_argument(message: str) -> Report:
-    """A command could not be understood."""
+    """An argument of a command is invalid."""
     return Report(code="bad-argument", status=87, message=message)
 
 
 def access_denied(who: str, needed: str) -> Report:
-    """The caller's role does not allow it."""
+    """The caller's role does not permit the operation."""
     return Report(
         code="access-denied",
         status=5,
-        message=f"{who} may not do this; it needs the role {needed}. Ask an administrator for a certificate with it.",
+        message=f"{who} is not permitted to do this; it needs the role {needed}. Ask an administrator for a "
+        "certificate with that role.",
     )
 
 

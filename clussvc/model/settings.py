@@ -1,10 +1,13 @@
-"""Timings of the cluster: each with its unit and reason, their relations checked together, three profiles and a half.
+"""Timing profiles (heartbeat interval, lease, failure detection timeout) and the limits of a configuration.
 
-The relations matter more than the numbers. A node loses its *lease* ``lease_ms`` after the last heartbeat of its own
-that a majority is known to have heard; it then has ``release_budget_ms`` to terminate everything; the others declare it
-down only when a majority has heard nothing from it for the sum of both and a moment more, in which a node that has not
-made it fences itself. All of it is measured on each node's own clock, so clocks need not agree; they must only run at
-nearly the same rate, and ``drift_ppm`` is what we allow for.
+The relations between the times matter more than their values:
+
+* A node's *lease* expires ``lease_ms`` after its last heartbeat that a majority is known to have received.
+* It then has ``release_budget_ms`` to terminate all resources, and self-fences if it fails to.
+* The others declare it down only after a majority has received nothing from it for the sum of both times, plus the time
+  for self-fencing.
+
+Each node measures on its own clock. Clocks need not agree, but their rates must differ by at most ``drift_ppm``.
 """
 
 from __future__ import annotations
@@ -14,62 +17,63 @@ from dataclasses import dataclass
 from clussvc.model.errors import ClusterError
 
 SELF_FENCE_MS = 10
-"""How long a machine may take to stop that fences itself when its release budget is over (rule R4)."""
+"""The time allowed for a machine to stop when it self-fences at the end of its release budget (rule R4)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Timing:
-    """Detection and lease timings; all members of a cluster use the same values."""
+    """Failure detection and lease times. All members of a cluster use the same values."""
 
     profile: str
     heartbeat_interval_ms: int
-    """How often a node tells every other one that it lives. Four fit into a lease, so that three may be lost."""
+    """How often a node sends a heartbeat to every other node. A lease spans four, so three may be lost."""
     lease_ms: int
-    """How long a heartbeat that a peer is known to have heard lets its sender act."""
+    """How long a node may act after sending a heartbeat that a peer is known to have received."""
     release_budget_ms: int
-    """How long terminating everything may take after the lease was lost."""
+    """The time allowed for terminating all resources after the lease expires."""
     raft_heartbeat_ms: int
-    """How often the leader of the log tells its followers that it leads."""
+    """How often the Raft leader sends heartbeats to its followers."""
     raft_election_ms: int
-    """Shortest silence of the leader before another node campaigns; the longest is twice that."""
+    """The minimum Raft election timeout. The maximum is twice that."""
     drift_ppm: int = 1_000
-    """Largest difference in rate between two clocks, in parts per million; quartz is below 100."""
+    """The largest allowed difference in rate between two clocks, in parts per million. Quartz clocks stay below 100."""
 
     def silence_ms(self) -> int:
-        """After so long a silence a node has let go, or begins to fence itself; drift is allowed for.
+        """Return the time after which an unreachable node has stopped its resources or starts to self-fence.
 
-        The log's state stores it, so every release must compute the same.
+        This includes clock drift. The result is stored in the configuration, so every release must compute the same
+        value.
         """
         sum_ms = self.lease_ms + self.release_budget_ms
         return sum_ms + 1 + sum_ms * self.drift_ppm // 1_000_000
 
     def down_after_ms(self) -> int:
-        """The common silence after which a majority may declare a node down (rule R3)."""
+        """Return how long a majority must have missed a node's heartbeats before declaring it down (rule R3)."""
         return self.silence_ms() + SELF_FENCE_MS
 
-    def quicker_than(self, other: Timing) -> bool:
-        """Whether a lease, or the silence that is waited for, is shorter than by the other timing."""
+    def faster_than(self, other: Timing) -> bool:
+        """Return whether the lease or the failure detection time is shorter than in the other timing."""
         return self.lease_ms < other.lease_ms or self.silence_ms() < other.silence_ms()
 
     def validate(self) -> tuple[str, ...]:
-        """All that is wrong with these values, in sentences; empty when they may be used."""
+        """Return a message for each problem with these values."""
         problems = []
         if not 5 <= self.heartbeat_interval_ms <= 10_000:
-            problems.append(f"heartbeat_interval_ms is {self.heartbeat_interval_ms}; it must lie in 5..10000")
+            problems.append(f"heartbeat_interval_ms is {self.heartbeat_interval_ms}; it must be in the range 5..10000")
         if self.lease_ms < 4 * self.heartbeat_interval_ms:
             problems.append(
                 f"lease_ms is {self.lease_ms}; it must be at least four heartbeats ({4 * self.heartbeat_interval_ms}),"
                 " or three lost datagrams would stop a healthy node"
             )
         if self.release_budget_ms < 50:
-            problems.append(f"release_budget_ms is {self.release_budget_ms}; nothing terminates in less than 50")
+            problems.append(f"release_budget_ms is {self.release_budget_ms}; it must be at least 50")
         if self.raft_election_ms < 3 * self.raft_heartbeat_ms:
             problems.append(
                 f"raft_election_ms is {self.raft_election_ms}; it must be at least three times raft_heartbeat_ms"
                 f" ({3 * self.raft_heartbeat_ms})"
             )
         if not 0 <= self.drift_ppm <= 100_000:
-            problems.append(f"drift_ppm is {self.drift_ppm}; it must lie in 0..100000")
+            problems.append(f"drift_ppm is {self.drift_ppm}; it must be in the range 0..100000")
         return tuple(problems)
 
 
@@ -81,7 +85,7 @@ LAN = Timing(
     raft_heartbeat_ms=100,
     raft_election_ms=400,
 )
-"""One site, ordinary machines: a crash is noticed after 0.8 s."""
+"""For one site with ordinary machines. A crash is detected after 0.8 s."""
 
 FAST = Timing(
     profile="fast",
@@ -91,7 +95,7 @@ FAST = Timing(
     raft_heartbeat_ms=25,
     raft_election_ms=100,
 )
-"""A dedicated interconnect and real-time priority."""
+"""For a dedicated interconnect and real-time priority."""
 
 WAN = Timing(
     profile="wan",
@@ -101,7 +105,7 @@ WAN = Timing(
     raft_heartbeat_ms=500,
     raft_election_ms=3_000,
 )
-"""Two sites."""
+"""For two sites."""
 
 LOOPBACK = Timing(
     profile="loopback",
@@ -111,34 +115,37 @@ LOOPBACK = Timing(
     raft_heartbeat_ms=100,
     raft_election_ms=500,
 )
-"""Tests and demonstrations, many nodes on one busy machine."""
+"""For tests and demonstrations with many nodes on one busy machine."""
 
 PROFILES = {timing.profile: timing for timing in (LAN, FAST, WAN, LOOPBACK)}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiskTiming:
-    """Timings of a quorum disk. Leases are granted by its owner there, so they have to outlast a change of owner."""
+    """The times of a quorum disk. Its owner grants the node leases, so they must outlast a change of owner."""
 
     hold_ms: int
-    """How long writing its slot lets the owner act as such, from the moment at which the writing began. A disk that
-    does not answer for so long costs the owner its ownership, so it must be longer than the storage's pauses."""
+    """The disk lease: how long the owner may act after it starts writing its slot. If the disk does not respond for
+    this long, the owner loses it, so the lease must be longer than any pause of the storage.
+    """
     renew_ms: int
-    """How often the owner writes its slot. Five fit into a hold."""
+    """How often the owner writes its slot: five times per disk lease."""
     poll_ms: int
-    """How often those who do not hear the owner look at the slots."""
+    """How often nodes that cannot reach the owner poll the slots."""
     suspect_ms: int
-    """After so long without a grant of the owner a node begins to look; two heartbeats may be lost."""
+    """A node starts polling after this long without a grant from the owner. Two heartbeats may be lost."""
     lease_ms: int
-    """How long a grant of the owner lets a node act."""
+    """How long a node may act after a grant from the owner."""
     drift_ppm: int
 
 
 def disk_timing(timing: Timing, hold_ms: int = 0) -> DiskTiming:
-    """What a profile means for a quorum disk. ``hold_ms`` 0: 1.4 leases of the profile.
+    """Derive the quorum disk times from a profile. If ``hold_ms`` is 0, the disk lease is 1.4 times the profile's
+    lease.
 
-    A node that the owner granted a lease last, just before it crashed, suspects it after two and a half heartbeats and
-    sees its slot stand still for a hold. It is the owner then, and by a heartbeat more all others have its grants.
+    The node lease covers the worst case, in which the owner crashes just after a grant. The node suspects the owner
+    after 2.5 heartbeats, sees the owner's slot unchanged for one disk lease, and takes over. One heartbeat later, all
+    other nodes have its grants.
     """
     hold_ms = hold_ms or 7 * timing.lease_ms // 5
     suspect_ms = 5 * timing.heartbeat_interval_ms // 2
@@ -153,10 +160,7 @@ def disk_timing(timing: Timing, hold_ms: int = 0) -> DiskTiming:
 
 
 def find_profile(name: str) -> Timing:
-    """The profile of that name.
-
-    Raises ClusterError(``unknown-profile``), which lists the names that exist.
-    """
+    """Return the profile of that name. Raises ClusterError(``unknown-profile``), which lists the valid names."""
     timing = PROFILES.get(name.lower())
     if timing is None:
         raise ClusterError(
@@ -166,27 +170,28 @@ def find_profile(name: str) -> Timing:
 
 
 RECENT_REQUESTS_MAX = 2_048
-"""How many request ids the state remembers, so that a proposal that is sent twice takes effect once."""
+"""The number of request ids kept in the configuration, so that a repeated proposal takes effect once."""
 
 FAILOVER_HISTORY_MAX = 256
-"""How many failovers of one group are remembered for FailoverThreshold."""
+"""The number of failovers of one group that are kept for FailoverThreshold."""
 
 GROUPS_MAX = 2_000
 INSTANCES_MAX = 64
-"""Instances of one parallel group: one for each node of the largest cluster."""
+"""The maximum number of instances of a parallel group: one for each node of the largest cluster."""
 RESOURCES_MAX = 8_000
 JOIN_TOKENS_MAX = 64
 RESOURCE_TYPES_MAX = 500
 TYPE_PROPERTIES_MAX = 256
-"""Private properties that one resource type declares."""
+"""The maximum number of private properties that one resource type may declare."""
 FENCE_DEVICES_MAX = 256
 QUARANTINE_THRESHOLD_MAX = 100
 PROPERTY_BYTES_MAX = 65_536
 CHECKPOINTS_MAX = 500
 CHECKPOINT_BYTES_MAX = 262_144
-"""Of one file or folder when compressed. Below functional level 2, its base64 text counts, which is a third longer."""
+"""The maximum compressed size of one checkpoint. Below functional level 2 the limit applies to its base64 text, which
+is a third longer.
+"""
 RESOURCE_CHECKPOINT_BYTES_MAX = 524_288
-"""Of all that follows one resource; its monitor is told of it at once."""
+"""The total for all checkpoints of one resource, which its monitor receives in one message."""
 CHECKPOINT_BYTES_SUM_MAX = 4_194_304
-"""Of all resources together: every node holds them in memory and on its disk."""
-"""The longest value of one property."""
+"""The total for all resources. Every node keeps all checkpoints in memory and on disk."""

@@ -1,7 +1,7 @@
-"""The states an administrator sees, with the numbers that MSCS gives them.
+"""States of nodes, resources, groups and networks, with their MSCS numbers.
 
-The value of each member is the word that the command line prints; ``number`` is the published enumeration value
-(ClusterGroupStateOnline is 0, and so on), which scripts written for the original expect.
+The value of each member is the text that the command line prints. ``number`` is the published enumeration value
+(ClusterGroupStateOnline is 0, and so on), which scripts written for MSCS expect.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from enum import Enum, unique
 
 @unique
 class NodeState(Enum):
-    """What a node is to the others. PAUSED is an Up node that accepts no groups."""
+    """The state of a node as the cluster sees it. A PAUSED node is up but accepts no groups."""
 
     UP = "Up"
     DOWN = "Down"
@@ -27,7 +27,7 @@ class NodeState(Enum):
 
 @unique
 class ResourceState(Enum):
-    """What a resource does on the node that owns its group; OFFLINE for all others."""
+    """The state of a resource on the node that owns its group. It is OFFLINE on all other nodes."""
 
     INITIALIZING = "Initializing"
     ONLINE = "Online"
@@ -51,13 +51,13 @@ class ResourceState(Enum):
 
     @property
     def pending(self) -> bool:
-        """True while a transition is under way."""
+        """Whether a transition is in progress."""
         return self in (ResourceState.ONLINE_PENDING, ResourceState.OFFLINE_PENDING, ResourceState.INITIALIZING)
 
 
 @unique
 class GroupState(Enum):
-    """Derived from the states of a group's resources; see :func:`clussvc.resources.aggregate.group_state`."""
+    """Derived from the states of a group's resources; see :func:`clussvc.resources.group_state.group_state`."""
 
     ONLINE = "Online"
     OFFLINE = "Offline"
@@ -74,7 +74,7 @@ class GroupState(Enum):
 
 @unique
 class NetworkState(Enum):
-    """Derived from what nodes tell of their interfaces; see :mod:`clussvc.membership.connectivity`."""
+    """Derived from the nodes' interface reports; see :mod:`clussvc.membership.connectivity`."""
 
     UP = "Up"
     PARTITIONED = "Partitioned"
@@ -89,7 +89,7 @@ class NetworkState(Enum):
 
 @unique
 class InterfaceState(Enum):
-    """What the address of one node on one network is worth."""
+    """The state of one node's address on one network."""
 
     UP = "Up"
     UNREACHABLE = "Unreachable"
@@ -104,7 +104,7 @@ class InterfaceState(Enum):
 
 @unique
 class StateChangeReason(Enum):
-    """Why a resource is told to change; handed to types that ask for it (RESOURCE_STATE_CHANGE_REASON)."""
+    """Why a resource is told to change state (RESOURCE_STATE_CHANGE_REASON). Passed to types that ask for it."""
 
     UNKNOWN = "Unknown"
     MOVE = "Move"
@@ -112,23 +112,23 @@ class StateChangeReason(Enum):
     FAILED_MOVE = "FailedMove"
     SHUTDOWN = "Shutdown"
     RUNDOWN = "Rundown"
-    """The node lets go of everything at once."""
+    """The node is stopping all its resources at once."""
     RESTART = "Restart"
-    """It failed, and is started anew where it is."""
+    """The resource failed and is being restarted on the same node."""
     DEPENDENCY = "Dependency"
-    """Something on which it depends was lost, or is taken offline."""
+    """One of its dependencies failed or is being taken offline."""
     ADMINISTRATOR = "Administrator"
 
     @property
     def number(self) -> int:
-        """The published enumeration value; those that MSCS does not tell apart are 0, Unknown."""
-        place = list(StateChangeReason).index(self)
-        return place if place <= 5 else 0
+        """The published enumeration value. Reasons that MSCS does not have are 0 (Unknown)."""
+        position = list(StateChangeReason).index(self)
+        return position if position <= 5 else 0
 
 
 @unique
 class MoveCause(Enum):
-    """Why a group changes its owner; decides how the target is chosen and what is counted."""
+    """Why a group changes its owner. Determines how the target is chosen and whether the move counts as a failover."""
 
     ADMIN = "moved by an administrator"
     RESOURCE_FAILURE = "a resource failed"
@@ -142,30 +142,34 @@ class MoveCause(Enum):
 
 @unique
 class NodePhase(Enum):
-    """What a node is to itself (MSCS: the phases of the Node Manager)."""
+    """A node's own lifecycle phase (the phases of the Node Manager in MSCS)."""
 
     STARTING = "starting"
-    """The service runs; leftovers of an earlier life are being terminated."""
+    """The service has started and is terminating anything left by an earlier incarnation."""
     ASKING = "asking"
-    """Nothing runs here; the node asks to be admitted as a new incarnation (rule R2)."""
+    """No resources run here. The node is requesting admission as a new incarnation (rule R2)."""
     MEMBER = "member"
-    """Admitted, and the lease has run without a gap since the node asked."""
+    """The node is admitted, and its lease has been continuous since it requested admission."""
     RELEASING = "releasing"
-    """The lease was lost, or the node is stopping: everything is being terminated."""
+    """The lease has expired or the node is stopping, and all resources are being terminated."""
     STOPPING = "stopping"
-    """An orderly stop: groups are handed over before the service ends."""
+    """A clean stop: the groups are handed over before the service exits."""
     STOPPED = "stopped"
-    """The process has ended, and nothing of this incarnation runs. Only a last will says so to others."""
+    """The process has exited and nothing of this incarnation runs. Only a last will reports this phase to
+    other nodes.
+    """
 
 
 @unique
-class Ailment(Enum):
-    """What keeps a node that runs from acting, by its own word; see :mod:`clussvc.membership.fitness`."""
+class HealthFault(Enum):
+    """A fault that a running node reports about itself and that keeps it from acting; see
+    :mod:`clussvc.membership.node_health`.
+    """
 
     NONE = "nothing"
-    UNWRITABLE = "its data folder cannot be written"
-    STUCK = "the disk of its data folder does not answer"
-    DEAF = "nothing of the log reaches it"
-    MUTE = "it does not reach the coordinator"
-    BEHIND = "it does not take up what is new in the log"
-    OTHER = "something that this release does not know"
+    UNWRITABLE = "its data directory is not writable"
+    STUCK = "the disk of its data directory is not responding"
+    DEAF = "it receives no messages of the replicated log"
+    MUTE = "it cannot reach the coordinator"
+    BEHIND = "it is not applying new entries of the replicated log"
+    OTHER = "a fault that this release does not know"

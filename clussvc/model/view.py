@@ -1,4 +1,4 @@
-"""What one node knows at this moment besides the replicated configuration; shown by status commands."""
+"""A node's current local state, which is not in the replicated configuration. Status commands show it."""
 
 from __future__ import annotations
 
@@ -11,31 +11,31 @@ from clussvc.model.states import NodePhase
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PeerView:
-    """What this node knows of another one."""
+    """This node's view of a peer."""
 
     silent_ms: int | None
-    """Since its last heartbeat arrived here; None: never heard in this life."""
+    """The time since its last heartbeat arrived; None if none has arrived since this service started."""
     lease_ms: int
-    """For how long its lease for this node still runs; 0: not at all."""
-    trouble: str = ""
-    """What keeps it from acting, or from being heard, as far as this node sees, in a sentence."""
+    """The remaining time of the lease that it granted to this node; 0 if there is none."""
+    problem: str = ""
+    """A sentence on why the peer cannot act or is unreachable, as far as this node can tell."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Trial:
-    """How a node that is up has fared, as this one saw it."""
+class NodeUptime:
+    """The uptime and failure count of an up node, as this node observed them."""
 
     up_ms: int
-    """For how long it has been up."""
+    """How long the node has been up."""
     losses: int = 0
-    """How often it was lost, without having been stopped, since it was well last."""
+    """How often it has failed, not counting clean stops, since it was last considered stable."""
     newcomer: bool = False
-    """It was never up before."""
+    """The node has never been up before."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LocalResourceView:
-    """What the owner knows of a resource beyond its state."""
+    """The restart count and last failure of a resource, which only its owner knows."""
 
     restarts_in_period: int
     last_failure: str = ""
@@ -43,25 +43,27 @@ class LocalResourceView:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LiveView:
-    """A snapshot of one node; cheap to make, never shared with the log."""
+    """A snapshot of one node's local state. It is cheap to create and is never replicated."""
 
     node: NodeId
     phase: NodePhase
     incarnation: int
     holds_quorum: bool
     quorum_lease_ms: int
-    """For how long this node may act if it hears nothing more."""
+    """How long this node may continue to act if it receives no more heartbeats."""
     votes_held: int
     votes_needed: int
     coordinator: NodeId | None
     index: int
     peers: Mapping[NodeId, PeerView] = field(default_factory=dict)
     resources: Mapping[ResourceId, LocalResourceView] = field(default_factory=dict)
-    witness_trouble: str | None = None
-    """Why this node does not reach the witness; empty: it does; None: nobody has looked yet, or there is none."""
-    disk_trouble: str | None = None
-    """The same for the quorum disk."""
-    trials: Mapping[NodeId, Trial] = field(default_factory=dict)
-    """Of the nodes that are up."""
+    witness_problem: str | None = None
+    """Why this node cannot reach the witness. Empty if it can; None if there is no witness or it was not
+    checked yet.
+    """
+    disk_problem: str | None = None
+    """Like ``witness_problem``, for the quorum disk."""
+    trials: Mapping[NodeId, NodeUptime] = field(default_factory=dict)
+    """The uptime of each up node."""
     note: str = ""
-    """Why the node is not a member, in a sentence, if it is not."""
+    """A sentence on why the node is not a member; empty if it is."""

@@ -9,17 +9,18 @@ WITNESS_PATH_LENGTH_MAX = 1_024
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Witness:
-    """Where the witness is, and for which version of the voters it may decide."""
+    """The location of the witness, and the ``voters_version`` for which it may break a tie."""
 
     path: str = ""
-    """A folder on a share, under the same name on every node; empty: there is no witness."""
+    """A directory on a share, with the same path on every node; empty if there is no witness."""
     token: str = ""
-    """Names the folder in there that was made for this choice of a witness, 16 hexadecimal digits, so that nothing
-    else is taken for it, such as the empty folder on which a share was to be mounted."""
+    """The name (16 hexadecimal digits) of the subdirectory that was created for this witness. It prevents mistaking
+    something else for the witness, such as an empty mount point.
+    """
     opened: int = 0
-    """The version of the voters for which the log has last allowed a decision."""
+    """The last ``voters_version`` for which the replicated log allowed the witness to decide."""
 
     @property
-    def chosen(self) -> bool:
-        """Whether there is one."""
+    def configured(self) -> bool:
+        """Whether the cluster has a witness."""
         return bool(self.path)

@@ -1,8 +1,6 @@
-"""The compiled extension: checksums of the journal, heartbeats in a thread that never waits for the interpreter, the
-packet filter of load balancing.
+"""C extension: journal checksums, a heartbeat thread that never waits for the interpreter, and the NLB packet filter.
 
-There is no fall-back in Python: the extension is part of the build, and a product without it would only look as if it
-worked.
+There is no Python fallback. The extension is part of the build, and without it the product would only appear to work.
 """
 
 from __future__ import annotations
@@ -14,7 +12,7 @@ if TYPE_CHECKING:
     from clussvc.native._native import NlbFlowTuple as NlbFlowTuple
 
 INTERFACE = 2
-"""Of the extension that belongs to this source."""
+"""The interface version of the extension that matches this source."""
 
 try:
     from clussvc.native import _native
@@ -37,8 +35,8 @@ except ImportError as error:
 
 if getattr(_native, "INTERFACE", 1) != INTERFACE:
     raise ImportError(
-        f"the compiled extension {_native.__file__} belongs to another release of clussvc; build it anew: run"
-        " script/demo, or 'pip install .' in the clone"
+        f"the compiled extension {_native.__file__} is from another release of clussvc; rebuild it with script/demo, "
+        "or with 'pip install .' in the clone"
     )
 
 __all__ = [

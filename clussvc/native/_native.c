@@ -1,15 +1,15 @@
 /*
- * clussvc.native._native: what has to be fast or is not to be had in Python.
+ * The C extension clussvc.native._native: code that must be fast or is not available in Python.
  *
- * crc32c      The Castagnoli checksum that guards every record of the journal and the snapshots. The SSE 4.2 instruction
- *             where the processor has it (asked at run time), eight tables otherwise; both give the same values.
- * siphash128  The keyed tag of heartbeats.
- * Heartbeats  Sends and receives heartbeats in a thread of its own (heartbeat_thread.c, heartbeat_core.c).
- * NlbTable, NlbFlows, NlbProgram
- *             The packet filter of Network Load Balancing (clussvc/nlb/filter).
- * lock_memory Keeps the pages of this process in memory.
+ *   crc32c       The Castagnoli checksum of journal records and snapshots. It uses the SSE 4.2 instruction if the
+ *                processor has it (detected at run time) and eight tables otherwise, with identical results.
+ *   siphash128   The authentication tag of heartbeats.
+ *   Heartbeats   Sends and receives heartbeats in its own thread (heartbeat_thread.c, heartbeat_core.c).
+ *   NlbTable, NlbFlows, NlbProgram
+ *                The packet filter of Network Load Balancing (clussvc/nlb/filter).
+ *   lock_memory  Locks this process's pages in memory.
  *
- * Limited API of CPython 3.11, so one binary serves later versions too.
+ * It uses the limited API of CPython 3.11, so one binary also works with later versions.
  */
 
 #define _GNU_SOURCE
@@ -92,7 +92,7 @@ crc_call(PyObject *args, uint32_t (*update)(uint32_t, const uint8_t *, size_t))
     }
     uint32_t result;
     if (data.len > 65536) {
-        /* Long data: let other threads run meanwhile. The buffer is held, so it can neither move nor vanish. */
+        /* Release the GIL for long data. The buffer is held, so it cannot move or be freed. */
         Py_BEGIN_ALLOW_THREADS
         result = ~update(~(uint32_t)crc, data.buf, (size_t)data.len);
         Py_END_ALLOW_THREADS
@@ -140,7 +140,7 @@ py_siphash128(PyObject *module, PyObject *args)
 
 /* --- memory ------------------------------------------------------------------------------------------------------- */
 
-/* With a limit on locked memory, every later allocation beyond it would fail; then nothing is locked. */
+/* Locks nothing if locked memory is limited, because later allocations beyond the limit would fail. */
 static PyObject *
 py_lock_memory(PyObject *module, PyObject *unused)
 {
@@ -150,12 +150,14 @@ py_lock_memory(PyObject *module, PyObject *unused)
     if (getrlimit(RLIMIT_MEMLOCK, &limit) < 0)
         return PyUnicode_FromString(strerror(errno));
     bool limited = limit.rlim_cur != RLIM_INFINITY && setrlimit(RLIMIT_MEMLOCK, &unlimited) < 0;
-    /* Who has CAP_IPC_LOCK needs no limit. Who has not would be refused memory later, when the limit is reached; with
-     * none at all it is refused now. */
+    /*
+     * With CAP_IPC_LOCK the limit does not apply. Without it, a limit of zero makes the call fail now instead of
+     * failing an allocation later.
+     */
     struct rlimit none = {0, limit.rlim_max};
     if (limited && setrlimit(RLIMIT_MEMLOCK, &none) < 0)
         return PyUnicode_FromString(strerror(errno));
-    /* Only pages that are used: stacks are large and mostly empty. */
+    /* Lock only pages in use, because stacks are large and mostly empty. */
     int error = mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) < 0 ? errno : 0;
     if (limited)
         setrlimit(RLIMIT_MEMLOCK, &limit);
@@ -164,7 +166,7 @@ py_lock_memory(PyObject *module, PyObject *unused)
 
 /* --- the module --------------------------------------------------------------------------------------------------- */
 
-/* Raised whenever what Python calls here takes or gives something else; clussvc/native/__init__.py has the same. */
+/* Increment whenever the Python-facing interface changes. clussvc/native/__init__.py has the same number. */
 #define INTERFACE 2
 
 static PyMethodDef methods[] = {

@@ -5,7 +5,7 @@
 #include "siphash.h"
 
 #define VERSION 2
-#define COVERED_SEQ_MAX 3 /* So many heartbeats may be unacknowledged before unicast is used again. */
+#define COVERED_SEQ_MAX 3 /* Unacknowledged heartbeats after which unicast is used again. */
 
 static const uint8_t magic[4] = {'C', 'L', 'H', 'B'};
 
@@ -50,12 +50,12 @@ equal_in_constant_time(const uint8_t *one, const uint8_t *other, size_t length)
     return difference == 0;
 }
 
-/* --- who is there ------------------------------------------------------------------------------------------------- */
+/* --- peers -------------------------------------------------------------------------------------------------------- */
 
 void
 hb_init(struct hb_core *core, uint16_t node, uint64_t boot, const uint8_t key[HB_KEY_BYTES], uint8_t key_number)
 {
-    /* The queue needs no content, and pages of it that are never used need no memory. */
+    /* The queue needs no initialization, and its unused pages take no memory. */
     memset(core, 0, offsetof(struct hb_core, queue));
     core->node = node;
     core->boot = boot;
@@ -102,7 +102,7 @@ hb_set_peers(struct hb_core *core, const uint16_t *nodes, size_t count, int64_t 
             memset(peer, 0, sizeof *peer);
             peer->node = nodes[at];
         }
-        /* Account of it is kept from now on: nothing is said of the time before. */
+        /* Tracking starts now. Nothing is reported about earlier times. */
         peer->known = true;
         peer->watched = peer->ever_heard = false;
         peer->networks = peer->covered = 0;
@@ -139,7 +139,7 @@ static uint32_t
 silent_ms(const struct hb_peer *peer, int64_t now_ms)
 {
     int64_t silent = now_ms - peer->quiet_from_ms;
-    /* Longer silences are written as 49 days, which only makes them shorter than they are. */
+    /* Longer silences are capped at 49 days, which errs on the safe side. */
     return silent < 0 ? 0 : silent > UINT32_MAX ? UINT32_MAX : (uint32_t)silent;
 }
 
@@ -149,7 +149,7 @@ level_in_flags(const struct hb_core *core)
     return core->level < HB_LEVEL_IN_FLAGS_MAX ? core->level : HB_LEVEL_IN_FLAGS_MAX;
 }
 
-/* All that comes before the hearings but their count. */
+/* Writes everything before the peer reports, except their count. */
 static uint8_t *
 put_head(const struct hb_core *core, const struct hb_content *content, uint64_t seq, uint8_t flags, uint8_t *at)
 {
@@ -225,7 +225,7 @@ sent_ms(const struct hb_core *core, uint64_t seq)
     return core->sent[seq % HB_SENT_MAX].seq == seq ? core->sent[seq % HB_SENT_MAX].ms : -1;
 }
 
-/* A record in the queue: u32 bytes of the datagram, i64 arrival, i64 acknowledged, datagram without its tag. */
+/* A queue record: u32 datagram length, i64 arrival time, i64 acknowledged time, the datagram without its tag. */
 #define RECORD_HEAD 20
 
 static void
@@ -258,7 +258,7 @@ queue_forget_oldest(struct hb_core *core)
     core->queue_used -= whole;
     core->queue_records--;
     if (!core->queue_used)
-        core->queue_head = 0; /* Memory that was never needed is never touched. */
+        core->queue_head = 0; /* Restart at the front, so that pages that are not needed stay untouched. */
 }
 
 static void
@@ -287,7 +287,7 @@ read_content(const uint8_t *data, struct hb_content *content)
     content->voters_version = (uint32_t)get(data + 46, 4);
 }
 
-/* Whether the service should look at this now: the peer says something new, or somebody who is watched is silent. */
+/* Returns whether to wake the service: the peer's payload has changed, or a watched node is silent. */
 static bool
 is_news(struct hb_core *core, const struct hb_peer *peer, const struct hb_content *content, bool new_boot,
         const uint8_t *hearings, size_t count, int64_t now_ms)

@@ -1,13 +1,13 @@
 /*
- * The type Heartbeats: the core of heartbeat_core.h for Python, and a thread that runs it against real sockets.
+ * The type Heartbeats: the Python binding of heartbeat_core.h, and a thread that runs it on real sockets.
  *
- * The thread sends on time and notes arrivals on time whatever the interpreter does: it never takes the interpreter's
- * lock, allocates nothing, and blocks on nothing but epoll and a mutex that is held for microseconds (and lends its
- * holder the thread's priority). It stops sending when the service has not vouched for itself for a lease. Without
- * start() there is no thread, and the same core is driven by hand with any time: so do the simulator and the tests.
+ * The thread sends and timestamps heartbeats on time whatever the interpreter does. It never takes the GIL, allocates
+ * nothing, and blocks only on epoll and on a priority-inheriting mutex that is held for microseconds. It stops sending
+ * when the service has not renewed the payload for one lease. Without start() there is no thread, and the caller drives
+ * the core with its own times, as the simulator and the tests do.
  *
- * The thread sends when the interval is over, when the service asks for it, and to answer a probe. Only that and the
- * stamping of times is done here; what a datagram means is the core's business.
+ * The thread sends at each interval, on request of the service, and in reply to a probe. Interpreting datagrams is left
+ * to the core.
  */
 
 #define _GNU_SOURCE
@@ -39,7 +39,7 @@
 #define TARGETS_MAX (HB_NODES_MAX * HB_NETWORKS_MAX)
 #define SOCKETS_MAX (2 * HB_NETWORKS_MAX)
 #define DATAGRAMS_PER_TURN_MAX 256
-#define ANSWER_PAUSE_MS 2 /* Between two answers to probes, so that probes cannot be used to make noise. */
+#define ANSWER_PAUSE_MS 2 /* Minimum pause between probe replies, so that probes cannot cause a flood. */
 #define THREAD_PRIORITY 50
 #define NICE_WITHOUT_REALTIME (-15)
 
@@ -48,8 +48,8 @@ struct target {
     socklen_t length;
     int fd;
     uint16_t node;
-    uint8_t peer_address; /* Which of the peer's addresses this is. */
-    bool multicast;       /* To everybody on this network at once. */
+    uint8_t peer_address; /* The position of this address among the peer's. */
+    bool multicast;       /* Whether this target is the network's multicast group. */
 };
 
 struct listener {
@@ -117,12 +117,12 @@ static bool
 receive_all(Heartbeats *self, const struct listener *listener)
 {
     bool news = false;
-    /* One byte more than allowed shows a datagram that is too long instead of cutting it. */
+    /* One extra byte reveals an oversized datagram instead of truncating it. */
     uint8_t data[HB_DATAGRAM_BYTES_MAX + 1];
     for (int turn = 0; turn < DATAGRAMS_PER_TURN_MAX; turn++) {
         ssize_t length = recv(listener->fd, data, sizeof data, MSG_DONTWAIT);
         if (length < 0) {
-            /* An interface that goes down reports itself here; the socket works again when it is back. */
+            /* An interface that goes down causes an error here. The socket works again when it is back. */
             if (errno != EAGAIN && errno != EINTR)
                 self->receive_failed++;
             break;
@@ -146,7 +146,7 @@ arm_timer(Heartbeats *self)
         .it_value = {.tv_sec = self->next_send_ms / 1000, .tv_nsec = (self->next_send_ms % 1000) * 1000000},
     };
     if (!at.it_value.tv_sec && !at.it_value.tv_nsec)
-        at.it_value.tv_nsec = 1; /* Zero would disarm it. */
+        at.it_value.tv_nsec = 1; /* Zero would disarm the timer. */
     timerfd_settime(self->timer, TFD_TIMER_ABSTIME, &at, NULL);
 }
 
@@ -163,7 +163,7 @@ signal_fd(int fd)
 {
     uint64_t one = 1;
     if (write(fd, &one, sizeof one) < 0) {
-        /* Only a full counter refuses, and then the reader will wake up anyway. */
+        /* The write fails only if the counter is full, and then the reader wakes up anyway. */
     }
 }
 
@@ -197,8 +197,8 @@ run(void *argument)
     return NULL;
 }
 
-/* What the system permits is used; the answer is why something is missing, or NULL. Runs on the thread's behalf before
- * it starts, through its attributes, so nobody has to ask the thread. */
+/* Starts the thread, with real-time priority if requested and permitted. Returns 0 or an errno value; *refused is set
+ * to the reason if the priority was denied. */
 static int
 start_thread(Heartbeats *self, bool realtime, int *refused)
 {
@@ -241,7 +241,8 @@ heartbeats_init(PyObject *object, PyObject *args, PyObject *kwargs)
         return -1;
     if (key.len != HB_KEY_BYTES || self->core != NULL || level > HB_LEVEL_MAX) {
         PyBuffer_Release(&key);
-        PyErr_SetString(PyExc_ValueError, "the key must have 16 bytes, a level is at most 34, nothing is made twice");
+        PyErr_SetString(PyExc_ValueError,
+                        "the key must have 16 bytes, the level must be at most 34, and __init__ runs once");
         return -1;
     }
     self->core = malloc(sizeof *self->core);
@@ -251,13 +252,13 @@ heartbeats_init(PyObject *object, PyObject *args, PyObject *kwargs)
         PyErr_NoMemory();
         return -1;
     }
-    /* Whoever holds the lock runs at the thread's priority as long as the thread waits for it. */
+    /* Priority inheritance: the lock's holder runs at the thread's priority while the thread waits. */
     pthread_mutexattr_setprotocol(&attributes, PTHREAD_PRIO_INHERIT);
     pthread_mutex_init(&self->lock, &attributes);
     pthread_mutexattr_destroy(&attributes);
     self->lock_made = true;
     hb_init(self->core, node, boot, key.buf, key_number);
-    self->core->seq = self->core->composed = sent; /* By an earlier process of this boot. */
+    self->core->seq = self->core->composed = sent; /* Continue after an earlier process of this boot. */
     self->core->level = level;
     PyBuffer_Release(&key);
     self->epoll = self->timer = self->wake = self->news = -1;
@@ -276,7 +277,7 @@ stop_thread(Heartbeats *self)
     pthread_join(self->thread, NULL);
     Py_END_ALLOW_THREADS
     self->running = false;
-    signal_fd(self->news); /* Whoever waits for news learns that there will be none. */
+    signal_fd(self->news); /* Wake the waiting thread, so that it sees the stop. */
 }
 
 static void
@@ -363,7 +364,7 @@ heartbeats_set_targets(PyObject *object, PyObject *args)
         }
         fresh[at].multicast = multicast;
         if (!resolve(host, port, &fresh[at])) {
-            PyErr_Format(PyExc_ValueError, "%s port %u is no address", host, port);
+            PyErr_Format(PyExc_ValueError, "%s port %u is not a valid address", host, port);
             free(fresh);
             return NULL;
         }
@@ -425,7 +426,7 @@ heartbeats_vouch(PyObject *object, PyObject *args, PyObject *kwargs)
     self->interval_ms = interval_ms;
     int64_t now_ms = boottime_ms();
     bool wake = self->running && (at_once || self->next_send_ms > now_ms + interval_ms);
-    /* Due from now on, and not since the machine started: lateness is counted from here. What is overdue stays so. */
+    /* Make it due now, since the delay is measured from the due time. An overdue send stays overdue. */
     if (wake && self->next_send_ms > now_ms)
         self->next_send_ms = now_ms;
     pthread_mutex_unlock(&self->lock);
@@ -693,32 +694,32 @@ heartbeats_ages(PyObject *object, PyObject *args)
 }
 
 static PyMethodDef heartbeats_methods[] = {
-    {"set_peers", heartbeats_set_peers, METH_VARARGS, "set_peers(nodes, now_ms): the other nodes of the cluster."},
+    {"set_peers", heartbeats_set_peers, METH_VARARGS, "set_peers(nodes, now_ms): set the other nodes of the cluster."},
     {"set_targets", heartbeats_set_targets, METH_VARARGS,
-     "set_targets(((fd, node, peer's address, multicast, host, port), ...)): where heartbeats are sent."},
-    {"use_keys", heartbeats_use_keys, METH_VARARGS, "use_keys(key, other): send under the one, accept both."},
-    {"watch", heartbeats_watch, METH_VARARGS, "watch(nodes, watch_ms): whose silence is news, and from when on."},
+     "set_targets(((fd, node, peer's address, multicast, host, port), ...)): set the destinations."},
+    {"use_keys", heartbeats_use_keys, METH_VARARGS, "use_keys(key, other): sign with key, accept both."},
+    {"watch", heartbeats_watch, METH_VARARGS, "watch(nodes, watch_ms): whose silence wakes the service."},
     {"vouch", (PyCFunction)(void (*)(void))heartbeats_vouch, METH_VARARGS | METH_KEYWORDS,
-     "vouch(...): what the service says of itself, and until when."},
-    {"take", heartbeats_take, METH_NOARGS, "take() -> list: the heartbeats heard since the last call, oldest first."},
-    {"compose", heartbeats_compose, METH_VARARGS, "compose(now_ms) -> bytes: the next heartbeat, for use by hand."},
+     "vouch(...): set the heartbeat payload and its expiry."},
+    {"take", heartbeats_take, METH_NOARGS, "take() -> list: heartbeats received since the last call, oldest first."},
+    {"compose", heartbeats_compose, METH_VARARGS, "compose(now_ms) -> bytes: the next heartbeat, for manual use."},
     {"compose_will", heartbeats_compose_will, METH_VARARGS,
-     "compose_will(incarnation) -> bytes: what may be sent when this boot is over and nothing of it runs."},
+     "compose_will(incarnation) -> bytes: the last will, to be sent when this boot has ended and runs nothing."},
     {"receive", (PyCFunction)(void (*)(void))heartbeats_receive, METH_VARARGS | METH_KEYWORDS,
-     "receive(data, now_ms, network=0, multicast=False) -> (outcome, news, answer): for use by hand."},
+     "receive(data, now_ms, network=0, multicast=False) -> (outcome, news, answer): for manual use."},
     {"start", heartbeats_start, METH_VARARGS,
      "start(((fd, network, multicast), ...), realtime) -> why there is no real-time priority, or ''."},
-    {"stop", heartbeats_stop, METH_NOARGS, "stop(): end the thread."},
-    {"wait", heartbeats_wait, METH_NOARGS, "wait() -> bool: wait for news; False when stopped."},
+    {"stop", heartbeats_stop, METH_NOARGS, "stop(): stop the thread."},
+    {"wait", heartbeats_wait, METH_NOARGS, "wait() -> bool: wait for a notable heartbeat; False when stopped."},
     {"statistics", heartbeats_statistics, METH_NOARGS, "statistics() -> dict of counters."},
     {"measure", heartbeats_measure, METH_NOARGS,
      "measure() -> (ms that sending was late, {node: ms between two heartbeats}): the worst since the last call."},
-    {"ages", heartbeats_ages, METH_VARARGS, "ages(now_ms) -> {node: [ms since heard at each address, or -1]}."},
+    {"ages", heartbeats_ages, METH_VARARGS, "ages(now_ms) -> {node: [ms since a heartbeat per address, or -1]}."},
     {NULL, NULL, 0, NULL},
 };
 
 static PyType_Slot heartbeats_slots[] = {
-    {Py_tp_doc, "What a node says and hears in heartbeats; see heartbeat_core.h."},
+    {Py_tp_doc, "Sends and receives a node's heartbeats; see heartbeat_core.h."},
     {Py_tp_init, heartbeats_init},
     {Py_tp_dealloc, heartbeats_dealloc},
     {Py_tp_methods, heartbeats_methods},

@@ -1,11 +1,11 @@
-/* What the files of the extension show each other. */
+/* Declarations shared by the source files of the extension. */
 
 #ifndef CLUSSVC_NATIVE_H
 #define CLUSSVC_NATIVE_H
 
 #include <Python.h>
 
-/* A new reference to the type Heartbeats, or NULL with an exception set. */
+/* Returns a new reference to the type Heartbeats, or NULL with an exception set. */
 PyObject *native_heartbeats_type(void);
 
 #endif

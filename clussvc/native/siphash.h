@@ -1,6 +1,6 @@
 /*
- * SipHash-2-4 with 128 bits of output (Aumasson and Bernstein, "SipHash: a fast short-input PRF", 2012), the keyed tag
- * of heartbeats. No state, no system call.
+ * SipHash-2-4 with 128-bit output (Aumasson and Bernstein, "SipHash: a fast short-input PRF", 2012), which
+ * authenticates heartbeats. It has no state and makes no system calls.
  */
 
 #ifndef CLUSSVC_SIPHASH_H
@@ -54,7 +54,7 @@ siphash128(const uint8_t key[16], const uint8_t *data, size_t length, uint8_t ta
     uint64_t k0 = load_le64(key), k1 = load_le64(key + 8);
     struct sip s = {
         0x736f6d6570736575ull ^ k0,
-        0x646f72616e646f6dull ^ k1 ^ 0xee, /* 0xee and 0xdd below set the wide output apart from the narrow one. */
+        0x646f72616e646f6dull ^ k1 ^ 0xee, /* 0xee, and 0xdd below, select the 128-bit variant. */
         0x6c7967656e657261ull ^ k0,
         0x7465646279746573ull ^ k1,
     };

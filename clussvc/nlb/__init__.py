@@ -1,1 +1,3 @@
-"""Network Load Balancing: which host of a cluster takes which client, decided alike on every host."""
+"""Network Load Balancing (NLB): every host receives all traffic and computes the same assignment of clients
+to hosts.
+"""

@@ -1,65 +1,69 @@
-"""Which host owns which bucket of a port rule: kept where it is, moved only where it must, equal on every host.
+"""Bucket maps: a deterministic, weighted assignment of hash buckets to hosts that moves as few buckets as possible.
 
-A client falls into a *bucket* by its hash, and a *bucket map* names for every bucket the one host that owns it.
-When hosts come, go or change their weights, the next map is a function of the former map and the weights alone, so
-all hosts that agree on these agree on it:
+A client is hashed into a *bucket*, and a *bucket map* names the one owner of every bucket. When hosts join, leave or
+change their weights, the next map depends only on the previous map and the weights, so all hosts compute the same one.
+As with consistent hashing:
 
-* the buckets of a host that left go to those that stay, and nothing else moves;
-* a host that joins gets its share, and nothing moves between the others;
-* the shares follow the weights as exactly as whole buckets can: they are an apportionment after Webster (Sainte-Lague).
-  No other rule of apportionment has both properties: it is free of the paradox that somebody's leaving costs a third
-  one a seat, and no transfer of one bucket between two hosts would bring both nearer to their exact shares.
+* the buckets of a host that leaves go to the remaining hosts, and no other bucket moves;
+* a host that joins gets its share, and no bucket moves between the other hosts.
 
-The idea is a market of seats. A host of weight w that owns s buckets bids ``w / (s + 1/2)`` for one more and values its
-last one at ``w / (s - 1/2)``. A bucket that nobody owns goes to the highest bid; one that somebody owns changes
-hands only when a bid is higher than its owner values it. Ties change nothing, or go to the lowest host.
+The shares follow the weights as closely as whole buckets allow, by the Webster (Sainte-Lague) apportionment method. No
+other method has both of these properties: a host that leaves never costs a third host a bucket, and no transfer of one
+bucket between two hosts would bring both closer to their exact shares.
 
-Sixty buckets are what the original's heartbeat can carry (its maps are 64-bit words), and divide evenly among 1 to
-6, 10, 12, 15, 20 and 30 hosts. The larger count is 960 = 16 x 60: it divides evenly wherever 60 does and among 8,
-16, 24 and 32 as well, honours weights to a tenth of a percent, and leaves the busiest of up to 32 equal hosts at
-most 1.03 times the mean (60: up to 1.45).
+The algorithm is an auction. A host of weight w that owns s buckets bids ``w / (s + 1/2)`` for one more, and values its
+last one at ``w / (s - 1/2)``. An unowned bucket goes to the highest bid. An owned bucket moves only if a bid exceeds
+its owner's valuation. A tie changes nothing, or goes to the lowest host id.
+
+The heartbeat of Microsoft NLB can carry 60 buckets (its maps are 64-bit words), which divide evenly among 1 to 6, 10,
+12, 15, 20 and 30 hosts. The larger count is 960 = 16 x 60. It also divides evenly among 8, 16, 24 and 32 hosts, follows
+weights to a tenth of a percent, and gives the busiest of up to 32 equal hosts at most 1.03 times the mean (with 60
+buckets, up to 1.45).
+
+This is the only load balancing algorithm. Every host must reach the same decision for a packet on its own, which rules
+out round robin and least connections. Rebalancing means computing the next map.
 """
 
 from __future__ import annotations
 
 import heapq
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from functools import lru_cache
 
 from clussvc.model.ids import HostId
 
 BucketMap = tuple[int, ...]
-"""For each bucket the host that owns it, 1..32, or :data:`NOBODY`."""
+"""The owner of each bucket: a host id in 1..32, or :data:`NOBODY`."""
 
 NOBODY = 0
-"""Stands in a bucket map where no host takes the bucket: no host that lives has a weight."""
+"""Marks a bucket without an owner, which occurs when no live host has a weight."""
 
 BUCKETS_COMPATIBLE = 60
-"""The default: every bucket map fits into the words of the published heartbeat."""
+"""The default bucket count. With it, every bucket map fits into the words of the published heartbeat format."""
 BUCKETS_LARGE = 960
-"""For evenness; see above."""
+"""The larger bucket count, which spreads clients more evenly; see the module docstring."""
 BUCKET_COUNTS = (BUCKETS_COMPATIBLE, BUCKETS_LARGE)
 
 WEIGHT_MAX = 100
 
 
 def empty_map(buckets: int) -> BucketMap:
-    """Nobody owns anything yet."""
+    """Return a map in which no bucket has an owner."""
     return (NOBODY,) * buckets
 
 
 def next_map(former: BucketMap, weights: Mapping[HostId, int]) -> BucketMap:
-    """The map that follows ``former`` when exactly the hosts of ``weights`` live.
+    """Return the map that follows ``former`` when exactly the hosts in ``weights`` are alive.
 
-    A weight is 0..100; hosts with weight 0, and owners that ``weights`` does not name, lose their buckets. When no host
-    has a weight, nobody owns anything.
+    A weight is in 0..100. Hosts with weight 0, and owners missing from ``weights``, lose their buckets. If no host has
+    a weight, no bucket has an owner.
     """
     return _next_map(former, tuple(sorted((host, weight) for host, weight in weights.items() if weight > 0)))
 
 
 @lru_cache(maxsize=64)
 def _next_map(former: BucketMap, weights: tuple[tuple[HostId, int], ...]) -> BucketMap:
-    """Remembered, since the rules of one cluster mostly have the same weights."""
+    """Run the auction. The result is cached, because the rules of one cluster usually have the same weights."""
     if not weights:
         return empty_map(len(former))
     weight_of = dict(weights)
@@ -67,23 +71,23 @@ def _next_map(former: BucketMap, weights: tuple[tuple[HostId, int], ...]) -> Buc
     free: list[int] = []
     for bucket, owner in enumerate(former):
         owned.get(owner, free).append(bucket)
-    # Every host waits in both queues with its present count; an entry of an older count is passed over.
-    asking = [(-_bid(weight, len(owned[host])), int(host)) for host, weight in weights]
+    # Every host is in both heaps with its current count. Entries with an outdated count are skipped.
+    bids = [(-_bid(weight, len(owned[host])), int(host)) for host, weight in weights]
     giving = [(_value(weight, len(owned[host])), -int(host)) for host, weight in weights]
-    heapq.heapify(asking)
+    heapq.heapify(bids)
     heapq.heapify(giving)
 
     def changed(host: HostId) -> None:
-        heapq.heappush(asking, (-_bid(weight_of[host], len(owned[host])), int(host)))
+        heapq.heappush(bids, (-_bid(weight_of[host], len(owned[host])), int(host)))
         heapq.heappush(giving, (_value(weight_of[host], len(owned[host])), -int(host)))
 
     def buyer() -> HostId:
         while True:
-            bid, number = asking[0]
+            bid, number = bids[0]
             host = HostId(number)
             if -bid == _bid(weight_of[host], len(owned[host])):
                 return host
-            heapq.heappop(asking)
+            heapq.heappop(bids)
 
     def seller() -> HostId:
         while True:
@@ -112,8 +116,9 @@ def _next_map(former: BucketMap, weights: tuple[tuple[HostId, int], ...]) -> Buc
 
 
 _SCALE_BITS = 40
-"""Bids are compared as whole numbers. Two different ones differ by at least 1/(2 x 1000 buckets)^2 > 2^-24, so rounding
-down at 2^-40 changes no order, and equal ones stay equal."""
+"""Bids are compared as fixed-point integers. Two different bids differ by at least 1/(2 x 1000 buckets)^2 > 2^-24, so
+rounding down at 2^-40 preserves both order and equality.
+"""
 
 
 def _bid(weight: int, count: int) -> int:
@@ -121,36 +126,20 @@ def _bid(weight: int, count: int) -> int:
 
 
 def _value(weight: int, count: int) -> int:
-    """What the last of ``count`` buckets is worth to its owner; one that owns none has nothing to sell."""
+    """Return an owner's valuation of the last of its ``count`` buckets. A host without buckets never sells."""
     return (weight << _SCALE_BITS) // (2 * count - 1) if count else WEIGHT_MAX << (_SCALE_BITS + 1)
 
 
 def own_bits(owners: BucketMap, host: HostId) -> int:
-    """The buckets of one host as a bitmap; bit 0 is bucket 0."""
+    """Return the buckets of one host as a bitmap. Bit 0 is bucket 0."""
     if host not in owners:
         return 0
-    # Half the time of adding up powers of two: bits are written as text, highest first.
+    # Building a binary string, highest bit first, takes half as long as adding powers of two.
     return int("".join(["1" if owner == host else "0" for owner in reversed(owners)]), 2)
 
 
-def from_bits(bits: Mapping[HostId, int], buckets: int) -> BucketMap:
-    """The map that follows from what each host says it owns. Where two claim a bucket, the lower host has it."""
-    owners = [NOBODY] * buckets
-    for host in sorted(bits, reverse=True):
-        claimed = bits[host]
-        for bucket in range(buckets):
-            if claimed >> bucket & 1:
-                owners[bucket] = host
-    return tuple(owners)
-
-
-def moved(before: BucketMap, after: BucketMap) -> int:
-    """How many buckets changed hands."""
-    return sum(1 for old, new in zip(before, after, strict=True) if old != new)
-
-
-def counts(owners: BucketMap) -> Mapping[HostId, int]:
-    """How many buckets each owner has; those without any are not named."""
+def bucket_counts(owners: BucketMap) -> Mapping[HostId, int]:
+    """Return the number of buckets of each owner. Hosts without buckets are left out."""
     found: dict[HostId, int] = {}
     for owner in owners:
         if owner != NOBODY:
@@ -159,12 +148,8 @@ def counts(owners: BucketMap) -> Mapping[HostId, int]:
 
 
 def single_owner(priorities: Mapping[HostId, int]) -> int:
-    """Who takes everything of a rule with a single host: the lowest handling priority among the hosts that live
-    and handle it; the lower host where two have the same, which is a misconfiguration; :data:`NOBODY` if there is
-    none."""
+    """Return the host that takes all traffic of a Single rule, or :data:`NOBODY` if no live host handles it.
+
+    The lowest handling priority wins. A tie, which is a misconfiguration, goes to the lower host id.
+    """
     return min(priorities, key=lambda host: (priorities[host], host), default=NOBODY)
-
-
-def default_host(hosts: Iterable[HostId]) -> int:
-    """Who takes what no rule covers: the lowest host that lives."""
-    return min(hosts, default=NOBODY)

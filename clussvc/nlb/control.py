@@ -1,8 +1,9 @@
-"""What administrators want of each host of a load-balanced cluster, and what their commands change in it.
+"""NLB control commands (start, stop, drainstop, suspend, enable, disable, drain) and the desired state they set.
 
-Wishes are part of the replicated configuration (one string for each in the property ``HostStates``), so they outlive a
-restart, reach a host that is down when it returns, and are the same whoever is asked. A host that is not named is in
-the state that its parameters give (``state=`` of ``HostParameters``, usually started), and handles every rule::
+The desired state is part of the replicated configuration, one string per entry in the property ``HostStates``. It
+therefore survives a restart, reaches a host that was down when it returns, and is the same on every node. A host
+without an entry is in the state that its parameters give (``state=`` in ``HostParameters``, usually started), and
+handles every rule::
 
     NODE1 stop
     NODE2 drainstop
@@ -10,8 +11,10 @@ the state that its parameters give (``state=`` of ``HostParameters``, usually st
     NODE1 drain "All 80-80 TCP"
     NODE2 disable "192.0.2.10 443-443 TCP"
 
-A command is a pure function from wishes to wishes, with one status of the original for each host. A host that is
-*suspended* is stopped and refuses everything but ``resume`` and ``query``; ``resume`` leaves it stopped.
+A command is a pure function from one desired state to the next, and returns a Microsoft NLB status code for each host.
+A *suspended* host is stopped and refuses every command except ``resume`` and ``query``. ``resume`` leaves it stopped.
+
+``drainstop`` and ``drain`` start connection draining: the host keeps its open connections and accepts no new ones.
 """
 
 from __future__ import annotations
@@ -22,52 +25,52 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, unique
 from typing import TypeVar
 
-from clussvc.nlb.port_rule import PortRule, RuleScope
+from clussvc.nlb.config.port_rule import PortRule, RuleScope
 
 
 @unique
 class ControlStatus(Enum):
-    """What became of a command on one host: the published codes."""
+    """The result of a command on one host, as a Microsoft NLB status code."""
 
     OK = 1000
     ALREADY = 1001
-    """It was in that state."""
+    """The host was already in that state."""
     DRAIN_STOP = 1002
-    """Done; a drainstop that was under way has been ended."""
+    """The command succeeded and interrupted a drainstop."""
     BAD_PARAMS = 1003
     NOT_FOUND = 1004
     """No rule contains the port."""
     STOPPED = 1005
-    """The host is stopped, so the command has no meaning."""
+    """The host is stopped, so the command does not apply."""
     CONVERGING = 1006
     CONVERGED = 1007
     DEFAULT = 1008
     DRAINING = 1009
-    """The host drains in order to stop, so its rules cannot be commanded."""
+    """The host is in a drainstop, so it accepts no rule commands."""
     SUSPENDED = 1013
     """The host refuses control commands."""
 
     @property
     def good(self) -> bool:
-        """Whether the host is now as it was wanted."""
+        """Whether the host is now in the requested state."""
         return self in (ControlStatus.OK, ControlStatus.ALREADY, ControlStatus.DRAIN_STOP)
 
 
 @unique
-class HostWish(Enum):
-    """How a host is to be as a whole; the words are those of ``HostStates``."""
+class HostAdminState(Enum):
+    """The desired state of a host. The values are the keywords of ``HostStates``."""
 
     STARTED = "start"
     STOPPED = "stop"
     DRAINING = "drainstop"
     """Finish the open connections, then stop, and stay stopped."""
     SUSPENDED = "suspend"
-    """Stopped, and deaf to commands."""
+    """Stopped, and refusing commands."""
 
 
 @unique
-class RuleWish(Enum):
-    """How a host is to handle a rule."""
+class RuleAdminState(Enum):
+    """The desired state of a port rule on a host."""
 
     ENABLED = "enable"
     DISABLED = "disable"
@@ -79,112 +82,116 @@ RULE_COMMANDS = ("enable", "disable", "drain")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Wishes:
-    """What is wanted of one host."""
+class AdminState:
+    """The desired state of one host and its port rules."""
 
-    host: HostWish = HostWish.STARTED
-    rules: Mapping[str, RuleWish] = field(default_factory=dict)
-    """By the title of the rule; those that are enabled are left out."""
+    host: HostAdminState = HostAdminState.STARTED
+    rules: Mapping[str, RuleAdminState] = field(default_factory=dict)
+    """Rule states by rule title. Enabled rules are left out."""
 
-    def of(self, rule: PortRule) -> RuleWish:
-        """What is wanted of one rule."""
-        return self.rules.get(rule.title, RuleWish.ENABLED)
-
-
-WISHES_LINES_MAX = 32 * 34
-"""One for each host and each of its rules, and as many again for names that are gone."""
+    def of(self, rule: PortRule) -> RuleAdminState:
+        """Return the desired state of one rule."""
+        return self.rules.get(rule.title, RuleAdminState.ENABLED)
 
 
-def parse_wishes(texts: Iterable[str]) -> tuple[dict[str, Wishes], tuple[str, ...]]:
-    """The wishes by the name of the node (its case kept), and all that is wrong with the texts."""
-    wishes: dict[str, Wishes] = {}
+HOST_STATES_LINES_MAX = 32 * 34
+"""Maximum number of ``HostStates`` lines: one for each host and each of its rules, with spare room for names that no
+longer exist.
+"""
+
+
+def parse_admin_states(texts: Iterable[str]) -> tuple[dict[str, AdminState], tuple[str, ...]]:
+    """Parse ``HostStates``. Return the desired states by node name (case preserved), and all problems found."""
+    admin_states: dict[str, AdminState] = {}
     problems = []
     for number, text in enumerate(texts):
-        if number >= WISHES_LINES_MAX:
-            problems.append(f"There are more than {WISHES_LINES_MAX} lines in HostStates; remove some.")
+        if number >= HOST_STATES_LINES_MAX:
+            problems.append(f"There are more than {HOST_STATES_LINES_MAX} lines in HostStates; remove some.")
             break
         try:
-            words = shlex.split(text)
+            fields = shlex.split(text)
         except ValueError:
-            words = []
-        host = _word(HostWish, words[1]) if len(words) == 2 else None
-        rule = _word(RuleWish, words[1]) if len(words) == 3 else None
+            fields = []
+        host = _parse_keyword(HostAdminState, fields[1]) if len(fields) == 2 else None
+        rule = _parse_keyword(RuleAdminState, fields[1]) if len(fields) == 3 else None
         if host is None and rule is None:
             problems.append(
                 f"{text!r} is not the state of a host; write 'NODE {{start|stop|drainstop|suspend}}' or"
                 " 'NODE {enable|disable|drain} \"RULE\"', such as 'NODE1 drain \"All 80-80 TCP\"'."
             )
             continue
-        former = wishes.get(words[0], Wishes())
+        former = admin_states.get(fields[0], AdminState())
         if host is not None:
-            wishes[words[0]] = replace(former, host=host)
+            admin_states[fields[0]] = replace(former, host=host)
         elif rule is not None:
-            wishes[words[0]] = replace(former, rules=_with(former.rules, words[2], rule))
-    return wishes, tuple(problems)
+            admin_states[fields[0]] = replace(former, rules=_with(former.rules, fields[2], rule))
+    return admin_states, tuple(problems)
 
 
-def wishes_texts(wishes: Mapping[str, Wishes]) -> tuple[str, ...]:
-    """The strings that mean these wishes, in a fixed order; :func:`parse_wishes` understands them."""
+def format_admin_states(wishes: Mapping[str, AdminState]) -> tuple[str, ...]:
+    """Format desired states as ``HostStates`` strings, in a fixed order. This is the inverse of
+    :func:`parse_admin_states`.
+    """
     lines = []
     for node in sorted(wishes):
         name = shlex.quote(node)
         lines.append(f"{name} {wishes[node].host.value}")
-        lines += [f"{name} {wish.value} {shlex.quote(title)}" for title, wish in sorted(wishes[node].rules.items())]
+        lines += [f"{name} {state.value} {shlex.quote(title)}" for title, state in sorted(wishes[node].rules.items())]
     return tuple(lines)
 
 
-def command_host(wishes: Wishes, command: str) -> tuple[Wishes, ControlStatus]:
-    """What one of HOST_COMMANDS makes of the wishes for one host."""
+def command_host(wishes: AdminState, command: str) -> tuple[AdminState, ControlStatus]:
+    """Apply one of HOST_COMMANDS to the desired state of one host."""
     now = wishes.host
     match command:
         case "resume":
-            if now is not HostWish.SUSPENDED:
+            if now is not HostAdminState.SUSPENDED:
                 return wishes, ControlStatus.ALREADY
-            return replace(wishes, host=HostWish.STOPPED), ControlStatus.OK
+            return replace(wishes, host=HostAdminState.STOPPED), ControlStatus.OK
         case "suspend":
-            if now is HostWish.SUSPENDED:
+            if now is HostAdminState.SUSPENDED:
                 return wishes, ControlStatus.ALREADY
-            ended = ControlStatus.DRAIN_STOP if now is HostWish.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostWish.SUSPENDED), ended
-    if now is HostWish.SUSPENDED:
+            status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
+            return replace(wishes, host=HostAdminState.SUSPENDED), status
+    if now is HostAdminState.SUSPENDED:
         return wishes, ControlStatus.SUSPENDED
     match command:
         case "start":
-            if now is HostWish.STARTED:
+            if now is HostAdminState.STARTED:
                 return wishes, ControlStatus.ALREADY
-            ended = ControlStatus.DRAIN_STOP if now is HostWish.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostWish.STARTED), ended
+            status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
+            return replace(wishes, host=HostAdminState.STARTED), status
         case "stop":
-            if now is HostWish.STOPPED:
+            if now is HostAdminState.STOPPED:
                 return wishes, ControlStatus.ALREADY
-            ended = ControlStatus.DRAIN_STOP if now is HostWish.DRAINING else ControlStatus.OK
-            return replace(wishes, host=HostWish.STOPPED), ended
+            status = ControlStatus.DRAIN_STOP if now is HostAdminState.DRAINING else ControlStatus.OK
+            return replace(wishes, host=HostAdminState.STOPPED), status
         case "drainstop":
-            if now is HostWish.STOPPED:
+            if now is HostAdminState.STOPPED:
                 return wishes, ControlStatus.STOPPED
-            if now is HostWish.DRAINING:
+            if now is HostAdminState.DRAINING:
                 return wishes, ControlStatus.ALREADY
-            return replace(wishes, host=HostWish.DRAINING), ControlStatus.OK
+            return replace(wishes, host=HostAdminState.DRAINING), ControlStatus.OK
     raise AssertionError(f"{command} is not a command for a host")
 
 
 def command_rules(
-    wishes: Wishes, command: str, rules: Sequence[PortRule], scope: RuleScope
-) -> tuple[Wishes, ControlStatus]:
-    """What one of RULE_COMMANDS makes of the wishes for one host; each rule that is meant is commanded as a whole."""
+    wishes: AdminState, command: str, rules: Sequence[PortRule], scope: RuleScope
+) -> tuple[AdminState, ControlStatus]:
+    """Apply one of RULE_COMMANDS to the desired state of one host. Each matching rule is changed as a whole."""
     match wishes.host:
-        case HostWish.SUSPENDED:
+        case HostAdminState.SUSPENDED:
             return wishes, ControlStatus.SUSPENDED
-        case HostWish.STOPPED:
+        case HostAdminState.STOPPED:
             return wishes, ControlStatus.STOPPED
-        case HostWish.DRAINING:
+        case HostAdminState.DRAINING:
             return wishes, ControlStatus.DRAINING
-        case HostWish.STARTED:
+        case HostAdminState.STARTED:
             pass
-    meant = [rule for rule in rules if scope.means(rule)]
+    meant = [rule for rule in rules if scope.matches(rule)]
     if not meant:
         return wishes, ControlStatus.NOT_FOUND
-    wanted = RuleWish(command)
+    wanted = RuleAdminState(command)
     if all(wishes.of(rule) is wanted for rule in meant):
         return wishes, ControlStatus.ALREADY
     changed = wishes.rules
@@ -193,13 +200,22 @@ def command_rules(
     return replace(wishes, rules=changed), ControlStatus.OK
 
 
-_Wish = TypeVar("_Wish", HostWish, RuleWish)
+_State = TypeVar("_State", HostAdminState, RuleAdminState)
 
 
-def _with(rules: Mapping[str, RuleWish], title: str, wish: RuleWish) -> dict[str, RuleWish]:
+def _with(rules: Mapping[str, RuleAdminState], title: str, state: RuleAdminState) -> dict[str, RuleAdminState]:
     others = {known: its for known, its in rules.items() if known != title}
-    return others if wish is RuleWish.ENABLED else others | {title: wish}
+    return others if state is RuleAdminState.ENABLED else others | {title: state}
 
 
-def _word(kind: type[_Wish], text: str) -> _Wish | None:
-    return next((wish for wish in kind if wish.value == text.lower()), None)
+def _parse_keyword(kind: type[_State], text: str) -> _State | None:
+    return next((state for state in kind if state.value == text.lower()), None)
+
+
+# Names from earlier releases, kept for programs that import them.
+HostWish = HostAdminState
+RuleWish = RuleAdminState
+Wishes = AdminState
+WISHES_LINES_MAX = HOST_STATES_LINES_MAX
+parse_wishes = parse_admin_states
+wishes_texts = format_admin_states

@@ -1,21 +1,22 @@
-"""The link addresses that belong to a load-balanced cluster, derived from its primary address.
+"""MAC addresses of an NLB cluster, derived from its primary IP address.
 
-All hosts derive the same address from the same cluster address, so nobody has to hand them out. ``w.x.y.z`` stands for
-the octets of an IPv4 address. Of an IPv6 address the four octets are the exclusive-or of its four 32-bit words.
+All hosts derive the same address, so it does not have to be assigned. ``w.x.y.z`` stands for the octets of an IPv4
+address. For an IPv6 address, the four octets are the XOR of its four 32-bit words.
 
-| mode | cluster's link address | source of the frames | IPv4 group joined |
-|---|---|---|---|
-| unicast | ``02-bf-w-x-y-z`` | ``02-h-w-x-y-z`` of host h, so that no switch learns the former | none |
-| multicast | ``03-bf-w-x-y-z`` | the adapter's own | none |
-| IGMP multicast | ``01-00-5e-7f-y-z`` | the adapter's own | ``239.255.y.z`` |
+| mode | cluster's MAC address | IPv4 group joined |
+|---|---|---|
+| unicast | ``02-bf-w-x-y-z`` | none |
+| multicast | ``03-bf-w-x-y-z`` | none |
+| IGMP multicast | ``01-00-5e-7f-y-z`` | ``239.255.y.z`` |
+
+Hosts send from their interface's own MAC address, so that no switch learns the cluster's. In unicast mode Microsoft NLB
+achieves that with the masked source address ``02-h-w-x-y-z`` for host h.
 """
 
 from __future__ import annotations
 
 from enum import Enum, unique
 from ipaddress import IPv4Address, IPv6Address
-
-from clussvc.model.ids import HostId
 
 Address = IPv4Address | IPv6Address
 
@@ -25,16 +26,16 @@ BROADCAST_MAC = b"\xff" * MAC_BYTES
 
 @unique
 class OperationMode(Enum):
-    """How the hosts share one link address. All hosts of a cluster use the same mode."""
+    """How the hosts share one MAC address. All hosts of a cluster use the same mode."""
 
     UNICAST = "unicast"
     MULTICAST = "multicast"
     IGMP = "igmp"
-    """Multicast, and the hosts join a group, so that switches which listen send the frames to the hosts only."""
+    """Multicast with a group membership, so that switches with IGMP snooping forward the frames only to the hosts."""
 
 
 def address_octets(address: Address) -> bytes:
-    """The four octets that enter a link address."""
+    """Return the four octets from which the MAC address is derived."""
     if isinstance(address, IPv4Address):
         return address.packed
     words = [int.from_bytes(address.packed[at : at + 4], "big") for at in range(0, 16, 4)]
@@ -42,7 +43,7 @@ def address_octets(address: Address) -> bytes:
 
 
 def cluster_mac(mode: OperationMode, address: Address) -> bytes:
-    """The link address to which clients of the cluster send."""
+    """Return the MAC address to which the cluster's clients send."""
     octets = address_octets(address)
     match mode:
         case OperationMode.UNICAST:
@@ -53,28 +54,23 @@ def cluster_mac(mode: OperationMode, address: Address) -> bytes:
             return b"\x01\x00\x5e\x7f" + octets[2:]
 
 
-def masked_source_mac(host: HostId, address: Address) -> bytes:
-    """The source of a host's frames in unicast mode, if it is masked."""
-    return bytes((0x02, host)) + address_octets(address)
-
-
 def igmp_group(address: Address) -> IPv4Address:
-    """The group that hosts join in IGMP mode; its link address (RFC 1112) is that of the cluster."""
+    """Return the group that hosts join in IGMP mode. Its MAC address (RFC 1112) is the cluster's."""
     return IPv4Address(b"\xef\xff" + address_octets(address)[2:])
 
 
 def heartbeat_mac(mode: OperationMode, address: Address) -> bytes:
-    """Where heartbeats are sent to: everybody in unicast mode, else the link address of the cluster."""
+    """Return the destination of heartbeats: broadcast in unicast mode, otherwise the cluster's MAC address."""
     return BROADCAST_MAC if mode is OperationMode.UNICAST else cluster_mac(mode, address)
 
 
 def mac_text(mac: bytes, separator: str = "-") -> str:
-    """As people write it; with ``-`` as the original prints it, with ``:`` as Linux does."""
+    """Format a MAC address. Windows uses the separator ``-``, and Linux ``:``."""
     return mac.hex(separator)
 
 
 def parse_mac(text: str) -> bytes | None:
-    """The link address that a text means, with ``-`` or ``:`` between its octets; None: it is none."""
+    """Parse a MAC address with ``-`` or ``:`` between its octets. Return None if it is invalid."""
     plain = text.strip().replace("-", ":").split(":")
     if len(plain) != MAC_BYTES or not all(len(octet) == 2 for octet in plain):
         return None

@@ -1,16 +1,16 @@
-"""Which rules of a host are served, by the answers to their probes: the pure machine behind :mod:`clussvc.nlb.probe`.
+"""Health probe state machine: decides from the probe results which rules a host serves.
 
-| the server | becomes the other | after |
+| server state | changes to | after |
 |---|---|---|
-| answering | failing | ``fall`` failures in a row |
-| failing | answering | ``rise`` successes in a row; the first success when nothing is known yet |
+| answering | failing | ``fall`` consecutive failures |
+| failing | answering | ``rise`` consecutive successes, or the first success if nothing is known yet |
 
-What a rule begins as is what is safe at that moment. A host that goes online knows nothing of its servers, and takes no
-clients of a rule before it has been answered. A rule that gets a probe while it is served goes on, since a change of
-the configuration must not turn its clients away on all hosts; so does one whose probe is changed.
+Each rule starts in the state that is safe at that moment. A host that comes online knows nothing about its servers, and
+accepts no clients for a rule until a probe has succeeded. A rule that is being served when its probe is added or
+changed stays served, because a configuration change must not turn its clients away on all hosts.
 
-Each rule has one probe under way at most, which ends within its limit; the next begins an interval after the last one
-began, and at once after a time in which this machine was not asked.
+Each rule has at most one probe in flight, which ends within its timeout. The next probe starts one interval after the
+previous one started, or immediately if that time has already passed. See :mod:`clussvc.nlb.config.probe`.
 """
 
 from __future__ import annotations
@@ -18,46 +18,46 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from clussvc.nlb.port_rule import PortRule
-from clussvc.nlb.probe import Probe
+from clussvc.nlb.config.port_rule import PortRule
+from clussvc.nlb.config.probe import HealthProbe
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Change:
-    """A rule began or ceased to be served here."""
+class HealthChange:
+    """A rule started or stopped being served on this host."""
 
     title: str
     answering: bool
-    why: str
-    """What failed; empty if nothing did."""
+    reason: str
+    """The failure, or an empty string."""
 
 
 @dataclass(slots=True, kw_only=True)
 class _Watched:
     rule: PortRule
-    probe: Probe
+    probe: HealthProbe
     answering: bool
     next_ms: int
     fresh: bool
-    """It has never been served, as far as is known."""
-    begun_ms: int | None = None
-    """None: no probe is under way."""
+    """Whether the rule has never been served, as far as is known."""
+    started_ms: int | None = None
+    """The start time of the probe in flight, or None."""
     in_a_row: int = 0
-    """Answers that speak against ``answering``."""
-    why: str = ""
-    """What the last probe failed of."""
+    """The number of consecutive results that contradict ``answering``."""
+    reason: str = ""
+    """The failure of the last probe."""
 
 
 class ProbeHealth:
-    """All probes of one host. Times are milliseconds of a monotonic clock of the caller's."""
+    """The state of all probes of one host. Times are milliseconds on the caller's monotonic clock."""
 
     def __init__(self) -> None:
         self._watched: dict[str, _Watched] = {}
         self._served: frozenset[str] | None = None
-        """The titles of the rules at the last call of watch; None: there was none."""
+        """The titles of the rules at the last call of :meth:`watch`, or None before the first."""
 
     def watch(self, rules: Iterable[PortRule], now_ms: int) -> tuple[str, ...]:
-        """These are the rules from now on; the titles of those whose probe under way is not wanted any more."""
+        """Set the rules. Return the titles of those whose probe in flight must be cancelled."""
         former, before = self._watched, self._served or frozenset()
         self._watched = {}
         known = list(rules)
@@ -75,60 +75,60 @@ class ProbeHealth:
             )
         self._served = frozenset(rule.title for rule in known)
         return tuple(
-            title for title, was in former.items() if was.begun_ms is not None and self._watched.get(title) is not was
+            title for title, was in former.items() if was.started_ms is not None and self._watched.get(title) is not was
         )
 
     @property
     def answering(self) -> frozenset[str]:
-        """The titles of the rules whose probe says that they are served here."""
+        """The titles of the rules whose probe reports that they are served here."""
         return frozenset(title for title, each in self._watched.items() if each.answering)
 
-    def trouble(self, title: str) -> str:
-        """Why the rule of that title is not served here; empty: it is, or has no probe."""
+    def failure(self, title: str) -> str:
+        """Return why a rule is not served here, or an empty string if it is served or has no probe."""
         each = self._watched.get(title)
         if each is None or each.answering:
             return ""
-        return each.why or "no probe has ended yet"
+        return each.reason or "no probe has finished yet"
 
     @property
     def deadline_ms(self) -> int | None:
-        """When :meth:`expire` or :meth:`begin` has something to do; None: nothing is probed."""
+        """The next time at which :meth:`expire` or :meth:`begin` has work, or None if there are no probes."""
         return min(
             (
-                each.next_ms if each.begun_ms is None else each.begun_ms + each.probe.limit_ms
+                each.next_ms if each.started_ms is None else each.started_ms + each.probe.limit_ms
                 for each in self._watched.values()
             ),
             default=None,
         )
 
     def begin(self, now_ms: int) -> tuple[PortRule, ...]:
-        """The rules of which a probe is to begin now."""
-        due = [each for each in self._watched.values() if each.begun_ms is None and now_ms >= each.next_ms]
+        """Mark the due probes as started, and return their rules."""
+        due = [each for each in self._watched.values() if each.started_ms is None and now_ms >= each.next_ms]
         for each in due:
-            each.begun_ms, each.next_ms = now_ms, now_ms + each.probe.interval_ms
+            each.started_ms, each.next_ms = now_ms, now_ms + each.probe.interval_ms
         return tuple(each.rule for each in due)
 
-    def expire(self, now_ms: int) -> tuple[tuple[str, ...], tuple[Change, ...]]:
-        """The titles of the rules whose probe has taken too long and is to be given up, and what that changes."""
+    def expire(self, now_ms: int) -> tuple[tuple[str, ...], tuple[HealthChange, ...]]:
+        """Fail the probes that have timed out. Return the titles of their rules, and the resulting changes."""
         late = [
             title
             for title, each in self._watched.items()
-            if each.begun_ms is not None and now_ms >= each.begun_ms + each.probe.limit_ms
+            if each.started_ms is not None and now_ms >= each.started_ms + each.probe.limit_ms
         ]
         changes = [self.finish(title, f"no answer within {self._watched[title].probe.limit_ms} ms") for title in late]
         return tuple(late), tuple(change for change in changes if change is not None)
 
-    def finish(self, title: str, why: str) -> Change | None:
-        """The probe of that rule has ended: empty, it was answered, or why not. What changes by that, if anything.
+    def finish(self, title: str, reason: str) -> HealthChange | None:
+        """Record a probe's result, and return the resulting change, if any. ``reason`` is empty on success.
 
-        Harmless for a rule of which no probe is under way.
+        Does nothing if the rule has no probe in flight.
         """
         each = self._watched.get(title)
-        if each is None or each.begun_ms is None:
+        if each is None or each.started_ms is None:
             return None
-        each.begun_ms = None
-        each.why = why
-        success = not why
+        each.started_ms = None
+        each.reason = reason
+        success = not reason
         first, each.fresh = success and each.fresh, each.fresh and not success
         if success is each.answering:
             each.in_a_row = 0
@@ -138,4 +138,4 @@ class ProbeHealth:
         if each.in_a_row < enough and not first:
             return None
         each.answering, each.in_a_row = success, 0
-        return Change(title=title, answering=success, why=why)
+        return HealthChange(title=title, answering=success, reason=reason)

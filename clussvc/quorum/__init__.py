@@ -1,1 +1,1 @@
-"""Quorum: who may continue."""
+"""Quorum rules, which prevent split brain: majority, witness, quorum disk, quorum changes and force quorum."""

@@ -1,4 +1,7 @@
-"""Majority arithmetic, in one place (MSCS: Majority Node Set needs floor(n/2)+1 of the configured nodes)."""
+"""Majority arithmetic. As in MSCS Majority Node Set, quorum needs floor(n/2)+1 of the configured voters.
+
+This quorum calculation uses a plain vote count: every voter has the same vote weight.
+"""
 
 from __future__ import annotations
 
@@ -7,16 +10,11 @@ from collections.abc import Collection
 from clussvc.model.ids import NodeId
 
 
-def needed(voters: int) -> int:
-    """How many of that many voters are a majority; at least 1."""
+def votes_needed(voters: int) -> int:
+    """Return the size of a majority of ``voters``, which is at least 1."""
     return voters // 2 + 1
 
 
 def is_majority(present: Collection[NodeId], voters: Collection[NodeId]) -> bool:
-    """Whether those present hold a majority of the voters; others who are present do not count."""
-    return len(set(present) & set(voters)) >= needed(len(voters))
-
-
-def losses_survived(voters: int) -> int:
-    """How many voters may be lost before nobody holds quorum."""
-    return voters - needed(voters)
+    """Return whether ``present`` includes a majority of the voters. Non-voters do not count."""
+    return len(set(present) & set(voters)) >= votes_needed(len(voters))

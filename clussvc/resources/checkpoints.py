@@ -1,7 +1,8 @@
-"""Files and folders that follow a resource: which can, and what its monitor is told of them.
+"""Checkpoints: configuration files and directories that are replicated with a resource.
 
-A *checkpoint* is the newest state of one of them. It is saved while the resource is online, whenever it has changed,
-and restored on the next node before the resource comes online there (docs/decisions/checkpoints.md).
+A checkpoint holds the latest contents of one path. It is saved whenever the path changes while the resource is online,
+and restored on the next node before the resource comes online there (docs/decisions/checkpoints.md). This module
+validates paths, computes the size limits, and builds the description that the resource monitor receives.
 """
 
 from __future__ import annotations
@@ -14,37 +15,42 @@ from typing import Final
 
 from clussvc.model.config import Checkpoint, Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
-from clussvc.model.monitoring import CheckpointSpec
+from clussvc.model.monitor_messages import CheckpointSpec
 from clussvc.model.settings import CHECKPOINT_BYTES_MAX, CHECKPOINT_BYTES_SUM_MAX, RESOURCE_CHECKPOINT_BYTES_MAX
 
 PATH_LENGTH_MAX: Final = 1_000
 PATHS_TOPIC: Final = "paths"
-"""The inquiry that asks a node whether its files can be checkpoints."""
-_WINDOWS: Final = re.compile(r"(?i)[^/]*\\|hk(lm|cu|cr|u|cc|ey_)")
-"""Registry keys, key containers, files with a drive."""
+"""Topic of the node query that checks whether paths can be checkpointed."""
+_WINDOWS_PATH: Final = re.compile(r"(?i)[^/]*\\|hk(lm|cu|cr|u|cc|ey_)")
+"""Matches Windows registry keys, key containers and paths with a drive letter."""
 
-_sorted: Final[list[tuple[Mapping[str, Checkpoint], Mapping[ResourceId, list[Checkpoint]]]]] = []
-"""Those of the configuration that was asked for last, by resource: thousands of resources may be told at once."""
+_cache: Final[list[tuple[Mapping[str, Checkpoint], Mapping[ResourceId, list[Checkpoint]]]]] = []
+"""Checkpoints of the most recently used configuration, by resource. Thousands of resources may be looked up
+in a row.
+"""
 
 
 def checkpoint_id(resource: ResourceId, path: str) -> str:
-    """Of a path that follows a resource. No property has such a name."""
+    """Return the id of the checkpoint of a path. It cannot collide with a property name."""
     return f"{resource}:{hashlib.sha256(path.encode()).hexdigest()[:16]}"
 
 
 def is_checkpoint(name: str, resource: ResourceId) -> bool:
-    """Whether that is the identifier of a checkpoint of the resource, and not the name of a property."""
+    """Return whether ``name`` is the id of one of the resource's checkpoints rather than a property name."""
     return name.startswith(f"{resource}:")
 
 
-def tidy_path(path: str) -> str:
-    """The path without trailing and repeated slashes."""
+def normalize_path(path: str) -> str:
+    """Remove trailing and repeated slashes."""
     return re.sub(r"/+(?=/)|(?<=[^/])/+$", "", path)
 
 
-def bad_path(path: str) -> str:
-    """Why that can be no path that follows a resource, as the end of a sentence; empty: it can."""
-    if _WINDOWS.match(path):
+def path_problem(path: str) -> str:
+    """Return why the path cannot be checkpointed, as the end of a sentence; empty if it can.
+
+    ``apply`` refuses with these texts, so their wording is frozen.
+    """
+    if _WINDOWS_PATH.match(path):
         return "is of Windows; name the file or folder in which the program keeps its settings here, such as /etc/NAME"
     if not path.startswith("/") or len(path) > PATH_LENGTH_MAX or "\0" in path:
         return "is no absolute path of a file or folder"
@@ -55,27 +61,27 @@ def bad_path(path: str) -> str:
 
 
 def checkpoints_of(config: Config, resource: ResourceId) -> list[Checkpoint]:
-    """All of a resource, in the order of their paths."""
-    if not _sorted or _sorted[0][0] is not config.checkpoints:
+    """Return the checkpoints of a resource, sorted by path."""
+    if not _cache or _cache[0][0] is not config.checkpoints:
         found: dict[ResourceId, list[Checkpoint]] = {}
         for each in sorted(config.checkpoints.values(), key=lambda each: each.path):
             found.setdefault(each.resource, []).append(each)
-        _sorted[:] = [(config.checkpoints, found)]
-    return _sorted[0][1].get(resource, [])
+        _cache[:] = [(config.checkpoints, found)]
+    return _cache[0][1].get(resource, [])
 
 
 def size_of(content: str) -> int:
-    """The number of bytes that the base64 text of a checkpoint stands for."""
+    """Return the decoded size in bytes of a checkpoint's base64 text."""
     return len(content) * 3 // 4 - content[-2:].count("=")
 
 
 def counted_size(config: Config, content: str) -> int:
-    """The size that counts against the limits at the cluster's functional level."""
+    """Return the size that counts against the limits at the cluster's functional level."""
     return size_of(content) if config.level >= 2 else len(content)
 
 
-def room_for(config: Config) -> dict[str, int]:
-    """How many compressed bytes each checkpoint may take while the others stay as they are."""
+def size_limits(config: Config) -> dict[str, int]:
+    """Return, for each checkpoint, its maximum compressed size in bytes, assuming that the others keep their size."""
     sizes = {each.id: counted_size(config, each.content) for each in config.checkpoints.values()}
     by_resource: Counter[ResourceId] = Counter()
     for each in config.checkpoints.values():
@@ -88,17 +94,17 @@ def room_for(config: Config) -> dict[str, int]:
     return room
 
 
-def unsaved(resource: Resource) -> dict[str, str]:
-    """The warnings about checkpoints whose latest files could not be saved, by the id of the checkpoint."""
+def unsaved_warnings(resource: Resource) -> dict[str, str]:
+    """Return the warnings about checkpoints whose latest files could not be saved, by checkpoint id."""
     warnings = resource.warnings.items()
     return {key: text for key, text in warnings if is_checkpoint(key, resource.id) and text in resource.active_warnings}
 
 
-def told_to(config: Config, resource: ResourceId, node: NodeId) -> tuple[CheckpointSpec, ...]:
-    """What the monitor of a node must know of them. What was saved there is not sent back."""
+def checkpoint_specs(config: Config, resource: ResourceId, node: NodeId) -> tuple[CheckpointSpec, ...]:
+    """Describe a resource's checkpoints for the monitor on a node. Content that this node saved is not sent back."""
     if not config.checkpoints or not checkpoints_of(config, resource):
         return ()
-    room = room_for(config)
+    room = size_limits(config)
     return tuple(
         CheckpointSpec(
             id=each.id,

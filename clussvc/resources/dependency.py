@@ -1,9 +1,11 @@
-"""The dependency graph of the resources of a group: who needs whom, in which order they start, and no circles.
+"""Resource dependency graph of a group: closures, optional providers and cycle detection.
 
-A resource *depends on* its providers: they come online before it and go offline after it (MSCS: resource
-dependencies). The graph is the mapping from a resource to its providers; resources without an entry have none. All
-functions take linear time in resources and dependencies, and their order follows the order of the mapping, so every
-node computes the same. They recurse nowhere, so a chain may be as long as the cluster allows.
+A resource *depends on* its providers: they come online before it and go offline after it, as in MSCS. The graph maps
+each resource to its providers; a resource without an entry has none. The graph functions take time linear in resources
+and dependencies. Their results follow the order of the mapping, so every node computes the same. None is recursive, so
+a chain may be as long as the cluster allows.
+
+Cycle detection lets callers refuse a circular dependency.
 """
 
 from __future__ import annotations
@@ -15,16 +17,16 @@ from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
 
 Graph = Mapping[ResourceId, Sequence[ResourceId]]
-"""From each resource to its providers."""
+"""Mapping from each resource to its providers."""
 
 
 def graph_of(resources: Iterable[Resource]) -> dict[ResourceId, tuple[ResourceId, ...]]:
-    """The graph of these resources, in their order."""
+    """Return the dependency graph of these resources, in their order."""
     return {resource.id: resource.depends_on for resource in resources}
 
 
 def reversed_graph(graph: Graph) -> dict[ResourceId, list[ResourceId]]:
-    """From each resource to its direct dependents."""
+    """Return the mapping from each resource to its direct dependents."""
     found: dict[ResourceId, list[ResourceId]] = {resource: [] for resource in graph}
     for resource, providers in graph.items():
         for provider in dict.fromkeys(providers):
@@ -33,22 +35,22 @@ def reversed_graph(graph: Graph) -> dict[ResourceId, list[ResourceId]]:
 
 
 def providers_closure(graph: Graph, start: Iterable[ResourceId]) -> tuple[ResourceId, ...]:
-    """The resources of ``start`` and all that they need, directly or not; nearest first."""
+    """Return ``start`` and all its direct and indirect providers, nearest first."""
     return _closure(graph, start)
 
 
 def dependents_closure(graph: Graph, start: Iterable[ResourceId]) -> tuple[ResourceId, ...]:
-    """The resources of ``start`` and all that need them, directly or not; nearest first."""
+    """Return ``start`` and all its direct and indirect dependents, nearest first."""
     return _closure(reversed_graph(graph), start)
 
 
 def is_optional(resource: Resource, provider: ResourceId) -> bool:
-    """Whether others can stand in for that provider."""
+    """Return whether other providers can replace this one (an "or" dependency)."""
     return len({provider in each for each in resource.alternatives}) > 1
 
 
-def lacks(resource: Resource, missing: Container[ResourceId]) -> bool:
-    """Whether it cannot run without these."""
+def is_blocked_by(resource: Resource, missing: Container[ResourceId]) -> bool:
+    """Return whether the resource cannot run without the ``missing`` resources."""
     gone = [each for each in resource.depends_on if each in missing]
     if not gone or not resource.alternatives:
         return bool(gone)
@@ -57,16 +59,18 @@ def lacks(resource: Resource, missing: Container[ResourceId]) -> bool:
     )
 
 
-def above(missing: set[ResourceId], resources: Sequence[Resource]) -> set[ResourceId]:
-    """The resources that cannot run without these, however far below them they are."""
+def blocked_by(missing: set[ResourceId], resources: Sequence[Resource]) -> set[ResourceId]:
+    """Return the resources that cannot run without the ``missing`` ones, directly or indirectly."""
     found: set[ResourceId] = set()
-    while more := {each.id for each in resources if each.depends_on and each.id not in found and lacks(each, missing)}:
+    while more := {
+        each.id for each in resources if each.depends_on and each.id not in found and is_blocked_by(each, missing)
+    }:
         found, missing = found | more, missing | more
     return found
 
 
 def connected(graph: Graph, start: ResourceId) -> tuple[ResourceId, ...]:
-    """Everything that is tied to a resource by dependencies in either direction, itself first."""
+    """Return every resource connected to ``start`` by dependencies in either direction, ``start`` first."""
     neighbours = reversed_graph(graph)
     for resource, providers in graph.items():
         neighbours[resource].extend(providers)
@@ -85,9 +89,9 @@ def _closure(edges: Graph, start: Iterable[ResourceId]) -> tuple[ResourceId, ...
 
 
 def find_cycle(graph: Graph, resource: ResourceId, provider: ResourceId) -> tuple[ResourceId, ...] | None:
-    """The circle that a new dependency of ``resource`` on ``provider`` would close; None if it closes none.
+    """Return the cycle that a new dependency of ``resource`` on ``provider`` would create, or None.
 
-    A shortest one, beginning and ending with ``resource``: each depends on the next.
+    The result is a shortest cycle. It begins and ends with ``resource``, and each element depends on the next.
     """
     came_from: dict[ResourceId, ResourceId | None] = {provider: None}
     waiting = deque((provider,))
@@ -108,30 +112,3 @@ def find_cycle(graph: Graph, resource: ResourceId, provider: ResourceId) -> tupl
         step = came_from[step]
     path.append(resource)
     return tuple(reversed(path))
-
-
-def online_waves(graph: Graph) -> tuple[tuple[ResourceId, ...], ...]:
-    """The resources in waves: each wave needs only earlier ones, so its members may come online side by side.
-
-    Read backwards it is the order of going offline. Providers outside of the graph are taken as given. The graph must
-    be free of circles, which the log guarantees; a circle is a broken invariant.
-    """
-    lacking = {
-        resource: sum(1 for provider in dict.fromkeys(providers) if provider in graph)
-        for resource, providers in graph.items()
-    }
-    dependents = reversed_graph(graph)
-    position = {resource: number for number, resource in enumerate(graph)}
-    waves: list[tuple[ResourceId, ...]] = []
-    wave = [resource for resource, count in lacking.items() if count == 0]
-    while wave:
-        waves.append(tuple(wave))
-        following = []
-        for resource in wave:
-            for dependent in dependents[resource]:
-                lacking[dependent] -= 1
-                if lacking[dependent] == 0:
-                    following.append(dependent)
-        wave = sorted(following, key=position.__getitem__)
-    assert sum(map(len, waves)) == len(graph), "the dependencies form a circle"
-    return tuple(waves)

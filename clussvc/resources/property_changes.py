@@ -1,9 +1,9 @@
-"""The private properties that scripts and types of this node have set and that the log does not have yet.
+"""Queue of private properties that scripts and types have set on this node and that are not committed yet.
 
-A change is kept until the log has taken or refused it, so that none is lost in an election. Of one property only the
-newest value counts. What was proposed once is repeated unchanged under the same request id until the log has answered,
-and only then newer values of that resource follow; so an old value that arrives late never replaces a newer one.
-Bounded by CHANGES_MAX; what comes beyond is not taken.
+A change is kept until the replicated log has accepted or refused it, so none is lost in an election. Only the newest
+value of a property counts. A proposal is repeated unchanged under the same request id until it has an outcome, and only
+then is the resource's next change proposed. A delayed old value therefore never replaces a newer one. Changes beyond
+CHANGES_MAX are rejected.
 """
 
 from __future__ import annotations
@@ -11,15 +11,15 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from clussvc.model.ids import RequestId, ResourceId
-from clussvc.model.monitoring import PropertyChanged, PropertyValue
+from clussvc.model.monitor_messages import PropertyChanged, PropertyValue
 
 CHANGES_MAX = 2_000
-"""Properties that wait at once, of all resources together."""
+"""Maximum number of pending properties, over all resources."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PropertyProposal:
-    """One change of one resource; ``request`` None: it was not proposed yet."""
+    """One property change of one resource. ``request`` is None until it has been proposed."""
 
     resource: ResourceId
     name: str
@@ -28,14 +28,14 @@ class PropertyProposal:
 
 
 class PropertyChanges:
-    """What has to be stored, by resource."""
+    """The pending property changes, by resource."""
 
     def __init__(self) -> None:
         self._waiting: dict[ResourceId, dict[str, PropertyValue | None]] = {}
-        self._under_way: dict[ResourceId, PropertyProposal] = {}
+        self._in_flight: dict[ResourceId, PropertyProposal] = {}
 
     def add(self, change: PropertyChanged) -> bool:
-        """Take in a change; False when too many wait already."""
+        """Queue a change. Returns False if the queue is full."""
         values = self._waiting.get(change.resource, {})
         known = next((name for name in values if name.casefold() == change.name.casefold()), change.name)
         if known not in values and sum(map(len, self._waiting.values())) >= CHANGES_MAX:
@@ -44,34 +44,38 @@ class PropertyChanges:
         return True
 
     def resources(self) -> list[ResourceId]:
-        """Of which resources something waits."""
+        """Return the resources that have pending changes."""
         return list(self._waiting)
 
     def next(self, resource: ResourceId) -> PropertyProposal:
-        """What to propose for this resource now: what is under way already, or else its oldest change. One at a time,
-        since one that is refused must not take others with it."""
-        under_way = self._under_way.get(resource)
-        if under_way is not None:
-            return under_way
+        """Return what to propose for a resource: the proposal in flight, or else its oldest change.
+
+        Changes are proposed one at a time, so that a refused one does not take others with it.
+        """
+        in_flight = self._in_flight.get(resource)
+        if in_flight is not None:
+            return in_flight
         name, value = next(iter(self._waiting[resource].items()))
         return PropertyProposal(resource=resource, name=name, value=value)
 
     def proposed(self, proposal: PropertyProposal, request: RequestId) -> None:
-        """It is proposed under this id."""
-        self._under_way[proposal.resource] = replace(proposal, request=request)
+        """Record the request id under which a change was proposed."""
+        self._in_flight[proposal.resource] = replace(proposal, request=request)
 
     @property
     def requests(self) -> list[RequestId]:
-        """What is under way."""
-        return [proposal.request for proposal in self._under_way.values() if proposal.request is not None]
+        """The ids of the requests in flight."""
+        return [proposal.request for proposal in self._in_flight.values() if proposal.request is not None]
 
     def settled(self, request: RequestId) -> PropertyProposal | None:
-        """The log has taken or refused what was proposed under this id, and this is what it was. A newer value of the
-        same property goes on waiting. None: nothing was proposed under it."""
-        found = next((proposal for proposal in self._under_way.values() if proposal.request == request), None)
+        """Remove and return the proposal that was accepted or refused under this id; None if there is none.
+
+        A newer value of the same property stays queued.
+        """
+        found = next((proposal for proposal in self._in_flight.values() if proposal.request == request), None)
         if found is None:
             return None
-        del self._under_way[found.resource]
+        del self._in_flight[found.resource]
         waiting = self._waiting[found.resource]
         if waiting[found.name] == found.value:
             del waiting[found.name]
@@ -80,6 +84,6 @@ class PropertyChanges:
         return found
 
     def forget(self, resource: ResourceId) -> None:
-        """The resource was deleted."""
+        """Drop the changes of a deleted resource."""
         self._waiting.pop(resource, None)
-        self._under_way.pop(resource, None)
+        self._in_flight.pop(resource, None)

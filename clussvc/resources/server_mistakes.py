@@ -9,7 +9,7 @@ from ipaddress import IPv4Address
 from typing import Final
 
 from clussvc.model.config import Config, Resource
-from clussvc.model.known_settings import Mistake
+from clussvc.model.user_input.known_settings import SettingProblem
 
 _PATHS_ON_DISK: Final = {
     "DHCP Service": ("DatabasePath",),
@@ -26,20 +26,20 @@ _PATHS_ON_DISK: Final = {
 _ADDRESSES: Final = {"IP Address": ("Address",), "Network Load Balancing": ("ClusterIPAddress", "VirtualIPAddresses")}
 
 
-def server_mistakes(config: Config, resource: Resource) -> Iterator[Mistake]:
-    """The mistakes of these kinds in one resource."""
+def server_mistakes(config: Config, resource: Resource) -> Iterator[SettingProblem]:
+    """Yield the resource's paths that leave the shared disk, and its DHCP ranges that contain addresses in use."""
     for name in _PATHS_ON_DISK.get(resource.type, ()):
         for item in _items(resource, name):
             path = item.partition("=")[2].strip() if name == "FurtherShares" else item
-            if _leads_out(path):
-                why = f"{path!r} leads out of the shared disk; give a path on the disk, or an absolute path"
-                yield Mistake(name=name, why=why)
+            if _escapes_root(path):
+                reason = f"{path!r} is outside the shared disk; give a path on the disk, or an absolute path"
+                yield SettingProblem(name=name, reason=reason)
     if resource.type == "DHCP Service":
-        yield from _leased_twice(config, resource)
+        yield from _dhcp_range_conflicts(config, resource)
 
 
-def _leads_out(path: str) -> bool:
-    """Whether a relative path goes above the directory at which it begins."""
+def _escapes_root(path: str) -> bool:
+    """Return whether a relative path leaves the directory in which it starts."""
     depth = 0
     for part in () if path.startswith("/") else path.split("/"):
         depth += -1 if part == ".." else part not in ("", ".")
@@ -48,7 +48,7 @@ def _leads_out(path: str) -> bool:
     return False
 
 
-def _leased_twice(config: Config, resource: Resource) -> Iterator[Mistake]:
+def _dhcp_range_conflicts(config: Config, resource: Resource) -> Iterator[SettingProblem]:
     reserved = {each.partition("=")[2].strip() for each in _items(resource, "Reservations")}
     used = {address: user for address, user in _addresses_in_use(config) if str(address) not in reserved}
     for first, last in re.findall(r"([0-9.]{7,15})\s*-\s*([0-9.]{7,15})", " ".join(_items(resource, "Scopes"))):
@@ -57,8 +57,8 @@ def _leased_twice(config: Config, resource: Resource) -> Iterator[Mistake]:
         except ValueError:
             continue  # The type's own check reports it.
         if inside := [f"{address} ({user})" for address, user in sorted(used.items()) if low <= address <= high]:
-            why = f"the range {first}-{last} contains {', '.join(inside)}; leave the cluster's addresses out of it"
-            yield Mistake(name="Scopes", why=why)
+            reason = f"the range {first}-{last} contains {', '.join(inside)}; leave the cluster's addresses out of it"
+            yield SettingProblem(name="Scopes", reason=reason)
 
 
 def _addresses_in_use(config: Config) -> Iterator[tuple[IPv4Address, str]]:

@@ -1,4 +1,4 @@
-"""What the class of a resource type says of it: its declaration, as programs and packages write it.
+"""Resource type declarations, as written in the class of a built-in or third-party type.
 
 ::
 
@@ -10,34 +10,50 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, fields
 
-from clussvc.model.monitoring import PropertyValue
-from clussvc.model.resource_type import (
-    Claim,
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.resource_type import (
+    ExclusiveClaim,
     PropertyInfo,
     TypeDeclaration,
     check_kinds,
     complete_private,
     missing_values,
 )
+from clussvc.model.wording import plain_wording
 
-__all__ = ["Claim", "PropertyInfo", "ResourceTypeInfo", "check_private", "complete_private", "declaration_of"]
+Claim = ExclusiveClaim
+"""The documented name of :class:`ExclusiveClaim`."""
+
+__all__ = [
+    "Claim",
+    "ExclusiveClaim",
+    "PropertyInfo",
+    "ResourceTypeInfo",
+    "check_private",
+    "complete_private",
+    "declaration_of",
+]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceTypeInfo(TypeDeclaration):
-    """A declaration, with a rule that may stand beside it; ``ResourceType.check`` is the place for larger ones."""
+    """A type declaration with an optional validation rule. Larger rules belong in ``ResourceType.check``."""
 
     check: Callable[[Mapping[str, PropertyValue]], tuple[str, ...]] | None = None
-    """Further rules over complete values of the right kinds, in words."""
+    """Validates complete values of the right kinds, and returns one sentence per problem."""
 
 
 def declaration_of(info: TypeDeclaration, *, package: str = "") -> TypeDeclaration:
-    """What goes into the log of it; ``package`` is the one that brings the type, empty for the product itself."""
-    said = {field.name: getattr(info, field.name) for field in fields(TypeDeclaration)}
-    return TypeDeclaration(**{**said, "package": package})
+    """Return the part of a declaration that is stored in the replicated log. ``package`` is empty for
+    built-in types.
+    """
+    values_by_field = {field.name: getattr(info, field.name) for field in fields(TypeDeclaration)}
+    return TypeDeclaration(**{**values_by_field, "package": package})
 
 
 def check_private(info: ResourceTypeInfo, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-    """All that is wrong with these private properties by the declaration, in sentences."""
+    """Validate private properties against the declaration. Returns one sentence per problem."""
     problems = (*check_kinds(info, values), *missing_values(info, values))
-    return problems or (info.check(complete_private(info, values)) if info.check is not None else ())
+    if not problems and info.check is not None:
+        problems = info.check(complete_private(info, values)) or ()
+    return tuple(map(plain_wording, problems))

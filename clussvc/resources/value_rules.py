@@ -1,7 +1,7 @@
-"""Rules over the values of private properties that need more than a declaration to be said.
+"""Validation rules for private properties that a declaration cannot express.
 
-Types ask them when an administrator sets values, and clusters of the first functional level when they apply them
-(:mod:`clussvc.resources.first_types`). Each answers with all that is wrong, in sentences.
+Types call them when an administrator sets values. Clusters at functional level 0 also call them in ``apply``
+(:mod:`clussvc.resources.level0_types`), so the texts used there are frozen. Each rule returns one sentence per problem.
 """
 
 from __future__ import annotations
@@ -10,12 +10,14 @@ import ipaddress
 import re
 from collections.abc import Mapping
 
-from clussvc.model.monitoring import PropertyValue
-from clussvc.model.resource_type import DWORD_MAX
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.resource_type import DWORD_MAX
 
 
 def prefix_length(mask: str) -> int | None:
-    """The prefix length that a subnet mask means: ``255.255.255.0`` and ``24`` are both 24; None: not a mask."""
+    """Return the prefix length of a subnet mask (``255.255.255.0`` and ``24`` both give 24), or None if it is
+    invalid.
+    """
     text = mask.strip().removeprefix("/")
     if text.isascii() and text.isdecimal():
         return int(text) if int(text) <= 32 else None
@@ -29,7 +31,7 @@ def prefix_length(mask: str) -> int | None:
 
 
 def check_ip_address(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-    """``Address`` and ``SubnetMask`` are those of a host, and ``Network`` can be a network interface."""
+    """Check that ``Address`` and ``SubnetMask`` describe a host, and that ``Network`` is a valid interface name."""
     problems: list[str] = []
     address: ipaddress.IPv4Address | None = None
     try:
@@ -53,7 +55,7 @@ def check_ip_address(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
 
 
 def check_ipv6_address(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-    """``Address`` is that of a host, and ``Network`` can be a network interface."""
+    """Check that ``Address`` is a host address, and that ``Network`` is a valid interface name."""
     problems: list[str] = []
     text = str(values.get("Address", "")).strip()
     try:
@@ -81,7 +83,7 @@ def _check_interface(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
 
 
 def check_absolute(values: Mapping[str, PropertyValue], *names: str) -> tuple[str, ...]:
-    """These properties, where given, are absolute paths, since a monitor has no folder of its own to mean."""
+    """Check that these properties, if set, are absolute paths. A monitor has no meaningful working directory."""
     return tuple(
         f"{name} is {values[name]!r}; give an absolute path"
         for name in names
@@ -90,7 +92,7 @@ def check_absolute(values: Mapping[str, PropertyValue], *names: str) -> tuple[st
 
 
 def check_service(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-    """``ServiceName`` can be a unit or an init script."""
+    """Check that ``ServiceName`` is a valid name for a systemd unit or an init script."""
     name = str(values.get("ServiceName", ""))
     problems = check_absolute(values, "InitScriptFolder")
     if not re.fullmatch(r"[A-Za-z0-9_.@:][A-Za-z0-9_.@:\\-]{0,200}", name):

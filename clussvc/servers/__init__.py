@@ -1,1 +1,1 @@
-"""Small servers of our own, for resource types that no packaged one serves; each is a process of its resource."""
+"""Forwarding modules that a running service of release 0.2.0 starts with ``-m``."""

@@ -1,7 +1,7 @@
-"""The host process of load balancing under its former name, ``python -m clussvc.service.balancer``.
+"""Former entry point of the NLB host process, ``python -m clussvc.service.balancer``.
 
-A node keeps running the release that it was started with while the next one is installed over it, and its resource
-monitors go on starting hosts by this name.
+A node keeps running its old release while the next one is installed over it, and its resource monitors still start NLB
+hosts by this name.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Delivers events to one hook, in a process that may hang or fail.
+"""Notification delivery process: sends events to one hook (program, mail or webhook), and may hang or fail.
 
 It reads its task as JSON from standard input, and reports a failure on standard error and by its exit status.
 """
@@ -17,10 +17,10 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import unquote, urljoin, urlsplit
 
-from clussvc.model.log_lines import when
-from clussvc.model.notification import check_web_hook_url, mail_recipients, mail_relay
-from clussvc.model.text import harmless, read_text
-from clussvc.service.priority import give_priority_back
+from clussvc.model.service_log.lines import format_time
+from clussvc.model.user_input.notification import check_web_hook_url, mail_recipients, mail_relay
+from clussvc.model.user_input.text import read_text, sanitize
+from clussvc.service.priority import reset_priority
 
 PARTLY_DELIVERED: Final = 3
 """The exit status when some recipients got the mail. Another attempt would send it to them again."""
@@ -31,23 +31,25 @@ class PartlyDelivered(Exception):
     """The relay has refused some of the recipients."""
 
 
-def tell(hook: str, target: str, cluster: str, events: Sequence[Mapping[str, Any]], mail_server: str) -> None:
-    """Raises whatever goes wrong."""
-    text = "\n".join(harmless(f"{when(each['at_ms'])} {each['message']}", keep="") for each in events)
+def deliver(hook: str, target: str, cluster: str, events: Sequence[Mapping[str, Any]], mail_server: str) -> None:
+    """Deliver the events to one hook. Any failure is raised."""
+    text = "\n".join(sanitize(f"{format_time(each['at_ms'])} {each['message']}", keep="") for each in events)
     data = json.dumps({"cluster": cluster, "text": text, "events": events}).encode()
     if hook == "NotifyProgram":
-        words, nowhere = shlex.split(target), subprocess.DEVNULL
-        if status := subprocess.run(words, input=data, stdout=nowhere, stderr=nowhere, check=False).returncode:
-            raise ValueError(f"{words[0]} ended with exit status {status}")
+        argv, nowhere = shlex.split(target), subprocess.DEVNULL
+        if status := subprocess.run(argv, input=data, stdout=nowhere, stderr=nowhere, check=False).returncode:
+            raise ValueError(f"{argv[0]} ended with exit status {status}")
     elif hook == "NotifyWebhook":
         _post(read_text(Path(target).read_bytes()).strip() if target.startswith("/") else target, data)
     else:
         more = f" (and {len(events) - 1} more)" if events[1:] else ""
-        _mail(mail_server, target, harmless(f"[{cluster}] {events[0]['message'][:150]}{more}", keep=""), text)
+        _mail(mail_server, target, sanitize(f"[{cluster}] {events[0]['message'][:150]}{more}", keep=""), text)
 
 
 def _post(url: str, data: bytes) -> None:
-    """Send the events. A redirect is followed with the same body, but only on the same host and never out of TLS."""
+    """POST the events. A redirect is followed with the same body, but only on the same host and never from HTTPS to
+    HTTP.
+    """
     check_web_hook_url(url)
     parts, headers = urlsplit(url), {"Content-Type": "application/json"}
     if parts.username is not None:
@@ -66,12 +68,12 @@ def _post(url: str, data: bytes) -> None:
 
 
 def _post_once(url: str, data: bytes, headers: dict[str, str]) -> str | None:
-    """The location to which the server redirects, or None if it has taken the events."""
+    """Send one POST. Returns the redirect location, or None if the server accepted the events."""
     import urllib.error
     import urllib.request
 
     class NoRedirect(urllib.request.HTTPRedirectHandler):
-        """The library would follow a redirect with a GET that has no body."""
+        """Disables redirects, which the library would follow with a GET that has no body."""
 
         def redirect_request(self, *_: Any, **__: Any) -> None:
             return None
@@ -94,20 +96,20 @@ def _mail(server: str, to: str, subject: str, text: str) -> None:
     mail, host, recipients = EmailMessage(), socket.gethostname(), mail_recipients(to)
     mail["From"], mail["To"], mail["Date"] = f"clussvc@{host}", ", ".join(recipients), formatdate()
     mail["Message-ID"], mail["Auto-Submitted"] = make_msgid(domain=host), "auto-generated"
-    mail["Subject"] = subject.replace("=?", "= ?")  # Else it would be taken for encoded words.
+    mail["Subject"] = subject.replace("=?", "= ?")  # Otherwise it would be parsed as an encoded word.
     mail.set_content(text, cte="quoted-printable")
     with smtplib.SMTP(*mail_relay(server), local_hostname=host) as relay:
         refused = relay.send_message(mail, to_addrs=recipients)
     if refused:
-        answers = (f"{who} ({code} {why.decode(errors='replace')})" for who, (code, why) in refused.items())
+        answers = (f"{who} ({code} {reason.decode(errors='replace')})" for who, (code, reason) in refused.items())
         raise PartlyDelivered(f"the mail relay refused {', '.join(answers)}")
 
 
 if __name__ == "__main__":
-    give_priority_back()
+    reset_priority()
     os.nice(5)
     try:
-        tell(**json.load(sys.stdin))
-    except Exception as error:  # noqa: BLE001 -- it is the answer
+        deliver(**json.load(sys.stdin))
+    except Exception as error:  # noqa: BLE001 -- reported to the service
         print(str(error)[:500] or type(error).__name__, file=sys.stderr)
         sys.exit(PARTLY_DELIVERED if isinstance(error, PartlyDelivered) else 1)

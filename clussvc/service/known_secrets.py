@@ -1,4 +1,6 @@
-"""The secrets that this node knows, present and former, and their removal from what it logs, stores and reports."""
+"""Secret redaction: tracks current and former secrets, and removes them from what this node logs, stores and
+reports.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +14,14 @@ from clussvc.global_update.secret_events import Secret, redacted, secrets_of_his
 from clussvc.global_update.secret_values import Holder, marked_names, texts_to_hide
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
-from clussvc.model.index import differing
+from clussvc.model.index import changed_keys
 from clussvc.model.records import HistoryEntry, Record, Selection
-from clussvc.model.redaction import Redactor
+from clussvc.model.security.redaction import Redactor
 
 FORMER_MAX: Final = 2_000
-"""Former secrets that are remembered. A program keeps its old password until it is restarted, and may print it."""
+"""Maximum number of former secrets that are still redacted. A program keeps its old password until it is restarted, and
+may print it.
+"""
 PAGE: Final = 1_000
 _PROSE: Final = ("detail", "why", "text", "trouble", "problem", "because")
 """The fields of monitor reports that may quote the output of a program."""
@@ -26,7 +30,7 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
-class _Held:
+class _ObjectSecrets:
     """The secrets of one object."""
 
     name: str
@@ -35,30 +39,30 @@ class _Held:
 
 
 class KnownSecrets:
-    """Follows the configuration. :meth:`follow` is called by the thread of the core, all else by any thread."""
+    """The secrets in the configuration. The core thread calls :meth:`update_config`; any thread may call the rest."""
 
     def __init__(self, history: Callable[[Selection, int], list[HistoryEntry]]) -> None:
-        """``history`` reads stored events as they are."""
+        """``history`` reads stored events without redaction."""
         self._history = history
         self._lock, self._scanning = threading.Lock(), threading.Lock()
         self._config: Config | None = None
-        self._held: dict[tuple[str, object], _Held] = {}
+        self._held: dict[tuple[str, object], _ObjectSecrets] = {}
         self._former: dict[str, None] = {}
         self._of_history: tuple[set[str], set[Secret]] = set(), set()
         self._is_scanned = False
         self._current: tuple[Redactor, frozenset[Secret]] | None = None
 
-    def follow(self, config: Config) -> None:
-        """Take note of a new configuration. Only objects whose properties have changed are examined."""
+    def update_config(self, config: Config) -> None:
+        """Track a new configuration. Only objects whose properties have changed are examined."""
         with self._lock:
             before, self._config = self._config, config
             old_sections = _sections(before) if before is not None else {}
             for kind, new in _sections(config).items():
                 old = old_sections.get(kind, {})
-                for key in differing(old, new):
+                for key in changed_keys(old, new):
                     if _inputs(old.get(key)) != _inputs(new.get(key)):
                         self._note(config, (kind, key), new.get(key))
-            if before is not None and (redeclared := {*differing(before.types, config.types)}):
+            if before is not None and (redeclared := {*changed_keys(before.types, config.types)}):
                 for key, resource in config.resources.items():
                     if resource.type.casefold() in redeclared:
                         self._note(config, ("resource", key), resource)
@@ -70,18 +74,20 @@ class KnownSecrets:
         texts = frozenset(texts_to_hide(config, holder) if holder else ())
         marks = marked_names(config, holder) if holder else frozenset()
         if holder and (texts or marks):
-            self._held[key] = _Held(holder.name, texts, marks)
+            self._held[key] = _ObjectSecrets(holder.name, texts, marks)
         if before == self._held.get(key):
             return
         self._current = None
         if getattr(holder, "secret_properties", ()) and (before is None or marks - before.marks):
-            self._is_scanned = False  # The history may hold values from before the mark.
+            self._is_scanned = False  # The history may hold values from before the property was marked secret.
         self._former |= dict.fromkeys(before.texts - texts if before else ())
         while len(self._former) > FORMER_MAX:
             del self._former[next(iter(self._former))]
 
     def learn_from_history(self) -> None:
-        """Find former secrets in the stored events, once and after each new mark. Not for the thread of the core."""
+        """Find former secrets in the stored events. The scan runs once, and again after a property is marked secret. Do
+        not call this from the core thread.
+        """
         with self._scanning:
             with self._lock:
                 config, was_scanned = self._config, self._is_scanned
@@ -108,26 +114,26 @@ class KnownSecrets:
                 former, marked = self._of_history
                 held = self._held.items()
                 marked = marked | {(kind, each.name, name) for (kind, _), each in held for name in each.marks}
-                values = former.union(self._former, *(each.texts for _, each in held)) - _public_words(self._config)
+                values = former.union(self._former, *(each.texts for _, each in held)) - _public_names(self._config)
                 names = {name for _, _, name in marked} | _declared_names(self._config)
                 self._current = Redactor(values, names), frozenset(marked)
             return self._current
 
     @property
     def redactor(self) -> Redactor:
-        """The redactor for what is known now."""
+        """The redactor for the currently known secrets."""
         return self._knowledge()[0]
 
     def entry(self, entry: HistoryEntry) -> HistoryEntry:
-        """The event without secrets."""
+        """Return the event without secrets."""
         return replace(entry, record=self.record(entry.record))
 
     def record(self, record: Record) -> Record:
-        """The record without secrets."""
+        """Return the record without secrets."""
         return redacted(record, *self._knowledge())
 
     def report(self, report: T) -> T:
-        """A monitor's report without secrets in its prose, before any of it can enter the Raft log."""
+        """Return a monitor's report without secrets in its text fields, before any of it can enter the Raft log."""
         assert is_dataclass(report)
         texts = {each.name: getattr(report, each.name) for each in fields(report) if each.name in _PROSE}
         clean = {name: self.redactor.redact(text) for name, text in texts.items() if text and isinstance(text, str)}
@@ -156,7 +162,7 @@ def _sections(config: Config) -> Mapping[str, Mapping[Any, Holder]]:
 
 
 def _inputs(holder: Holder | None) -> object:
-    """Everything on which the secrets of an object depend, except for the declaration of its type."""
+    """Return everything on which the secrets of an object depend, except for the declaration of its type."""
     if holder is None:
         return None
     device = holder.quorum.device if isinstance(holder, Config) else ""
@@ -164,12 +170,14 @@ def _inputs(holder: Holder | None) -> object:
 
 
 def _declared_names(config: Config | None) -> set[str]:
-    """The properties that any type declares as secret; a refusal may be about a resource that does not exist."""
+    """Return the properties that any type declares as secret. All types count, because a refusal may quote a resource
+    that does not exist.
+    """
     types = config.types.values() if config is not None else ()
     return {each.name for known in types for each in known.declaration.private if each.secret}
 
 
-def _public_words(config: Config | None) -> set[str]:
-    """The names of all objects. Masking a password that equals one of them would give the password away."""
+def _public_names(config: Config | None) -> set[str]:
+    """Return the names of all objects. Masking a password that equals one of them would reveal the password."""
     sections = _sections(config).values() if config is not None else ()
     return {each.name for section in sections for each in section.values()}

@@ -1,4 +1,4 @@
-"""The program ``clussvc``: run the service, create a cluster, join one, give a node up."""
+"""The ``clussvc`` command: runs the service, creates or joins a cluster, and cleans up a node."""
 
 from __future__ import annotations
 
@@ -21,77 +21,79 @@ from typing import TYPE_CHECKING
 from clussvc import __version__
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import QuorumKind
-from clussvc.model.secrets import masked_text
-from clussvc.model.text import as_name
-from clussvc.service.switches import Switches, spelled_out
-from clussvc.setup.node_file import (
+from clussvc.model.security.secrets import masked_text
+from clussvc.model.user_input.text import normalize_name
+from clussvc.service.start_flags import StartFlags, expand_flags
+from clussvc.setup.node_config import (
     DEFAULT_ADMIN_PORT,
     DEFAULT_DATA,
     DEFAULT_FILE,
     DEFAULT_PORT,
     DEFAULT_SOCKET,
-    NodeFile,
-    read_node_file,
+    NodeConfig,
+    read_node_config,
 )
-from clussvc.setup.setup_log import note_setup
+from clussvc.setup.setup_log import log_setup
 
 if TYPE_CHECKING:
-    from clussvc.setup.lifecycle import Birth
+    from clussvc.setup.bootstrap import Bootstrap
 
 LEVELS = {"0": "critical", "1": "error", "2": "warning", "3": "debug"}
-"""The numbers of MSCS: nothing, errors, warnings as well, everything."""
-PASSING = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EADDRNOTAVAIL})
-PASSING_PAUSE_S = 3.0
-"""How long a start lasts at least that failed for such a reason. systemd gives up after five within ten seconds, if the
-unit does not say otherwise."""
-LOADING_OBJECTS = 50_000
-"""Until the loop begins: what is loaded is no garbage, and searching it often takes a tenth of the start."""
+"""The log levels of MSCS: nothing, errors, also warnings, everything."""
+TRANSIENT_ERRNOS = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EADDRNOTAVAIL})
+TRANSIENT_PAUSE_S = 3.0
+"""Delay before exiting after one of TRANSIENT_ERRNOS. By default systemd gives up after five starts within
+ten seconds.
+"""
+STARTUP_GC_THRESHOLD = 50_000
+"""GC threshold until the main loop starts. Imports create no garbage, and frequent collections take a tenth of the
+start-up time.
+"""
 BROKEN_INVARIANT = 70
-"""Exit code of a service that ended itself (EX_SOFTWARE of sysexits)."""
+"""Exit code after a fatal internal error (EX_SOFTWARE of sysexits)."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Exit codes: 0 done or stopped in order, 1 an error that was explained, 2 bad arguments, 70 a broken invariant."""
-    words = list(sys.argv[1:] if arguments is None else arguments)
-    if words[:1] == ["demo"]:
-        return _demonstrate(words[1:])
+    """Run the command. Exit codes: 0 success or clean stop, 1 a reported error, 2 bad arguments, 70 a broken
+    invariant.
+    """
+    args = list(sys.argv[1:] if arguments is None else arguments)
+    if args[:1] == ["demo"]:
+        return _demonstrate(args[1:])
     options = None
     try:
-        options = _parser().parse_args(spelled_out(words) if words[:1] == ["run"] else words)
+        options = _parser().parse_args(expand_flags(args) if args[:1] == ["run"] else args)
         if arguments is None:
-            _load_sparingly()
+            _speed_up_imports()
         status = int(options.run(options))
-        _note_setup(options, words, "done")
+        _log_setup(options, args, "done")
         return status
     except ClusterError as error:
         print(f"clussvc: {error}", file=sys.stderr)
-        _note_setup(options, words, f"failed: {error}")
-        if options is not None and options.run is _run and may_pass(error):
-            # Whoever starts the service again is not to give up after a few attempts within seconds.
-            print("clussvc: this may pass; start the service again", file=sys.stderr, flush=True)
-            time.sleep(PASSING_PAUSE_S)
+        _log_setup(options, args, f"failed: {error}")
+        if options is not None and options.run is _run and is_transient(error):
+            # Keep the service manager from exhausting its restart attempts within seconds.
+            print("clussvc: this error may be temporary; start the service again", file=sys.stderr, flush=True)
+            time.sleep(TRANSIENT_PAUSE_S)
         return 1
 
 
-def _note_setup(options: argparse.Namespace | None, words: list[str], outcome: str) -> None:
+def _log_setup(options: argparse.Namespace | None, args: list[str], outcome: str) -> None:
     if options is not None and options.run in (_create, _join, _recover, _force_cleanup):
         token = getattr(options, "token", None)
-        note_setup(options.config, ["TOKEN" if word == token else word for word in words], outcome)
+        log_setup(options.config, ["TOKEN" if arg == token else arg for arg in args], outcome)
 
 
-def _demonstrate(words: list[str]) -> int:
-    from laboratory.demo import parse
-    from laboratory.world import run_apart
-
-    parse(words)
-    return run_apart("laboratory.demo", words)
+def _demonstrate(args: list[str]) -> int:
+    """Replace this process by the demo, which is a user interface and therefore is not imported by the service."""
+    os.execv(sys.executable, [sys.executable, "-m", "cluster_cli.lab.demo_main", *args])  # noqa: S606
 
 
-def may_pass(error: BaseException) -> bool:
-    """Whether the system refused what it may allow in a while: a disk is full, or an address is not there yet."""
+def is_transient(error: BaseException) -> bool:
+    """Return whether the error may clear by itself, such as a full disk or an address that is not assigned yet."""
     cause: BaseException | None = error
     while cause is not None:
-        if isinstance(cause, OSError) and cause.errno in PASSING:
+        if isinstance(cause, OSError) and cause.errno in TRANSIENT_ERRNOS:
             return True
         if getattr(cause, "sqlite_errorcode", 0) & 0xFF in (sqlite3.SQLITE_FULL, sqlite3.SQLITE_READONLY):
             return True
@@ -103,42 +105,46 @@ def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="clussvc", description="The cluster service.")
     parser.add_argument("--version", action="version", version=f"%(prog)s, version {__version__}")
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
-    _tell_run(commands.add_parser("run", help="run the service of this node in the foreground"))
+    _add_run_arguments(commands.add_parser("run", help="run the service of this node in the foreground"))
     create = commands.add_parser("create", help="make this machine the first node of a new cluster")
-    _tell_create(create)
+    _add_create_arguments(create)
     join = commands.add_parser("join", help="make this machine a node of an existing cluster")
-    join.add_argument("token", help="one-time token from 'cluster /addnodes:NAME'; - reads it")
+    join.add_argument("token", help="one-time token from 'cluster /addnodes:NAME'; - reads it from standard input")
     join.add_argument("--cluster", default="", help="join only if the cluster of the token has this name")
     join.set_defaults(run=_join)
     for command in (create, join):
-        _tell_new_node(command)
-    recover = commands.add_parser("recover", help="bring a cluster back from a backup, when all its nodes are lost")
+        _add_node_arguments(command)
+    recover = commands.add_parser("recover", help="restore a cluster from a backup after all its nodes are lost")
     recover.add_argument("file", type=Path, help="from 'cluster /backup'")
-    recover.add_argument("--cluster", default="", help="only if the cluster of the backup has this name")
+    recover.add_argument("--cluster", default="", help="recover only if the cluster in the backup has this name")
     recover.set_defaults(run=_recover)
-    _tell_machine(recover)
-    commands.add_parser("survey", help="answer 'cluster validate /nodes', which starts it").set_defaults(run=_survey)
-    commands.add_parser("handover", help="answer 'cluster node /restart', which starts it").set_defaults(run=_handover)
+    _add_machine_arguments(recover)
+    commands.add_parser("survey", help="internal: started by 'cluster validate /nodes'").set_defaults(run=_survey)
+    commands.add_parser("handover", help="internal: started by 'cluster node /restart'").set_defaults(run=_handover)
     commands.add_parser("demo", help="show a cluster of three virtual machines survive the death of one")
-    _tell_trial(commands.add_parser("trial", help="run a resource through its life on this machine, without a cluster"))
-    _tell_force_cleanup(
-        commands.add_parser("forcecleanup", help="make this machine no node any more, whatever its cluster thinks")
+    _add_trial_arguments(commands.add_parser("trial", help="test a resource on this machine, without a cluster"))
+    _add_cleanup_arguments(
+        commands.add_parser(
+            "forcecleanup", help="remove the node's state from this machine, without contacting its cluster"
+        )
     )
     return parser
 
 
-def _tell_run(run: argparse.ArgumentParser) -> None:
-    run.add_argument("--config", type=Path, default=DEFAULT_FILE, help=f"node file (default {DEFAULT_FILE})")
+def _add_run_arguments(run: argparse.ArgumentParser) -> None:
     run.add_argument(
-        "--loglevel", default="info", choices=(*LEVELS, *LEVELS.values(), "info"), help="0 to 3, or a word"
+        "--config", type=Path, default=DEFAULT_FILE, help=f"node configuration file (default {DEFAULT_FILE})"
+    )
+    run.add_argument(
+        "--loglevel", default="info", choices=(*LEVELS, *LEVELS.values(), "info"), help="0 to 3, or a level name"
     )
     run.add_argument("--debug", action="store_true", help="the same as --loglevel debug")
     for name, does in (
-        ("fixquorum", "show what this node has stored, and take no part in the cluster"),
-        ("noquorumlogging", "as fixquorum, and say what can be read of the log, which is not written to"),
-        ("resetquorumlog", "make a damaged log on the quorum disk anew from what this node has stored"),
-        ("nogroupinfoevtlogging", "log nothing when groups come online or go offline"),
-        ("norepevtlogging", "changes nothing: no node sends its service log to others"),
+        ("fixquorum", "show this node's stored state without taking part in the cluster"),
+        ("noquorumlogging", "like fixquorum, and also check the replicated log without writing to it"),
+        ("resetquorumlog", "rebuild a damaged quorum log from this node's stored state"),
+        ("nogroupinfoevtlogging", "do not log groups coming online or going offline"),
+        ("norepevtlogging", "no effect: service logs are never replicated"),
     ):
         run.add_argument(f"--{name}", action="store_true", help=does)
     run.add_argument(
@@ -146,8 +152,8 @@ def _tell_run(run: argparse.ArgumentParser) -> None:
         type=_node_names,
         default=(),
         metavar="NODE,NODE,...",
-        help="go on with these nodes alone, though they are no majority; start each of them with the same list, and no"
-        " other node",
+        help="force quorum: continue with only these nodes although they are not a majority; start each of them "
+        "with the same list, and no other node",
     )
     run.set_defaults(run=_run)
 
@@ -155,58 +161,62 @@ def _tell_run(run: argparse.ArgumentParser) -> None:
 def _node_names(text: str) -> tuple[str, ...]:
     names = tuple(filter(None, (name.strip() for name in text.split(","))))
     if not names:
-        raise argparse.ArgumentTypeError("the list of nodes is empty; name the nodes that are left")
+        raise argparse.ArgumentTypeError("the list of nodes is empty; name the remaining nodes")
     return names
 
 
-def _tell_create(create: argparse.ArgumentParser) -> None:
+def _add_create_arguments(create: argparse.ArgumentParser) -> None:
     create.add_argument("--cluster", required=True, help="name of the cluster")
     create.add_argument("--profile", default="lan", help="timing profile: lan, fast, wan or loopback")
     create.add_argument(
         "--quorum",
         default="auto",
         metavar="QUORUM",
-        help="majority, local, or the place of a quorum disk (a device, a file on a share, iscsi://HOST/TARGET/LUN, or"
-        " TYPE://ARGUMENT of a quorum-capable type); by default the smallest shared disk over 50 MB that is free, else"
-        " local",
+        help="majority, local, or the path or URL of a quorum disk (a device, a file on a share, "
+        "iscsi://HOST/TARGET/LUN, or TYPE://ARGUMENT of a quorum-capable type); by default the smallest free "
+        "shared disk over 50 MB, else local",
     )
-    create.add_argument("--max-log-size", type=int, default=0, metavar="KB", help="of a quorum disk")
-    create.add_argument("--force", action="store_true", help="overwrite what lies on the quorum disk")
+    create.add_argument(
+        "--max-log-size", type=int, default=0, metavar="KB", help="maximum size of the log on a quorum disk"
+    )
+    create.add_argument("--force", action="store_true", help="overwrite existing data on the quorum disk")
     create.set_defaults(run=_create)
 
 
-def _tell_trial(trial: argparse.ArgumentParser) -> None:
+def _add_trial_arguments(trial: argparse.ArgumentParser) -> None:
     trial.add_argument("type", help="resource type")
-    trial.add_argument("first", metavar="VALUE", help="of the first private property of the type, such as a script")
+    trial.add_argument("first", metavar="VALUE", help="value of the type's first private property, such as a script")
     trial.add_argument("given", metavar="NAME=VALUE", nargs="*", help="further private properties")
     trial.add_argument("--config", type=Path, help=argparse.SUPPRESS)
-    trial.set_defaults(run=_try_out)
+    trial.set_defaults(run=_run_resource_test)
 
 
-def _tell_force_cleanup(clean: argparse.ArgumentParser) -> None:
+def _add_cleanup_arguments(clean: argparse.ArgumentParser) -> None:
     clean.add_argument("--config", type=Path, default=DEFAULT_FILE)
-    clean.add_argument("--data", type=Path, help="the data folder, if the node file is missing or cannot be read")
-    clean.add_argument("--node", default="", help="do it only if this machine is that node")
+    clean.add_argument(
+        "--data", type=Path, help="the data directory, if the node configuration file is missing or unreadable"
+    )
+    clean.add_argument("--node", default="", help="clean up only if this machine is that node")
     clean.add_argument(
         "--wait",
         type=float,
         metavar="SECONDS",
-        help="how long resource monitors of a service that is gone may take to end by themselves",
+        help="how long to wait for the resource monitors of a stopped service to exit",
     )
     clean.set_defaults(run=_force_cleanup)
 
 
-def _tell_new_node(command: argparse.ArgumentParser) -> None:
+def _add_node_arguments(command: argparse.ArgumentParser) -> None:
     command.add_argument("--node", default=platform.node().split(".")[0], help="name of this node")
     command.add_argument(
         "--address", action="append", required=True, help="address of this machine; once for each network"
     )
     command.add_argument("--port", type=int, default=DEFAULT_PORT)
     command.add_argument("--admin-port", type=int, default=DEFAULT_ADMIN_PORT)
-    _tell_machine(command)
+    _add_machine_arguments(command)
 
 
-def _tell_machine(command: argparse.ArgumentParser) -> None:
+def _add_machine_arguments(command: argparse.ArgumentParser) -> None:
     command.add_argument("--config", type=Path, default=DEFAULT_FILE)
     command.add_argument("--data", type=Path, default=DEFAULT_DATA)
     command.add_argument("--socket", type=Path, default=DEFAULT_SOCKET)
@@ -215,21 +225,21 @@ def _tell_machine(command: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="MEANS",
-        help="how to end this machine when resources cannot be terminated in time: sysrq,"
-        " watchdog[:DEVICE[:SECONDS]] or a command; may be given several times",
+        help="how to self-fence when resources cannot be terminated in time: sysrq, watchdog[:DEVICE[:SECONDS]] "
+        "or a command; may be given several times",
     )
 
 
-def _load_sparingly() -> None:
-    """For a process that is this program and nothing else."""
-    gc.set_threshold(LOADING_OBJECTS)
+def _speed_up_imports() -> None:
+    """Tune the interpreter for a fast start. Only for a process that runs nothing but this program."""
+    gc.set_threshold(STARTUP_GC_THRESHOLD)
     atexit.register(gc.freeze)
-    # structlog loads it wherever it is installed, for colours that no log of ours has: 5 MB that stay locked.
+    # structlog imports rich if it is installed. Our logs use no colours, and it would lock 5 MB in memory.
     sys.modules["rich"] = None  # type: ignore[assignment]
 
 
-def _switches(options: argparse.Namespace) -> Switches:
-    switches = Switches(
+def _start_flags(options: argparse.Namespace) -> StartFlags:
+    flags = StartFlags(
         fixquorum=options.fixquorum,
         noquorumlogging=options.noquorumlogging,
         resetquorumlog=options.resetquorumlog,
@@ -237,85 +247,89 @@ def _switches(options: argparse.Namespace) -> Switches:
         nogroupinfoevtlogging=options.nogroupinfoevtlogging,
         norepevtlogging=options.norepevtlogging,
     )
-    switches.validate()
-    return switches
+    flags.validate()
+    return flags
 
 
 def _run(options: argparse.Namespace) -> int:
     from clussvc.eventlog.log import configure
-    from clussvc.service.assembly import Node
-    from clussvc.service.succession import take_over
-    from clussvc.setup.lifecycle import end_monitors_of_earlier_life, read_birth, service_lock
+    from clussvc.service.daemon import ClusterService
+    from clussvc.service.hot_restart import take_over
+    from clussvc.setup.bootstrap import kill_orphaned_monitors, read_bootstrap, service_lock
 
-    file = read_node_file(options.config)
-    members = read_birth(file).members
+    file = read_node_config(options.config)
+    members = read_bootstrap(file).members
     if file.node_id not in members:
         known = ", ".join(f"{number} ({member[0]})" for number, member in sorted(members.items()))
-        why = f"node_id is {file.node_id}, but this machine was made one of the nodes {known}"
-        raise ClusterError("node-file-bad", f"{options.config}: {why}")
+        reason = f"node_id is {file.node_id}, but this machine was set up as one of the nodes {known}"
+        raise ClusterError("node-file-bad", f"{options.config}: {reason}")
     level = "debug" if options.debug else LEVELS.get(options.loglevel, options.loglevel)
-    switches = _switches(options)
+    flags = _start_flags(options)
     threading.excepthook = _die_with_thread
     with service_lock(file.data):
-        # Between the first look and the lock the node may have been cleaned up, and have become another one.
-        file = read_node_file(options.config)
-        birth = read_birth(file)
+        # Read the files again: before the lock was taken, the node may have been cleaned up and set up as another one.
+        file = read_node_config(options.config)
+        bootstrap = read_bootstrap(file)
         events = configure(file.data / "service.log", level=level, fields={"cluster": file.cluster, "node": file.node})
         try:
             import structlog
 
             log = structlog.get_logger()
-            for why in switches.without_effect:
-                log.info("service.switch", because=why)
-            came = take_over()
-            ended = 0 if came else end_monitors_of_earlier_life(file.run)
+            for reason in flags.without_effect:
+                log.info("service.switch", because=reason)
+            handover = take_over()
+            ended = 0 if handover else kill_orphaned_monitors(file.run)
             if ended:
                 log.warning("service.leftovers", monitors=ended)
             try:
                 try:
-                    birth, lost_log = (birth, "") if came else _prepared(file, birth, switches)
-                    node = Node(file, birth, switches, lost_log, came)
+                    bootstrap, lost_log = (bootstrap, "") if handover else _prepare_start(file, bootstrap, flags)
+                    node = ClusterService(file, bootstrap, flags, lost_log, handover)
                 except OSError as error:
                     where = error.filename or file.data
                     raise ClusterError("write-failed", f"cannot use {where}: {error.strerror}") from error
-                node.node_file = options.config
-                why = node.serve()
+                node.config_path = options.config
+                reason = node.serve()
             except ClusterError as error:
                 log.critical("service.refused", because=error.message, code=error.code)
                 raise
             except Exception:
-                # The loop's own thread met a broken invariant. What could be ended in order has been ended.
-                log.critical("service.dies", because="the loop ended with an exception", exc_info=True)
+                # The main loop hit a broken invariant. Whatever could be stopped cleanly has been stopped.
+                log.critical("service.dies", because="the main loop raised an exception", exc_info=True)
                 return BROKEN_INVARIANT
-            log.info("service.stopped", because=node.evicted_because or why)
+            log.info("service.stopped", because=node.evicted_because or reason)
         finally:
             events.close()
     if node.evicted_because:
-        print(f"clussvc: {node.evicted_because}, and cleans itself up", file=sys.stderr)
+        print(f"clussvc: {node.evicted_because}; its cluster state is being removed", file=sys.stderr)
         _clean_up(options.config)
     return 0
 
 
-def _prepared(file: NodeFile, birth: Birth, switches: Switches) -> tuple[Birth, str]:
-    """What switches do before the service itself starts; and why its log cannot be used, if it is to start without."""
-    from clussvc.setup.forced_start import begin_with_the_log_of_others, force_quorum, reset_log
-    from clussvc.setup.memory import refuse_outdated
+def _prepare_start(file: NodeConfig, bootstrap: Bootstrap, flags: StartFlags) -> tuple[Bootstrap, str]:
+    """Apply the start flags before the service starts.
+
+    Return the bootstrap record and, if the node must start without a log, the reason why its log is unusable.
+    """
+    from clussvc.setup.forced_start import discard_overruled_log, force_quorum, reset_log
+    from clussvc.setup.rollback_detection import refuse_outdated
 
     lost_log = ""
-    if not switches.watches_only:
+    if not flags.observer_flag:
         refuse_outdated(file)
-        birth = begin_with_the_log_of_others(file, birth)
-    if switches.resetquorumlog:
-        birth, lost_log = reset_log(file, birth)
-    if switches.forcequorum:
-        birth = force_quorum(file, birth, switches.forcequorum)
-    return birth, lost_log
+        bootstrap = discard_overruled_log(file, bootstrap)
+    if flags.resetquorumlog:
+        bootstrap, lost_log = reset_log(file, bootstrap)
+    if flags.forcequorum:
+        bootstrap = force_quorum(file, bootstrap, flags.forcequorum)
+    return bootstrap, lost_log
 
 
 def _die_with_thread(ended: threading.ExceptHookArgs) -> None:
-    """A thread of the service died of an exception: the process must not live on without it.
+    """Exit the process when one of its threads dies of an exception.
 
-    Half a service (no heartbeats, or no streams) would look alive to itself. The others take over from a dead one.
+    A service that has lost a thread, such as that of the heartbeats or streams, would still consider itself alive. Once
+    it has exited, the other nodes take over.
     """
     import structlog
 
@@ -325,13 +339,13 @@ def _die_with_thread(ended: threading.ExceptHookArgs) -> None:
     os._exit(BROKEN_INVARIANT)
 
 
-def _node_file(
+def _node_config(
     options: argparse.Namespace, addresses: tuple[str, ...], *, cluster: str = "", cluster_id: str = ""
-) -> NodeFile:
-    return NodeFile(
-        cluster=as_name(cluster),
+) -> NodeConfig:
+    return NodeConfig(
+        cluster=normalize_name(cluster),
         cluster_id=cluster_id,
-        node=as_name(options.node),
+        node=normalize_name(options.node),
         node_id=1,
         addresses=addresses,
         port=options.port,
@@ -344,13 +358,13 @@ def _node_file(
 
 def _create(options: argparse.Namespace) -> int:
     from clussvc.quorum.devices import examine
-    from clussvc.setup.lifecycle import create_cluster, new_cluster_id
-    from clussvc.setup.own_addresses import check_own, note_on
-    from clussvc.setup.quorum_choice import Wanted
+    from clussvc.setup.bootstrap import create_cluster, new_cluster_id
+    from clussvc.setup.local_addresses import check_local_addresses, loopback_note
+    from clussvc.setup.quorum_choice import QuorumRequest
 
-    addresses = check_own(options.address, on_loopback=options.profile == "loopback")
-    file = _node_file(options, addresses, cluster=options.cluster, cluster_id=new_cluster_id())
-    wanted = Wanted(place=options.quorum, max_log_kb=options.max_log_size, force=options.force)
+    addresses = check_local_addresses(options.address, on_loopback=options.profile == "loopback")
+    file = _node_config(options, addresses, cluster=options.cluster, cluster_id=new_cluster_id())
+    wanted = QuorumRequest(place=options.quorum, max_log_kb=options.max_log_size, force=options.force)
     quorum = create_cluster(options.config, file, profile=options.profile, wanted=wanted)
     where = f" on {masked_text(quorum.device)}" if quorum.on_disk else ""
     print(f"Cluster {file.cluster} is created with a {quorum.kind.value}{where}; {file.node} is its first node.")
@@ -359,7 +373,7 @@ def _create(options: argparse.Namespace) -> int:
             print(f"About the quorum disk: {hint}.")
     if quorum.kind is QuorumKind.LOCAL:
         print("No other node can join before the quorum is changed: cluster /quorum:majority")
-    if note := note_on(addresses):
+    if note := loopback_note(addresses):
         print(note)
     print("Start the service of this node with:")
     print(f"  clussvc run --config {options.config}")
@@ -367,14 +381,14 @@ def _create(options: argparse.Namespace) -> int:
 
 
 def _join(options: argparse.Namespace) -> int:
-    from clussvc.comms.token import parse_token
-    from clussvc.setup.lifecycle import join_cluster
-    from clussvc.setup.own_addresses import check_own
+    from clussvc.comms.join_token import parse_token
+    from clussvc.setup.bootstrap import join_cluster
+    from clussvc.setup.local_addresses import check_local_addresses
 
     if options.token == "-":  # noqa: S105
         options.token = sys.stdin.read(10_000)
     contacts = tuple(address for address, _ in parse_token(options.token).contacts)
-    file = _node_file(options, check_own(options.address, contacts=contacts), cluster=options.cluster)
+    file = _node_config(options, check_local_addresses(options.address, contacts=contacts), cluster=options.cluster)
     joined = join_cluster(options.config, options.token, file)
     print(
         f"{joined.node} is admitted to the cluster {joined.cluster} as node {joined.node_id}. Start its service with:"
@@ -384,25 +398,27 @@ def _join(options: argparse.Namespace) -> int:
 
 
 def _recover(options: argparse.Namespace) -> int:
-    from clussvc.model.log_lines import when
+    from clussvc.model.service_log.lines import format_time
     from clussvc.setup.backup import read_backup
     from clussvc.setup.recovery import recover
 
     backup = read_backup(options.file.expanduser())
     if options.cluster.casefold() not in ("", backup.config.name.casefold()):
-        raise ClusterError("bad-backup", f"{options.file} is of the cluster {backup.config.name}; nothing was changed")
-    places = {"data": options.data.resolve(), "socket": options.socket.resolve()}
-    file = recover(options.config, backup, **places, self_fence=tuple(options.self_fence))
-    print(f"This is {file.node} of {file.cluster} as of {when(backup.at_ms)}, with all groups offline. Next:")
-    print(f"  1. Look at self_fence in {options.config}, make sure that no other node runs, and start the service.")
+        raise ClusterError(
+            "bad-backup", f"{options.file} is a backup of the cluster {backup.config.name}; nothing was changed"
+        )
+    paths = {"data": options.data.resolve(), "socket": options.socket.resolve()}
+    file = recover(options.config, backup, **paths, self_fence=tuple(options.self_fence))
+    print(f"This is {file.node} of {file.cluster} as of {format_time(backup.at_ms)}, with all groups offline. Next:")
+    print(f"  1. Check self_fence in {options.config}, make sure that no other node is running, and start the service.")
     print("  2. Evict the other nodes (cluster node NAME /evict), and add them again under their names.")
-    print(f"  3. When the data are in place, bring back owners and what was online: cluster /restore:{options.file}")
+    print(f"  3. When the data is in place, restore the owners and online states: cluster /restore:{options.file}")
     return 0
 
 
 def _handover(options: argparse.Namespace) -> int:
-    import clussvc.service.assembly  # noqa: F401 -- what cannot be loaded fails now, and the rest is in the cache then
-    from clussvc.service.succession import PROTOCOL_VERSION
+    import clussvc.service.daemon  # noqa: F401 -- find import errors before the restart, and warm the cache
+    from clussvc.service.hot_restart import PROTOCOL_VERSION
 
     print(PROTOCOL_VERSION)
     return 0
@@ -415,14 +431,14 @@ def _survey(options: argparse.Namespace) -> int:
     return 0
 
 
-def _try_out(options: argparse.Namespace) -> int:
+def _run_resource_test(options: argparse.Namespace) -> int:
     import json
     from dataclasses import asdict
 
-    from clussvc.service.trial import try_out
+    from clussvc.service.resource_types.resource_tester import run_resource_test
 
-    given = dict(word.partition("=")[::2] for word in options.given)
-    outcome = try_out(options.type, options.first, given)
+    given = dict(arg.partition("=")[::2] for arg in options.given)
+    outcome = run_resource_test(options.type, options.first, given)
     print(json.dumps({"good": outcome.good, **asdict(outcome)}))
     return 0
 
@@ -432,7 +448,7 @@ def _force_cleanup(options: argparse.Namespace) -> int:
 
     wait_s: float | None = options.wait
     if wait_s is not None and not 0 <= wait_s <= WAIT_S_MAX:
-        raise ClusterError("bad-argument", f"--wait is {wait_s:g}; it must lie in 0..{WAIT_S_MAX:g}")
+        raise ClusterError("bad-argument", f"--wait is {wait_s:g}; it must be in 0..{WAIT_S_MAX:g}")
     data = options.data.resolve() if options.data is not None else None
     _clean_up(options.config, data=data, name=options.node, wait_s=wait_s)
     return 0
@@ -444,18 +460,18 @@ def _clean_up(config: Path, *, data: Path | None = None, name: str = "", wait_s:
 
     cluster = ""
     with contextlib.suppress(ClusterError, OSError):
-        cluster = read_node_file(config).cluster
+        cluster = read_node_config(config).cluster
     wait_s = WAIT_S if wait_s is None else wait_s
     cleaned = force_cleanup(config.absolute(), data=data, name=name, wait_s=wait_s)
     if not cleaned.removed:
-        print("Nothing of a cluster was found on this machine, and nothing was removed.")
+        print("No cluster state was found on this machine, and nothing was removed.")
     for path in cleaned.removed:
         print(f"Removed {path}")
     for sentence in cleaned.remains:
         print(sentence)
     if cleaned.removed:
         call_extensions(config, "left", cluster, cleaned.node)
-        print(f"{cleaned.node or 'This machine'} is no node any more, and can be made one of any cluster.")
+        print(f"{cleaned.node or 'This machine'} is no longer a node, and can join any cluster.")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,9 @@
-"""The process of a resource monitor: ``python -m clussvc.service.monitor_main --fd N --run-folder P``.
+"""Entry point of a resource monitor process: ``python -m clussvc.service.monitor_main --fd N --run-folder P``.
 
-Started by the service with one end of a socket pair. Little is imported here, since every node runs at least one of
-these; the built-in resource types come in beside the start, so that no failover waits for them.
+The service starts it with one end of a socket pair. It imports little, since every node runs at least one monitor.
+Resource types are preloaded in the background, so that no failover waits for them.
+
+If the monitor crashes, faulthandler writes a stack trace of every thread to standard error.
 """
 
 from __future__ import annotations
@@ -16,103 +18,109 @@ import traceback
 from collections.abc import Sequence
 from pathlib import Path
 
-from clussvc.fencing.means import Means, parse_means, use_means
-from clussvc.resources.monitor.last_resort import LastResort
-from clussvc.resources.monitor.last_will import Service, execute_will
-from clussvc.resources.monitor.lease_word import LeaseWord
-from clussvc.resources.monitor.leftovers import note_empty
-from clussvc.resources.monitor.runner import Monitor
-from clussvc.resources.monitor.workers import STARTS_AT_ONCE
+from clussvc.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods
+from clussvc.resources.monitor.calls.workers import STARTS_AT_ONCE
+from clussvc.resources.monitor.failsafe.dirty_marker import mark_clean
+from clussvc.resources.monitor.failsafe.last_will import ParentService, send_will
+from clussvc.resources.monitor.failsafe.lease_shm import SharedLease
+from clussvc.resources.monitor.failsafe.self_fence import SelfFenceTimer
+from clussvc.resources.monitor.runner import ResourceMonitor
 from clussvc.resources.types.catalogue import TypeCatalogue
-from clussvc.service.priority import give_priority_back
+from clussvc.service.priority import reset_priority
 
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="clussvc-monitor", description="Resource monitor; started by clussvc.")
     parser.add_argument("--fd", type=int, required=True, help="inherited end of the socket pair to the service")
-    parser.add_argument("--lease-fd", type=int, help="inherited memory in which the service writes the lease")
-    parser.add_argument("--run-folder", type=Path, required=True, help="folder of this monitor alone")
+    parser.add_argument("--lease-fd", type=int, help="inherited shared memory in which the service writes the lease")
+    parser.add_argument("--run-folder", type=Path, required=True, help="private directory of this monitor")
     parser.add_argument(
-        "--parallel-starts", type=int, default=STARTS_AT_ONCE, help="entry points that begin at the same time"
+        "--parallel-starts", type=int, default=STARTS_AT_ONCE, help="entry points that may start at the same time"
     )
     parser.add_argument(
-        "--self-fence", action="append", default=[], help="a means to end this machine when resources do not end"
+        "--self-fence", action="append", default=[], help="a method to fence this machine when resources do not stop"
     )
     parser.add_argument(
-        "--release-budget", type=int, default=0, help="how long ending everything may take at first, in ms"
+        "--release-budget", type=int, default=0, help="initial time limit for terminating everything, in ms"
     )
-    parser.add_argument("--key-file", type=Path, help="what only the nodes of the cluster know")
+    parser.add_argument("--key-file", type=Path, help="file with the cluster's secret key")
     return parser
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run a monitor until its service is gone. 0: nothing was left running; 3: something was."""
+    """Run a monitor until its service is gone. Returns 0 if nothing was left running, and 3 otherwise."""
     options = _parser().parse_args(arguments)
-    service = Service()
-    give_priority_back()
+    service = ParentService()
+    reset_priority()
     faulthandler.enable(file=sys.stderr, all_threads=True)
     if os.readlink("/proc/self") != str(os.getpid()):
         print(
-            "the /proc of another PID namespace is mounted; mount the own one, or processes cannot be found",
+            "/proc belongs to another PID namespace, so processes cannot be found; mount this namespace's /proc",
             file=sys.stderr,
         )
         return 2
-    # The service ends this process by closing the connection; a Ctrl-C in its terminal must not come first.
-    # Handlers and not SIG_IGN, which the processes of resources would inherit.
+    # The service stops this process by closing the connection; a Ctrl-C in its terminal must not stop it first. Use
+    # handlers rather than SIG_IGN, which the processes of resources would inherit.
     signal.signal(signal.SIGINT, lambda *_: None)
     signal.signal(signal.SIGTERM, lambda *_: None)
     os.set_inheritable(options.fd, False)
-    lease_word = None
+    shared_lease = None
     if options.lease_fd is not None:
-        lease_word = LeaseWord(options.lease_fd)
+        shared_lease = SharedLease(options.lease_fd)
         os.close(options.lease_fd)
-    run_folder: Path = options.run_folder.resolve()
-    run_folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    run_directory: Path = options.run_folder.resolve()
+    run_directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     catalogue = TypeCatalogue()
     with socket.socket(fileno=options.fd) as connection:
-        monitor = Monitor(
+        monitor = ResourceMonitor(
             connection,
-            run_folder,
+            run_directory,
             catalogue,
-            lease_word=lease_word,
+            shared_lease=shared_lease,
             starts_at_once=options.parallel_starts,
-            last_resort=_last_resort(parse_means(options.self_fence), options.release_budget, lease_word),
+            self_fence=_make_self_fence(parse_methods(options.self_fence), options.release_budget, shared_lease),
             keys=lambda: _secrets(options.key_file) if options.key_file is not None else [b""],
         )
         try:
             status = monitor.run()
             if status == 0 and monitor.service_died and not monitor.seems_to_serve():
-                note_empty(run_folder.parent, run_folder.name)
-                execute_will(run_folder.parent, service)
+                mark_clean(run_directory.parent, run_directory.name)
+                send_will(run_directory.parent, service)
         except BaseException:  # noqa: BLE001 -- the process ends right below
             traceback.print_exc()
-            monitor.end_after_crash()
+            monitor.terminate_after_crash()
             status = 70
-    monitor.leave_no_trace()
-    # Threads that hang must not hold the process.
+    monitor.remove_cgroups()
+    # Hung threads must not keep the process alive.
     sys.stderr.flush()
     os._exit(status)
 
 
 def _secrets(in_use: Path) -> list[bytes]:
-    from clussvc.comms.key_ring import secrets_beside  # Few monitors need it, and it is large.
+    from clussvc.comms.key_ring import all_secrets  # A large import that few monitors need.
 
-    return secrets_beside(in_use)
+    return all_secrets(in_use)
 
 
-def _last_resort(means: tuple[Means, ...], budget_ms: int, word: LeaseWord | None) -> LastResort | None:
-    """The end of this machine by the means of the node file; None if it has none. Feeding a watchdog is the service's,
-    and a service that is gone feeds none."""
+def _make_self_fence(
+    means: tuple[SelfFenceMethod, ...], budget_ms: int, lease: SharedLease | None
+) -> SelfFenceTimer | None:
+    """Create the self-fence timer for the configured methods, or None if there are none.
+
+    The watchdog is left out: the service feeds it, and a dead service stops doing so anyway.
+    """
     means = tuple(each for each in means if each.kind != "watchdog")
     if not means:
         return None
 
-    def fence(why: str) -> None:
-        print(f"the resource monitor ends this machine: {why}", file=sys.stderr, flush=True)
-        use_means(means, expire_watchdog=lambda: None, told=lambda one, what: print(f"{one}: {what}", file=sys.stderr))
+    def fence(reason: str) -> None:
+        print(f"the resource monitor fences this machine: {reason}", file=sys.stderr, flush=True)
+        fence_self(
+            means, expire_watchdog=lambda: None, report=lambda one, what: print(f"{one}: {what}", file=sys.stderr)
+        )
         sys.stderr.flush()
 
-    return LastResort(fence, lambda: (word.budget_ms if word is not None else 0) or budget_ms)
+    return SelfFenceTimer(fence, lambda: (lease.budget_ms if lease is not None else 0) or budget_ms)
 
 
 if __name__ == "__main__":

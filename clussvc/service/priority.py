@@ -1,15 +1,17 @@
-"""Keeping on time on a busy machine: priority and locked memory for the whole service.
+"""Scheduling priority and locked memory, which keep the service on time on a busy machine.
 
-Any thread of the service may hold the interpreter's lock when the core needs it, so one thread alone with a high
-priority would wait for the others; all of them get the same. With a lease of a tenth of a second that is the lowest
-real-time priority. With longer ones it is a better nice value: a service with much to do (a thousand resources that
-start at once) must not keep everything else from running, its own monitors among them.
+Any thread may hold the GIL when the core needs it, so a single high-priority thread would wait for the others. All
+threads therefore get the same priority. With a lease of a tenth of a second that is the lowest real-time priority. With
+longer leases it is a better nice value, because a busy service (starting a thousand resources, for example) must not
+starve other processes, including its own monitors.
 
-A service takes the real-time priority when it asks to be admitted, and not while it starts: that takes a processor for
-half a second, and whatever else on this machine has such a priority would wait for it.
+The service takes real-time priority when it asks to be admitted, not during start-up. Start-up occupies a CPU for half
+a second, and would delay other real-time processes on the machine.
 
-The native thread of the heartbeats has real-time priority in any case; it needs microseconds. Resource monitors give
-the priority back when they start.
+The native heartbeat thread always has real-time priority; it needs only microseconds. Resource monitors reset their
+priority when they start.
+
+The common priority avoids priority inversion, and memory locking (mlock) avoids stalls from paging.
 """
 
 from __future__ import annotations
@@ -21,27 +23,36 @@ import sys
 from clussvc.native import lock_memory
 
 SWITCH_S = 0.0005
-"""After how long a thread that waits for the interpreter has the one that holds it let go; a tenth of Python's default.
-While others compute (a long entry of the log, a list of thousands), the core's thread waits that long for each of them
-whenever it has waited for anything else, which it does many times within a lease."""
+"""GIL switch interval, a tenth of Python's default.
+
+While other threads compute (a long log entry, a list of thousands of objects), the core thread waits this long for each
+of them after every blocking call, which happens many times per lease.
+"""
 
 SERVICE_PRIORITY = 1
 SERVICE_NICE = -10
 SESSION_NICE = -6
-"""Where the kernel shares processors among sessions first, a nice value counts only within one, and every monitor and
-program has a session of its own. This is nearly four shares; more would leave the monitors too little."""
+"""Nice value of the session (autogroup).
+
+Where the kernel divides CPU time among sessions first, a thread's nice value counts only within its session, and every
+monitor and program has its own session. This value gives the service nearly four times the CPU share of a normal
+session. More would leave the monitors too little.
+"""
 REALTIME_BELOW_MS = 200
-"""With a shorter lease than this, the delays of an ordinary scheduler on a busy machine would end it."""
+"""Lease length below which the service uses real-time priority. Normal scheduling delays on a busy machine would let a
+shorter lease expire.
+"""
 
 
-def take_priority(lease_ms: int) -> tuple[str, ...]:
-    """Take what the system permits; the answer says, in sentences, what it does not permit and what follows.
+def raise_priority(lease_ms: int) -> tuple[str, ...]:
+    """Raise the priority and lock the memory as far as permitted. Returns one sentence per refusal, with its
+    consequence.
 
-    Must be called before other threads are started: they inherit it.
+    Must be called before other threads are started, since they inherit the priority.
     """
     sys.setswitchinterval(SWITCH_S)
-    missing = list(_take(0, lease_ms))
-    if os.getsid(0) == os.getpid():  # Somebody else's session, a shell's, is left as it is.
+    missing = list(_set_priority(0, lease_ms))
+    if os.getsid(0) == os.getpid():  # Leave a session led by another process, such as a shell, alone.
         with contextlib.suppress(OSError), open("/proc/self/autogroup", "w") as session:
             session.write(str(SESSION_NICE))
     refused = lock_memory()
@@ -54,19 +65,19 @@ def take_priority(lease_ms: int) -> tuple[str, ...]:
 
 
 def change_priority(lease_ms: int) -> tuple[str, ...]:
-    """Take what another lease asks for, for every thread that runs; the answer is that of take_priority."""
+    """Set the priority that suits this lease on every running thread. Returns sentences like :func:`raise_priority`."""
     for name in os.listdir("/proc/self/task"):
         thread = int(name)
         with contextlib.suppress(ProcessLookupError):
-            # The thread of the heartbeats has a higher one of its own, whatever the lease.
+            # The heartbeat thread keeps its own higher priority, whatever the lease.
             if os.sched_getscheduler(thread) & ~os.SCHED_RESET_ON_FORK == os.SCHED_FIFO:
                 continue
-            if missing := _take(thread, lease_ms):
+            if missing := _set_priority(thread, lease_ms):
                 return missing
     return ()
 
 
-def _take(thread: int, lease_ms: int) -> tuple[str, ...]:
+def _set_priority(thread: int, lease_ms: int) -> tuple[str, ...]:
     try:
         if lease_ms < REALTIME_BELOW_MS:
             os.sched_setscheduler(thread, os.SCHED_RR, os.sched_param(SERVICE_PRIORITY))
@@ -84,12 +95,12 @@ def _take(thread: int, lease_ms: int) -> tuple[str, ...]:
     return ()
 
 
-def give_priority_back() -> None:
-    """Run as an ordinary process again, also for a kernel that lacks memory; for children of the service."""
+def reset_priority() -> None:
+    """Reset the scheduling priority and the OOM score adjustment to normal. For children of the service."""
     with contextlib.suppress(OSError), open("/proc/self/oom_score_adj", "w") as adjustment:
         adjustment.write("0")
     try:
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
         os.setpriority(os.PRIO_PROCESS, 0, 0)
-    except OSError:  # pragma: no cover -- nobody forbids a process to have less
+    except OSError:  # pragma: no cover -- lowering the priority is always permitted
         return

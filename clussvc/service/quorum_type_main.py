@@ -1,8 +1,8 @@
-"""The process of a third-party quorum: ``python -m clussvc.service.quorum_type_main --fd N``.
+"""Process that runs a third-party quorum type: ``python -m clussvc.service.quorum_type_main --fd N``.
 
-Started by the service with one end of a socket pair. It loads the type, arbitrates and releases, reads and writes, as
-it is asked; after the type has called ``lost`` everything is refused until the next arbitration. It ends when the
-service does, and after some time without work while it holds nothing.
+The service starts it with one end of a socket pair. It loads the type, and arbitrates, releases, reads and writes on
+request. After the type has called ``lost``, everything is refused until the next arbitration. The process exits with
+the service, or when it has been idle for a while without owning the quorum.
 """
 
 from __future__ import annotations
@@ -21,22 +21,22 @@ from typing import Any, Final, assert_never, cast
 
 import msgspec
 
+from clussvc.framing import FrameTooLongError, read_frame
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.quorum.devices.type_protocol import (
     FRAME_BYTES_MAX,
-    LENGTH,
-    QUESTIONS,
+    REQUEST_DECODER,
     TEXT_MAX,
-    Answer,
     Arbitrate,
     Done,
     Failed,
+    LogRequest,
     Lost,
-    Question,
     ReadAt,
     Release,
-    Said,
+    TypeReply,
+    TypeRequest,
     WriteAt,
     frame,
 )
@@ -44,97 +44,96 @@ from clussvc.resources.type_info import ResourceTypeInfo, check_private, complet
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.quorum import OwnedElsewhere, QuorumType, Storage
-from clussvc.service.priority import give_priority_back
+from clussvc.service.priority import reset_priority
 
 IDLE_S: Final = 30.0
-"""After so long without a question a process that holds nothing ends; the next question starts another one."""
-LAST_WORDS_S: Final = 2.0
-"""How long ``release`` may take when the service is gone."""
+"""Idle time after which a process that does not own the quorum exits. The next request starts a new one."""
+FINAL_RELEASE_TIMEOUT_S: Final = 2.0
+"""Timeout of ``release`` after the service is gone."""
 BROKEN: Final = 3
 
 
 class QuorumResource:
-    """What a quorum type knows of its resource: name, properties and the log. It belongs to no group."""
+    """The resource as a quorum type sees it: name, properties and logging. It belongs to no group."""
 
-    def __init__(self, name: str, properties: Mapping[str, PropertyValue], say: Callable[[str, str], None]) -> None:
+    def __init__(self, name: str, properties: Mapping[str, PropertyValue], log: Callable[[str, str], None]) -> None:
         self.name = name
         self.properties = dict(properties)
-        self._say = say
+        self._log = log
 
     def log_information(self, text: str) -> None:
-        """Write to the log of the service."""
-        self._say("info", text)
+        """Write to the service log."""
+        self._log("info", text)
 
     def log_warning(self, text: str) -> None:
-        """Write to the log of the service."""
-        self._say("warning", text)
+        """Write to the service log."""
+        self._log("warning", text)
 
     def log_error(self, text: str) -> None:
-        """Write to the log of the service."""
-        self._say("error", text)
+        """Write to the service log."""
+        self._log("error", text)
 
 
-class Host:
-    """Answers the service's questions, one after the other."""
+class QuorumTypeServer:
+    """Serves the requests of the service one at a time."""
 
     def __init__(self, connection: socket.socket, find: Callable[[str], type[Any]]) -> None:
         self._socket = connection
         self._find = find
         self._sending = threading.Lock()
-        self._questions: queue.SimpleQueue[Question | None] = queue.SimpleQueue()
-        self._asked: Arbitrate | None = None
+        self._requests: queue.SimpleQueue[TypeRequest | None] = queue.SimpleQueue()
+        self._arbitration: Arbitrate | None = None
         self._type: QuorumType | None = None
         self._storage: Storage | None = None
         self._run = 0
         self._lost = ""
 
     def run(self) -> int:
-        """Until the service is gone, or there is nothing to do for long. The exit status."""
+        """Serve until the service is gone or the idle timeout expires. Returns the exit status."""
         threading.Thread(target=self._listen, daemon=True).start()
         while True:
-            holds = self._asked if self._storage is not None else None
+            holds = self._arbitration if self._storage is not None else None
             silence_s = holds.silence_ms / 1000 if holds is not None else IDLE_S
             try:
-                question = self._questions.get(timeout=silence_s)
+                request = self._requests.get(timeout=silence_s)
             except queue.Empty:
                 if holds is None:
                     return 0
-                # A service that is stuck must not keep the others from the quorum.
-                if not self._give_up(f"the service has asked for nothing for {silence_s:g} s"):
+                # A hung service must not keep other nodes from taking the quorum.
+                if not self._give_up(f"the service has sent no request for {silence_s:g} s"):
                     return BROKEN
                 continue
-            if question is None:
-                return self._end()
-            self._send(self._answer(question))
+            if request is None:
+                return self._shut_down()
+            self._send(self._answer(request))
 
     def _give_up(self, because: str) -> bool:
-        """False if the type does not let go; its process has to end then."""
+        """Release the quorum. Returns False if the type fails to; the process must exit then."""
         self._lost = because
         try:
             self._release()
         except Exception as error:  # noqa: BLE001 (whatever a type raises is its failure)
-            self._send(Said("error", f"release: {_words(error, 'failed')}"))
+            self._send(LogRequest("error", f"release: {_error_text(error, 'failed')}"))
             return False
         return True
 
-    def _end(self) -> int:
-        """The service is gone: release, but hang in nothing."""
-        self._watchdog(LAST_WORDS_S)
+    def _shut_down(self) -> int:
+        """Release the quorum with a timeout, because the service is gone."""
+        self._watchdog(FINAL_RELEASE_TIMEOUT_S)
         with contextlib.suppress(Exception):
             self._release()
         return 0
 
     def _listen(self) -> None:
-        """What the service says. When it is gone, a call of the type that hangs does not keep the process."""
+        """Read requests from the service. When the connection closes, start a timer that exits the process even if a
+        call of the type hangs.
+        """
         try:
             while True:
-                (length,) = LENGTH.unpack(self._received(LENGTH.size))
-                if length > FRAME_BYTES_MAX:
-                    raise EOFError
-                self._questions.put(QUESTIONS.decode(self._received(length)))
-        except (OSError, EOFError, msgspec.MsgspecError):
-            self._watchdog(2 * LAST_WORDS_S)
-            self._questions.put(None)
+                self._requests.put(REQUEST_DECODER.decode(read_frame(self._received, FRAME_BYTES_MAX)))
+        except (OSError, EOFError, FrameTooLongError, msgspec.MsgspecError):
+            self._watchdog(2 * FINAL_RELEASE_TIMEOUT_S)
+            self._requests.put(None)
 
     @staticmethod
     def _watchdog(seconds: float) -> None:
@@ -151,26 +150,26 @@ class Host:
             data += piece
         return bytes(data)
 
-    def _send(self, message: Answer | Lost | Said) -> None:
+    def _send(self, message: TypeReply | Lost | LogRequest) -> None:
         with self._sending, contextlib.suppress(OSError):
             self._socket.sendall(frame(message))
 
-    # --- questions --------------------------------------------------------------------------------------------------
+    # --- Requests -----------------------------------------------------------------------------------------------------
 
-    def _answer(self, question: Question) -> Answer:
+    def _answer(self, question: TypeRequest) -> TypeReply:
         number = question.number
         try:
             match question:
                 case Arbitrate():
                     return Done(number, size_bytes=self._arbitrate(question))
                 case ReadAt():
-                    data = bytes(self._won().read(question.at, question.size))
-                    # If the quorum was lost meanwhile, another node may have written, or write over this.
-                    self._won()
+                    data = bytes(self._owned_storage().read(question.at, question.size))
+                    # If the quorum was lost meanwhile, another node may have written this data or may overwrite it.
+                    self._owned_storage()
                     return Done(number, data=data)
                 case WriteAt():
-                    self._won().write(question.at, question.data)
-                    self._won()
+                    self._owned_storage().write(question.at, question.data)
+                    self._owned_storage()
                     return Done(number)
                 case Release():
                     self._release()
@@ -178,70 +177,70 @@ class Host:
                 case _:
                     assert_never(question)
         except OwnedElsewhere as error:
-            return Failed(number, "reservation-conflict", _words(error, "another node has it"))
+            return Failed(number, "reservation-conflict", _error_text(error, "another node owns it"))
         except ClusterError as error:
             return Failed(number, error.code, error.message[:TEXT_MAX])
         except Exception as error:  # noqa: BLE001 (whatever a type raises is its failure)
             line = traceback.extract_tb(error.__traceback__)[-1]
             where = f"{os.path.basename(line.filename)} line {line.lineno}"
-            return Failed(number, "device-lost", f"{type(error).__name__}: {_words(error, 'failed')} ({where})")
+            return Failed(number, "device-lost", f"{type(error).__name__}: {_error_text(error, 'failed')} ({where})")
 
-    def _won(self) -> Storage:
+    def _owned_storage(self) -> Storage:
         if self._lost:
             raise ClusterError("reservation-conflict", f"this node has lost the quorum: {self._lost}")
         if self._storage is None:
             raise ClusterError("device-lost", "this node has not won the arbitration")
         return self._storage
 
-    def _arbitrate(self, question: Arbitrate) -> int:
+    def _arbitrate(self, request: Arbitrate) -> int:
         self._release()
-        made = self._made(question)
+        instance = self._instance_for(request)
         self._run += 1
         self._lost = ""
         run = self._run
 
         def lost(because: str) -> None:
-            """Of an arbitration that is over, it means nothing any more."""
+            """Record the loss of the quorum. Ignored if it refers to an earlier arbitration."""
             if run == self._run and not self._lost:
-                self._lost = str(because)[:TEXT_MAX] or "it does not say why"
+                self._lost = str(because)[:TEXT_MAX] or "no reason was given"
                 self._send(Lost(self._lost))
 
         try:
-            self._storage = made.arbitrate(lost)
+            self._storage = instance.arbitrate(lost)
             return int(self._storage.size_bytes)
         except BaseException:
             self._release()
             raise
 
     def _release(self) -> None:
-        """Nothing is won afterwards, whatever the type says."""
+        """Release the quorum. It counts as released whatever the type reports."""
         self._storage = None
         self._run += 1
-        if self._type is not None and self._asked is not None:
+        if self._type is not None and self._arbitration is not None:
             self._type.release()
 
-    def _made(self, question: Arbitrate) -> QuorumType:
-        same = self._asked is not None and (self._asked.type, self._asked.properties) == (
-            question.type,
-            question.properties,
+    def _instance_for(self, request: Arbitrate) -> QuorumType:
+        same = self._arbitration is not None and (self._arbitration.type, self._arbitration.properties) == (
+            request.type,
+            request.properties,
         )
         if self._type is None or not same:
-            kind = self._find(question.type)
+            kind = self._find(request.type)
             info = kind.info
-            properties = _properties(info, question.properties)
+            properties = _properties(info, request.properties)
             resource = QuorumResource(
-                info.name, properties, lambda level, text: self._send(Said(level, text[:TEXT_MAX]))
+                info.name, properties, lambda level, text: self._send(LogRequest(level, text[:TEXT_MAX]))
             )
-            self._type, self._asked = cast(QuorumType, kind(cast(Resource, resource))), question
+            self._type, self._arbitration = cast(QuorumType, kind(cast(Resource, resource))), request
             self._type.open()
-        self._asked = question
+        self._arbitration = request
         return self._type
 
 
 def find_quorum_type(name: str) -> type[Any]:
-    """The type of that name, in which a hyphen may stand for a blank.
+    """Look up a quorum type by name, in which a hyphen may replace a space.
 
-    Raises ClusterError(``device-unsuitable``) when there is none, or it can be no quorum.
+    Raises ClusterError(``device-unsuitable``) if the type does not exist or is not quorum-capable.
     """
     catalogue = TypeCatalogue()
     try:
@@ -276,7 +275,7 @@ def _properties(info: ResourceTypeInfo, texts: Mapping[str, str]) -> dict[str, P
     return complete_private(info, values)
 
 
-def _words(error: Exception, otherwise: str) -> str:
+def _error_text(error: Exception, otherwise: str) -> str:
     return (str(error) or otherwise)[:TEXT_MAX]
 
 
@@ -285,16 +284,16 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="clussvc-quorum-type", description="A quorum type; started by clussvc.")
     parser.add_argument("--fd", type=int, required=True, help="inherited end of the socket pair to the service")
     options = parser.parse_args(arguments)
-    give_priority_back()
-    # The service ends this process by closing the connection; a Ctrl-C in its terminal must not come first.
+    reset_priority()
+    # The service stops this process by closing the connection; a Ctrl-C in its terminal must not stop it first.
     signal.signal(signal.SIGINT, lambda *_: None)
     signal.signal(signal.SIGTERM, lambda *_: None)
     os.set_inheritable(options.fd, False)
-    return Host(socket.socket(fileno=options.fd), find_quorum_type).run()
+    return QuorumTypeServer(socket.socket(fileno=options.fd), find_quorum_type).run()
 
 
 if __name__ == "__main__":
-    # A thread of the type may hang; nothing is waited for.
+    # Exit without waiting, since a thread of the type may hang.
     status = main()
     sys.stderr.flush()
     os._exit(status)

@@ -1,7 +1,7 @@
-"""The loop: one thread owns the core, adapters feed its bounded inbox, its actions are performed in order.
+"""Main loop of the service: one thread owns the core, takes events from a bounded inbox, and performs actions in order.
 
-Nothing here decides. Each adapter turns the world into events and actions into the world; this module knows which
-action belongs to which adapter.
+Nothing here makes decisions. Adapters turn outside input into events and perform actions; this module routes each
+action to its adapter.
 """
 
 from __future__ import annotations
@@ -18,19 +18,21 @@ from typing import Any
 import structlog
 
 from clussvc import codec
-from clussvc.actions import Action, Reply, StopService
-from clussvc.events import (
+from clussvc.core.actions import Action, Reply, StopService
+from clussvc.core.events import (
     CommandArrived,
     Committed,
     ConfigInstalled,
     Event,
-    HeartbeatsHeard,
+    HeartbeatsReceived,
     StopRequested,
     Tick,
-    gathered,
+    coalesce_reports,
 )
-from clussvc.global_update.update import Proposal, Update
-from clussvc.membership.heartbeat import Heard
+from clussvc.core.node import NodeCore
+from clussvc.global_update.updates import Proposal, Update
+from clussvc.linux.syscalls import boottime_ms
+from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
@@ -45,66 +47,77 @@ from clussvc.model.records import (
     Record,
     Selection,
 )
-from clussvc.model.redaction import Redactor
 from clussvc.model.reports import Report
+from clussvc.model.security.redaction import Redactor
 from clussvc.model.view import LiveView
-from clussvc.node import NodeCore
 from clussvc.ports import ConfigStore
+from clussvc.service.gc_scheduler import GcScheduler
 from clussvc.service.known_secrets import KnownSecrets
-from clussvc.service.spare_time import SpareTime
 from clussvc.service.tracing import Tracing
 
 BROKEN_INVARIANT = 70
-"""Exit code of a service that ended itself (EX_SOFTWARE of sysexits)."""
+"""Exit code after a fatal internal error (EX_SOFTWARE of sysexits)."""
 
 INBOX_MAX = 20_000
-"""Events waiting for the core. More means that the core has stopped working, and the process ends (its peers recover).
-Heartbeats are not among them: the extension keeps them in a queue of its own."""
+"""Maximum number of queued events. More means that the core has stopped working, so the process exits and its peers
+take over.
+
+Heartbeats are not counted; the native extension queues them separately.
+"""
 
 EVENTS_PER_TURN_MAX = 64
 
 LINES_PER_TURN_MAX = 32
-"""Records that go to the service log and to hooks between two turns. An entry may have a thousand, and the lease does
-not wait for them."""
+"""Maximum number of records sent to the service log and the hooks between two turns. One log entry may have a thousand,
+and the lease cannot wait for them.
+"""
 
 CATCH_UP_MS = 2_000
-"""With a disk that takes longer the history is shown without its newest events."""
+"""How long a reader waits for new events to be saved. After that, the history is shown without its newest events."""
 
 GATHER_S = 0.3
-"""Pause before a save that nobody waits for. An entry often sets off the start of a server, for which clients wait; the
-copy would take the processor from it, with the priority of the service."""
+"""Delay before a save that no reader waits for. A log entry often starts a server that clients are waiting for, and the
+save, which runs at the service's high priority, would compete with that server for the CPU.
+"""
 
 SAVE_GAP_S = 0.2
-"""Pause between two saves. One in such a time is enough for a copy of the log; with a save for each entry, every report
-of states would have whole rows written of the same resources again and again."""
+"""Minimum gap between two saves. The database is only a copy of the log's state, and saving every entry would rewrite
+the same resource rows for each state report.
+"""
 
 SAVE_GAP_S_MAX = 1.0
-"""After a long save the pause is longer, so that the copy leaves most of the interpreter to the log and the core."""
+"""Maximum gap between two saves. The gap grows after a long save, to leave most of the interpreter time to the log and
+the core.
+"""
 
 SLOW_TURN_MS = 25
-GIVE_WAY_S = 0.5
-GIVE_WAY_S_MAX = 5.0
-"""After a slow turn of the core nothing is saved for a moment, and after many in a row for so long at most."""
+YIELD_S = 0.5
+YIELD_S_MAX = 5.0
+"""Saving pauses for YIELD_S after a slow turn of the core, and for at most this long after a series of them."""
 
 SAVE_ATTEMPTS_MAX = 60
 SAVE_PAUSE_S = 1.0
-"""A database that cannot be written for a minute ends the service; its folder also holds the log."""
+"""Pause between save attempts. A database that cannot be written for a minute stops the service, since its directory
+also holds the replicated log.
+"""
 
 ENTRIES_WAITING_MAX = 100_000
-"""Records that wait to be written; beyond it the oldest are dropped from the history (never from the log)."""
+"""Maximum number of unwritten records. Beyond it the oldest are dropped from the history, but never from the replicated
+log.
+"""
 
 log = structlog.get_logger()
 
 
 class SystemClock:
-    """The real clocks."""
+    """The clocks of the operating system."""
 
     def now_ms(self) -> int:
-        """CLOCK_BOOTTIME: runs on through suspend, equal for all processes of this machine."""
-        return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000
+        """Return CLOCK_BOOTTIME, which includes suspend and is the same for all processes of this machine."""
+        return boottime_ms()
 
     def wall_ms(self) -> int:
-        """Milliseconds since 1970."""
+        """Return the milliseconds since 1970."""
         return time.time_ns() // 1_000_000
 
 
@@ -117,7 +130,7 @@ class Inbox:
         self._nudged = False
 
     def put(self, event: Event) -> None:
-        """Add an event; may be called from any thread, never blocks."""
+        """Add an event. Never blocks, and may be called from any thread."""
         with self._ready:
             assert len(self._events) < INBOX_MAX, "the inbox overflowed: the core does not keep up"
             self._events.append(event)
@@ -125,17 +138,17 @@ class Inbox:
 
     @property
     def is_empty(self) -> bool:
-        """At this moment."""
+        """True if no event is queued at the moment."""
         return not self._events
 
     def nudge(self) -> None:
-        """Have the core take a turn now, though there is no event; may be called from any thread, never blocks."""
+        """Wake the core without an event. Never blocks, and may be called from any thread."""
         with self._ready:
             self._nudged = True
             self._ready.notify()
 
     def take(self, *, timeout_s: float) -> list[Event]:
-        """The waiting events, at most EVENTS_PER_TURN_MAX; empty after the time-out and after a nudge."""
+        """Return up to EVENTS_PER_TURN_MAX events. The list may be empty after a timeout or a nudge."""
         with self._ready:
             if not self._events and not self._nudged:
                 self._ready.wait(timeout_s)
@@ -145,10 +158,10 @@ class Inbox:
 
 
 class HistoryWriter:
-    """Writes configurations and records to the store, in its own thread and in batches.
+    """Writes configurations and records to the store in batches, in its own thread.
 
-    The store is not the truth (the log is), so the core does not wait for it; what is not written at a crash is written
-    again when the log is replayed.
+    The replicated log is authoritative, so the core does not wait for the store. Whatever is unwritten at a crash is
+    written again when the log is replayed.
     """
 
     def __init__(
@@ -164,14 +177,14 @@ class HistoryWriter:
         self._pending: tuple[int, Config] | None = None
         self._entries: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
         self._closing = False
-        self._calm_s = self._gathered_s = 0.0
+        self._yield_until_s = self._gathered_s = 0.0
         self._readers = 0
         self._last_cursor = self._added_cursor = self._wanted_cursor = store.last_cursor()
         self._thread = threading.Thread(target=self._run, name="store", daemon=True)
         self._thread.start()
 
     def add(self, index: int, config: Config, entries: list[HistoryEntry]) -> None:
-        """Have this written soon."""
+        """Queue a configuration and its history entries for writing."""
         with self._changed:
             if self._pending is None:
                 self._gathered_s = time.monotonic() + GATHER_S
@@ -180,19 +193,19 @@ class HistoryWriter:
             self._entries.extend(entries)
             self._added_cursor = entries[-1].cursor if entries else self._added_cursor
 
-    def give_way(self) -> None:
-        """The core needs the interpreter more: the lease depends on it."""
-        self._calm_s = time.monotonic() + GIVE_WAY_S
+    def yield_to_core(self) -> None:
+        """Postpone saving, because the core needs the interpreter to keep its lease."""
+        self._yield_until_s = time.monotonic() + YIELD_S
 
     def catch_up(self) -> None:
-        """Wait until what was added so far can be read: who has made a change finds it in the history."""
+        """Wait until everything added so far is readable, so that the author of a change finds it in the history."""
         with self._changed:
             self._wanted_cursor = self._added_cursor
             self._changed.notify_all()
         self.wait(after=self._added_cursor - 1, wait_ms=CATCH_UP_MS)
 
     def wait(self, *, after: int, wait_ms: int) -> None:
-        """Wait until something newer than ``after`` was written, or the time is over."""
+        """Wait until an entry newer than ``after`` is written, or the timeout expires."""
         with self._changed:
             self._readers += 1
             self._changed.notify_all()
@@ -200,7 +213,7 @@ class HistoryWriter:
             self._readers -= 1
 
     def close(self) -> None:
-        """Write what is left and end."""
+        """Write what is left and stop the thread."""
         with self._changed:
             self._closing = True
             self._changed.notify_all()
@@ -213,32 +226,34 @@ class HistoryWriter:
                 if self._pending is None:
                     return
                 self._changed.wait_for(lambda: self._readers or self._closing, self._gathered_s - time.monotonic())
-                self._wait_for_calm()
+                self._wait_while_yielding()
                 (index, config), entries = self._pending, list(self._entries)
                 self._pending = None
                 self._entries.clear()
-            begun_s = time.thread_time()
+            started_s = time.thread_time()
             try:
                 self._save(index, config, [*map(self._redact, entries)])
-            except Exception as error:  # noqa: BLE001 -- whatever it is, the node must not go on without its store
+            except Exception as error:  # noqa: BLE001 -- the node must not continue without its database
                 self._fail(f"the configuration database cannot be written: {error}")
                 return
             with self._changed:
                 if entries:
                     self._last_cursor = max(self._last_cursor, entries[-1].cursor)
                 self._changed.notify_all()
-                gap_s = min(max(SAVE_GAP_S, 4 * (time.thread_time() - begun_s)), SAVE_GAP_S_MAX)
+                gap_s = min(max(SAVE_GAP_S, 4 * (time.thread_time() - started_s)), SAVE_GAP_S_MAX)
                 self._changed.wait_for(lambda: self._closing, gap_s)
 
-    def _wait_for_calm(self) -> None:
-        """Unless somebody waits for what is to be written. Under the lock."""
-        latest_s = time.monotonic() + GIVE_WAY_S_MAX
-        while (left_s := min(self._calm_s, latest_s) - time.monotonic()) > 0:
+    def _wait_while_yielding(self) -> None:
+        """Wait while yielding to the core, unless a reader needs the pending entries. The caller must hold the lock."""
+        latest_s = time.monotonic() + YIELD_S_MAX
+        while (left_s := min(self._yield_until_s, latest_s) - time.monotonic()) > 0:
             if self._changed.wait_for(lambda: self._closing or self._wanted_cursor > self._last_cursor, left_s):
                 return
 
     def _save(self, index: int, config: Config, entries: list[HistoryEntry]) -> None:
-        """Write; what may pass (a busy file, a full disk) is tried again, since the log has everything anyway."""
+        """Save, retrying after transient errors such as a busy file or a full disk. The replicated log has everything
+        anyway.
+        """
         for attempt in range(1, SAVE_ATTEMPTS_MAX + 1):
             try:
                 self._store.save(index, config, entries)
@@ -252,7 +267,7 @@ class HistoryWriter:
 
 
 class Runtime:
-    """Owns the core and its thread; implements ports.ClusterAccess together with the assembly."""
+    """Owns the core and its thread, and gives other threads access to the configuration and the history."""
 
     def __init__(
         self,
@@ -262,54 +277,53 @@ class Runtime:
         clock: SystemClock,
         store: ConfigStore,
         log_record: Callable[[HistoryEntry], None],
-        take_heartbeats: Callable[[], tuple[Heard, ...]],
+        take_heartbeats: Callable[[], tuple[ReceivedHeartbeat, ...]],
     ) -> None:
         self._core = core
         self._take_heartbeats = take_heartbeats
         self._inbox = inbox
         self._clock = clock
         self._store = store
-        self._secrets = KnownSecrets(lambda only, limit: store.history(after=0, limit=limit, only=only))
+        self.secrets = KnownSecrets(lambda only, limit: store.history(after=0, limit=limit, only=only))
         if core.config is not None:
-            self._secrets.follow(core.config)
-        self._writer = HistoryWriter(store, self.die, self._secrets.entry)
+            self.secrets.update_config(core.config)
+        self._writer = HistoryWriter(store, self.die, self.secrets.entry)
         self._log_record = log_record
         self._unlogged: deque[HistoryEntry] = deque(maxlen=ENTRIES_WAITING_MAX)
         self._tracing = Tracing()
-        self._perform: dict[type[Action], Callable[[Any], None]] = {}
+        self._handlers: dict[type[Action], Callable[[Any], None]] = {}
         self._stopped = threading.Event()
         self._view: LiveView = core.view(clock.now_ms())
         self._quorum_until_ms = 0
         self._applied = threading.Condition()
-        self._replies: dict[RequestId, _Waiting] = {}
+        self._replies: dict[RequestId, _PendingReply] = {}
         self._replies_lock = threading.Lock()
         self.stopped_because = ""
         self._late_max_ms = 0
-        """How late a turn began at most, after the core's deadline, since somebody asked."""
 
-    def performs(self, performers: Mapping[type[Action], Callable[[Any], None]]) -> None:
-        """Say which adapter performs which action; every action must have exactly one."""
-        self._perform = dict(performers) | {Reply: self._reply, StopService: self._stop}
+    def register_handlers(self, handlers: Mapping[type[Action], Callable[[Any], None]]) -> None:
+        """Register the handler of each action type. Every action type must have exactly one."""
+        self._handlers = dict(handlers) | {Reply: self._reply, StopService: self._stop}
 
-    # --- the loop ---------------------------------------------------------------------------------------------------
+    # --- Main loop ----------------------------------------------------------------------------------------------------
 
     def run(self) -> None:
-        """Run until the core says stop. Must be called from the thread that is to own the core."""
+        """Run until the core requests a stop. The calling thread becomes the core thread."""
         events: list[Event] = [Tick()]
-        spare_time = SpareTime()
-        spare_time.begin(self._clock.now_ms())
+        gc_scheduler = GcScheduler()
+        gc_scheduler.begin(self._clock.now_ms())
         while not self._stopped.is_set():
-            for event in gathered(events):
+            for event in coalesce_reports(events):
                 if not self._stopped.is_set():
-                    # What was heard meanwhile decides whether the lease still runs, so it comes before everything.
-                    heard = self._take_heartbeats()
-                    if heard:
-                        self._turn(HeartbeatsHeard(heard=heard))
-                    if not (heard and isinstance(event, Tick)):
+                    # New heartbeats decide whether the lease is still valid, so they come before every other event.
+                    received = self._take_heartbeats()
+                    if received:
+                        self._turn(HeartbeatsReceived(heartbeats=received))
+                    if not (received and isinstance(event, Tick)):
                         self._turn(event)
             if not self._unlogged:
                 self._between_turns()
-            spare_time.use(self._clock.now_ms(), idle=all(isinstance(event, Tick) for event in events))
+            gc_scheduler.collect_if_due(self._clock.now_ms(), idle=all(isinstance(event, Tick) for event in events))
             due_ms = self._core.deadline_ms
             wait_ms = 0 if self._unlogged else due_ms - self._clock.now_ms()
             events = self._inbox.take(timeout_s=max(0, wait_ms) / 1000) or [Tick()]
@@ -318,33 +332,33 @@ class Runtime:
         self._writer.close()
 
     def _between_turns(self) -> None:
-        """All that the core has wanted is done."""
+        """Hook that is called when all actions of the core have been performed."""
 
     def _turn(self, event: Event) -> None:
-        index, begun_ms = self._core.index, self._clock.now_ms()
-        actions = self._core.handle(event, now_ms=begun_ms, wall_ms=self._clock.wall_ms())
-        # Whoever is woken by a new index finds it here.
+        index, started_ms = self._core.index, self._clock.now_ms()
+        actions = self._core.handle(event, now_ms=started_ms, wall_ms=self._clock.wall_ms())
+        # Update the view first, so that threads woken by a new index find it there.
         viewed_ms = self._clock.now_ms()
         self._view = self._core.view(viewed_ms)
         self._quorum_until_ms = viewed_ms + self._view.quorum_lease_ms
         if isinstance(event, Committed | ConfigInstalled) and event.index > index:
-            self._remember(event)
+            self._handle_applied(event)
         self._log_some(LINES_PER_TURN_MAX)
         if self._core.index > index:
             with self._applied:
                 self._applied.notify_all()
-        self._tracing.turn(self._core.config, event, actions)
+        self._tracing.trace_turn(self._core.config, event, actions)
         for action in actions:
-            self._perform[type(action)](action)
-        if self._clock.now_ms() - begun_ms >= SLOW_TURN_MS:
-            self._writer.give_way()
+            self._handlers[type(action)](action)
+        if self._clock.now_ms() - started_ms >= SLOW_TURN_MS:
+            self._writer.yield_to_core()
 
     def _log_some(self, most: int) -> None:
         for _ in range(min(most, len(self._unlogged))):
-            self._log_record(self._secrets.entry(self._unlogged.popleft()))
+            self._log_record(self.secrets.entry(self._unlogged.popleft()))
 
-    def _remember(self, event: Committed | ConfigInstalled) -> None:
-        self._secrets.follow(event.config)
+    def _handle_applied(self, event: Committed | ConfigInstalled) -> None:
+        self.secrets.update_config(event.config)
         entries: list[HistoryEntry] = []
         if isinstance(event, Committed):
             entries = [
@@ -367,35 +381,49 @@ class Runtime:
         self._writer.add(event.index, event.config, entries)
 
     def _stop(self, action: StopService) -> None:
-        self.stopped_because = action.why
+        self.stopped_because = action.reason
         self._stopped.set()
         with self._applied:
             self._applied.notify_all()
 
-    def die(self, why: str) -> None:
-        """End the process at once: its state cannot be trusted any more. Its monitors terminate its resources."""
-        log.critical("service.dies", because=why)
+    def die(self, reason: str) -> None:
+        """Exit immediately because the state can no longer be trusted. The monitors terminate the resources."""
+        log.critical("service.dies", because=reason)
         os._exit(BROKEN_INVARIANT)
 
-    # --- what administration sees -----------------------------------------------------------------------------------
+    # --- Access from other threads ------------------------------------------------------------------------------------
 
     def config(self) -> Config:
-        """The configuration at the newest index applied here."""
+        """Return the configuration at the latest index applied on this node."""
         config = self._core.config
         if config is None:
-            why = f": {self._view.note}" if self._view.note else ""
+            reason = f": {self._view.note}" if self._view.note else ""
             raise ClusterError(
-                "no-configuration", f"this node has not received the cluster's configuration yet{why}", retryable=True
+                "no-configuration",
+                f"this node has not received the cluster's configuration yet{reason}",
+                retryable=True,
             )
         return config
 
     def view(self) -> LiveView:
-        """What this node knows besides. Its note may quote the quorum path."""
+        """Return this node's live state. Its note is redacted, since it may quote the quorum path."""
         view = self._view
-        return replace(view, note=self._secrets.redactor.redact(view.note)) if view.note else view
+        return replace(view, note=self.secrets.redactor.redact(view.note)) if view.note else view
+
+    @property
+    def applied_index(self) -> int:
+        """The index of the latest log entry that the core has applied."""
+        return self._core.index
+
+    def take_max_delay_ms(self) -> int:
+        """Return the longest delay of a turn past the core's deadline since the previous call."""
+        delay_ms, self._late_max_ms = self._late_max_ms, 0
+        return delay_ms
 
     def holds_quorum(self) -> bool:
-        """Whether the quorum lease runs at this moment. Unlike the view, this is right while the main loop stalls."""
+        """Return whether the quorum lease is valid now. Unlike the view, this stays correct while the main
+        loop stalls.
+        """
         return self._clock.now_ms() < self._quorum_until_ms
 
     def execute(
@@ -406,15 +434,16 @@ class Runtime:
         author: Author = NOBODY,
         timeout_ms: int = 10_000,
     ) -> Report | None:
-        """See ports.ClusterAccess."""
+        """Propose an update and wait for the outcome; see ``ClusterAccess.execute``."""
         request = request or RequestId(os.urandom(12).hex())
         try:
-            # The core would try again and again what the log can never take.
+            # Refuse an update that cannot be encoded. Otherwise the core would keep retrying a proposal that the log
+            # can never accept.
             proposal = Proposal(request=request, proposer=self._view.node, at_ms=0, update=update, author=author)
             codec.encode_proposal(proposal)
         except ClusterError as error:
             return Report(code=error.code, status=87, message=f"The change cannot be made: {error.message}.")
-        waiting = _Waiting()
+        waiting = _PendingReply()
         with self._replies_lock:
             if request in self._replies:
                 return reports.outcome_unknown("the same request is already under way")
@@ -436,37 +465,37 @@ class Runtime:
             waiting.done.set()
 
     def history(self, *, after: int, limit: int, wait_ms: int = 0, only: Selection = EVERYTHING) -> list[HistoryEntry]:
-        """See ports.ClusterAccess."""
+        """Read the event history; see ``ClusterAccess.history``."""
         self._writer.catch_up()
         found = self._store.history(after=after, limit=limit, only=only)
         if not found and wait_ms > 0:
             self._writer.wait(after=after, wait_ms=wait_ms)
             found = self._store.history(after=after, limit=limit, only=only)
-        self._secrets.learn_from_history()
-        return [*map(self._secrets.entry, found)]
+        self.secrets.learn_from_history()
+        return [*map(self.secrets.entry, found)]
 
     def redactor(self) -> Redactor:
-        """See ports.ClusterAccess."""
-        with contextlib.suppress(ClusterError):  # Without its history a node still knows the present secrets.
-            self._secrets.learn_from_history()
-        return self._secrets.redactor
+        """Return the redactor for all secrets that this node knows."""
+        with contextlib.suppress(ClusterError):  # Without its history a node still knows the current secrets.
+            self.secrets.learn_from_history()
+        return self.secrets.redactor
 
     def wait_for_index(self, index: int, timeout_ms: int) -> bool:
-        """See ports.ClusterAccess."""
+        """Wait until this node has applied the log up to ``index``, and return whether it has."""
         with self._applied:
             self._applied.wait_for(lambda: self._view.index >= index or self._stopped.is_set(), timeout_ms / 1000)
         return self._view.index >= index
 
     def node_id(self) -> NodeId:
-        """Who this is."""
+        """Return the id of this node."""
         return self._view.node
 
     def stop_service(self) -> None:
-        """Begin an orderly stop."""
+        """Begin a clean stop."""
         self._inbox.put(StopRequested())
 
 
-class _Waiting:
+class _PendingReply:
     """A caller that waits for the outcome of its change."""
 
     def __init__(self) -> None:

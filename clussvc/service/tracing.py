@@ -1,6 +1,7 @@
-"""How much the running service logs, by private properties of the cluster (``cluster log /level /size /trace``).
+"""Log level, log size and tracing of the running service (``cluster log /level /size /trace``).
 
-A trace tells what the core hears and does. It shows chosen fields only, so no value of a property gets into a log.
+They are set by private properties of the cluster. A trace logs the events and actions of the core. It shows only
+selected fields, so no property value gets into the log.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ import structlog
 
 from clussvc.eventlog.log import adjust
 from clussvc.model.config import Config
-from clussvc.model.tracing import COMPONENTS, LOG_LEVELS
+from clussvc.model.service_log.tracing import COMPONENTS, LOG_LEVELS
 
 WITHIN: Final = ("event", "command", "report", "proposal", "update")
 SHOWN: Final = ("index", "request", "epoch", "state", "phase", "incarnation", "until_ms", "fate", "wanted", "off")
@@ -21,14 +22,14 @@ log = structlog.get_logger()
 
 
 class Tracing:
-    """Used by the thread of the core."""
+    """Applies the log settings and writes traces. Used by the core thread."""
 
     def __init__(self) -> None:
         self._private: object = None
         self._traced: dict[str, str] = {}
 
-    def turn(self, config: Config | None, event: object, actions: Iterable[object]) -> None:
-        """After each one."""
+    def trace_turn(self, config: Config | None, event: object, actions: Iterable[object]) -> None:
+        """Apply changed settings and trace one turn of the core."""
         if config is not None and config.private is not self._private:
             self._private, size = config.private, config.setting("ClusterLogSize")
             wanted = config.setting("ClusterLogTrace").split(",")
@@ -37,12 +38,12 @@ class Tracing:
             adjust(level, int(size[:4]) << 20 if size.isdecimal() else 0)
         if self._traced and config is not None:
             for each in (event, *actions):
-                kinds, fields = _opened(each, config)
+                kinds, fields = _unwrap(each, config)
                 if kinds[-1] != "LeaseExtended" and (part := next(filter(None, map(self._traced.get, kinds)), None)):
                     log.debug(f"trace.{part}", what="/".join(kinds), **fields)
 
 
-def _opened(thing: Any, config: Config) -> tuple[list[str], dict[str, object]]:
+def _unwrap(thing: Any, config: Config) -> tuple[list[str], dict[str, object]]:
     kinds, fields = [], dict[str, object]()
     named: dict[str, Any] = {"resource": config.resources, "group": config.groups, "to": config.nodes}
     while thing is not None:
@@ -51,8 +52,8 @@ def _opened(thing: Any, config: Config) -> tuple[list[str], dict[str, object]]:
         for name, known in named.items():
             if (key := getattr(thing, name, None)) in known:
                 fields[name] = f"{known[key].name} ({key})"
-        if heard := getattr(thing, "heard", None) if kinds[-1] == "HeartbeatsHeard" else None:
-            fields["of"] = ",".join(config.node_name(each.heartbeat.sender) for each in heard)
+        if received := getattr(thing, "heartbeats", None) if kinds[-1] == "HeartbeatsReceived" else None:
+            fields["of"] = ",".join(config.node_name(each.heartbeat.sender) for each in received)
         several = getattr(thing, "reports", ())
         thing = several[0] if several else next((getattr(thing, one) for one in WITHIN if hasattr(thing, one)), None)
     return kinds, fields

@@ -1,7 +1,8 @@
-"""The process in which types of installed packages, and scripts, are asked about themselves.
+"""Inspector process, which queries third-party resource types and scripts.
 
-``python -m clussvc.service.type_inspector_main``: a question a line on standard input, an answer a line on standard
-output, both JSON. What is imported here may do anything, so it is done apart from the service and from the monitors.
+``python -m clussvc.service.type_inspector_main`` reads one JSON request per line from standard input and writes one
+JSON reply per line to standard output. The imported code may do anything, so it runs apart from the service and the
+monitors.
 """
 
 from __future__ import annotations
@@ -13,59 +14,75 @@ import sys
 import time
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
-from clussvc import codec
+import msgspec
+
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitoring import PropertyValue
-from clussvc.model.probes import Probe
-from clussvc.model.resource_type import complete_private, missing_values
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.probes import ResourceProbe
+from clussvc.model.resources.resource_type import complete_private, missing_values
+from clussvc.resources.sdk.probing import run_probes
+from clussvc.resources.sdk.validation import call_check, call_ready
 from clussvc.resources.types.catalogue import TypeCatalogue, package_declarations
-from clussvc.resources.types.probing import run_probes
-from clussvc.resources.types.questions import ask_check, ask_ready
-from clussvc.resources.types.trial import ConfigCheck, has_checker, run_check
-from clussvc.service.priority import give_priority_back
+from clussvc.resources.types.config_check import ConfigCheck, has_checker, run_check
+from clussvc.service.priority import reset_priority
 
-PATIENT_NICE: Final = 5
-"""A third of an ordinary share. With less a busy machine answers too late, and a late answer means "not ready"."""
+T = TypeVar("T")
+
+BACKGROUND_NICE: Final = 5
+"""Nice value of a background inspector, which gives it a third of a normal CPU share. With less, a busy machine replies
+too late, and a late reply means "not ready".
+"""
+
+
+def _from_json(cls: type[T], value: object) -> T:
+    """Do what ``codec.from_plain`` does. Importing the codec loads all updates, which would double the start-up
+    time.
+    """
+    return msgspec.convert(value, cls, strict=True, str_keys=True)
+
+
+def _to_json(value: object) -> Any:
+    return msgspec.to_builtins(value, str_keys=True, enc_hook=dict)
 
 
 def answer(question: dict[str, Any]) -> dict[str, Any]:
-    """What the service wants to know."""
+    """Answer one request from the service."""
     if question["ask"] == "declarations":
-        declared, troubles = package_declarations()
-        return {"declared": [codec.to_plain(each) for each in declared], "troubles": dict(troubles)}
+        declared, problems = package_declarations()
+        return {"declared": [_to_json(each) for each in declared], "troubles": dict(problems)}
     if question["ask"] == "ready":
         return {"problems": _unready(question["resources"], question["limit_s"])}
     if question["ask"] == "probe":
-        found_active = run_probes(codec.from_plain(list[Probe], question["probes"]), question["node"])
-        return {"active": codec.to_plain(found_active)}
+        found_active = run_probes(_from_json(list[ResourceProbe], question["probes"]), question["node"])
+        return {"active": _to_json(found_active)}
     if question["ask"] == "drill":
-        return {"found": [_drill(*each) for each in question["resources"]]}
-    values: Mapping[str, PropertyValue] = codec.from_plain(dict[str, PropertyValue], question["values"])
+        return {"found": [_validate(*each) for each in question["resources"]]}
+    values: Mapping[str, PropertyValue] = _from_json(dict[str, PropertyValue], question["values"])
     try:
         found = TypeCatalogue().find(question["type"])
         if question["ask"] == "has checker":
             return {"has": has_checker(found, values)}
         if question["ask"] == "check config":
-            return {"problems": run_check(found, codec.from_plain(ConfigCheck, question["check"]))}
+            return {"problems": run_check(found, _from_json(ConfigCheck, question["check"]))}
     except ClusterError as error:
         return {"error": [error.code, error.message]}
-    return {"problems": ask_check(found, values)}
+    return {"problems": call_check(found, values)}
 
 
 def _unready(resources: list[tuple[str, Any]], limit_s: float) -> list[tuple[str, ...]]:
-    """For each resource what keeps this node from running it."""
+    """Return, for each resource, why this node cannot run it."""
     catalogue = TypeCatalogue()
     slow: dict[str, tuple[str, ...]] = {}
     found = []
     for name, plain in resources:
         if name not in slow:
             began_s = time.monotonic()
-            said = _ready(catalogue, name, codec.from_plain(dict[str, PropertyValue], plain), limit_s)
+            result = _ready(catalogue, name, _from_json(dict[str, PropertyValue], plain), limit_s)
             if time.monotonic() - began_s >= limit_s:
-                slow[name] = said
-        found.append(slow.get(name) or said)
+                slow[name] = result
+        found.append(slow.get(name) or result)
     return found
 
 
@@ -75,38 +92,38 @@ def _ready(catalogue: TypeCatalogue, name: str, values: Mapping[str, PropertyVal
     except ClusterError as error:
         return (error.message,)
     if missing_values(of_type.info, values):
-        return ()  # It comes online nowhere, whatever this node has.
-    return ask_ready(of_type, complete_private(of_type.info, values), round(limit_s * 1000)).problems
+        return ()  # Required values are missing on every node, so this is not a readiness problem.
+    return call_ready(of_type, complete_private(of_type.info, values), round(limit_s * 1000)).problems
 
 
-def _drill(name: str, plain: Any, runs: bool) -> tuple[tuple[str, ...], str]:
+def _validate(name: str, plain: Any, runs: bool) -> tuple[tuple[str, ...], str]:
     try:
         of_type = TypeCatalogue().find(name)
     except ClusterError as error:
         return (error.message,), ""
-    values = complete_private(of_type.info, codec.from_plain(dict[str, PropertyValue], plain))
-    if wrong := () if runs else missing_values(of_type.info, values) or ask_check(of_type, values):
+    values = complete_private(of_type.info, _from_json(dict[str, PropertyValue], plain))
+    if wrong := () if runs else missing_values(of_type.info, values) or call_check(of_type, values):
         return wrong, ""
-    said = ask_ready(of_type, values)
-    return () if runs else said.problems, said.fingerprint
+    result = call_ready(of_type, values)
+    return () if runs else result.problems, result.fingerprint
 
 
-def _make_way() -> None:
-    """Where the kernel groups processes by session, the number of the group counts as well."""
-    os.nice(PATIENT_NICE)
+def _lower_priority() -> None:
+    """Lower the priority of this process, and of its session where the kernel schedules by session."""
+    os.nice(BACKGROUND_NICE)
     with contextlib.suppress(OSError):
-        Path("/proc/self/autogroup").write_text(str(PATIENT_NICE))
+        Path("/proc/self/autogroup").write_text(str(BACKGROUND_NICE))
 
 
 def main() -> int:
-    """Answer until nobody asks any more."""
-    give_priority_back()
+    """Answer requests until standard input is closed."""
+    reset_priority()
     if "patient" in sys.argv[1:]:
-        _make_way()
-    # What a type prints must not be taken for an answer.
+        _lower_priority()
+    # Output printed by a type must not be mistaken for a reply.
     answers = os.fdopen(os.dup(1), "w", encoding="utf-8")
     os.dup2(2, 1)
-    # The service may die in the middle of a question, or before the answer.
+    # The service may die in the middle of a request, or before the reply.
     with contextlib.suppress(BrokenPipeError), answers:
         while (line := sys.stdin.readline()).endswith("\n"):
             print(json.dumps(answer(json.loads(line))), file=answers, flush=True)
@@ -115,5 +132,5 @@ def main() -> int:
 
 if __name__ == "__main__":
     status = main()
-    # A thread of a type may hang; nothing is waited for.
+    # Exit without waiting, since a thread of a type may hang.
     os._exit(status)

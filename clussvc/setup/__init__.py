@@ -1,1 +1,3 @@
-"""How a machine becomes a node, comes back as the same one, and ceases to be one: node file, quorum, forced starts."""
+"""Node setup: creating, joining, recovering and leaving a cluster; the configuration file, quorum choice and force
+quorum.
+"""

@@ -1,4 +1,4 @@
-"""A backup: one ZIP file with the configuration and the keys of the cluster. No node's log or vote is in it."""
+"""Cluster backup: one ZIP file with the configuration and the cluster's keys. It holds no node's log or vote."""
 
 from __future__ import annotations
 
@@ -12,18 +12,18 @@ from pathlib import Path
 from typing import Final
 
 from clussvc import codec
-from clussvc.comms.key_ring import HERITAGE
+from clussvc.comms.key_ring import HISTORY_FILES
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 
 FORMAT: Final = 1
-KEYS: Final = ("ca.pem", "ca.key", "heartbeat.key", *HERITAGE)
+KEYS: Final = ("ca.pem", "ca.key", "heartbeat.key", *HISTORY_FILES)
 PART_BYTES_MAX: Final = 256 << 20
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Backup:
-    """The configuration at about this index of the log."""
+    """The contents of a backup. The configuration is that of approximately this log index."""
 
     config: Config
     index: int
@@ -31,8 +31,8 @@ class Backup:
     keys: Mapping[str, bytes]
 
 
-def packed(backup: Backup) -> bytes:
-    """The file."""
+def pack_backup(backup: Backup) -> bytes:
+    """Return the contents of the backup file."""
     head = {"format": FORMAT, "cluster": backup.config.name, "index": backup.index, "at_ms": backup.at_ms}
     parts = {
         "backup.json": json.dumps(head).encode(),
@@ -46,14 +46,14 @@ def packed(backup: Backup) -> bytes:
 
 
 def read_backup(path: Path) -> Backup:
-    """Raises ClusterError(``bad-backup``)."""
+    """Read a backup file. Raises ClusterError(``bad-backup``)."""
     try:
         with zipfile.ZipFile(path) as archive:
             if any(each.file_size > PART_BYTES_MAX for each in archive.infolist()):
                 raise ValueError("it is too large")
             head = json.loads(archive.read("backup.json"))
             if head["format"] != FORMAT:
-                raise ValueError("a later release has made it")
+                raise ValueError("it was made by a later release")
             return Backup(
                 config=codec.decode_config(archive.read("configuration")),
                 index=int(head["index"]),
@@ -71,5 +71,7 @@ def read_backup(path: Path) -> Backup:
         zipfile.BadZipFile,
         zlib.error,
     ) as error:
-        message = f"{path} is no whole backup ({error}); give a file of 'cluster /backup'. Nothing was changed"
+        message = (
+            f"{path} is not a complete backup ({error}); give a file made by 'cluster /backup'. Nothing was changed"
+        )
         raise ClusterError("bad-backup", message) from error

@@ -1,7 +1,7 @@
-"""Programs that take part when a machine becomes a node or ceases to: those in ``extensions`` beside the node file.
+"""Setup extensions: programs in ``extensions`` beside the configuration file, run when a node joins or leaves.
 
-Each is called with a moment, the cluster and the node, in the order of their names. At ``check`` one that fails is a
-veto, and nothing has been done; at ``joined`` and ``left`` a failure is only told.
+Each is called with the phase, the cluster and the node, in the order of their names. A failure at ``check`` is a veto,
+and nothing has been changed yet. A failure at ``joined`` or ``left`` is only reported.
 """
 
 from __future__ import annotations
@@ -15,44 +15,46 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.text import harmless
+from clussvc.model.user_input.text import sanitize
 
-LIMIT_S: Final = 120.0
-SAID_BYTES_MAX: Final = 1_000
-LEFT_BEHIND: Final = ("~", ".bak", ".dpkg-old", ".dpkg-dist", ".dpkg-new", ".rpmsave", ".rpmnew")
+TIMEOUT_S: Final = 120.0
+OUTPUT_BYTES_MAX: Final = 1_000
+IGNORED_SUFFIXES: Final = ("~", ".bak", ".dpkg-old", ".dpkg-dist", ".dpkg-new", ".rpmsave", ".rpmnew")
 
 
-def call_extensions(node_file: Path, moment: str, cluster: str, node: str) -> None:
-    """Raises ClusterError(``vetoed``)."""
-    for program in sorted(node_file.absolute().with_name("extensions").glob("[!.]*")):
-        if not program.is_file() or not os.access(program, os.X_OK) or program.name.endswith(LEFT_BEHIND):
+def call_extensions(config_path: Path, moment: str, cluster: str, node: str) -> None:
+    """Run the extensions for one phase. Raises ClusterError(``vetoed``)."""
+    for program in sorted(config_path.absolute().with_name("extensions").glob("[!.]*")):
+        if not program.is_file() or not os.access(program, os.X_OK) or program.name.endswith(IGNORED_SUFFIXES):
             continue
-        why = _distrust(program) or _failure([str(program), moment, cluster, node])
-        if why and moment == "check":
-            raise ClusterError("vetoed", f"{program} does not let {node} become a node: {why}. Nothing was done")
-        if why:
-            print(f"clussvc: {program} {moment}: {why}", file=sys.stderr)
+        reason = _permission_problem(program) or _failure([str(program), moment, cluster, node])
+        if reason and moment == "check":
+            raise ClusterError("vetoed", f"{program} does not let {node} become a node: {reason}. Nothing was done")
+        if reason:
+            print(f"clussvc: {program} {moment}: {reason}", file=sys.stderr)
 
 
-def _distrust(program: Path) -> str:
-    """A node file may lie where everybody can make a folder beside it."""
+def _permission_problem(program: Path) -> str:
+    """Check the ownership and mode of a program, because the configuration file may be in a directory where anyone can
+    create ``extensions``.
+    """
     facts = (program.stat(), program.parent.stat(), program.parent.lstat())
     foreign = any(each.st_uid not in (0, os.geteuid()) for each in facts) or any(
         each.st_mode & 0o022 for each in facts[:2]
     )
-    return "others could have written it; let it and its folder be root's alone" if foreign else ""
+    return "other users can modify it; make it and its directory writable only by root" if foreign else ""
 
 
-def _failure(words: list[str]) -> str:
-    with tempfile.TemporaryFile() as said:
+def _failure(argv: list[str]) -> str:
+    with tempfile.TemporaryFile() as output:
         try:
-            process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=said, stderr=said, process_group=0)
-            status = process.wait(LIMIT_S)
+            process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=output, stderr=output, process_group=0)
+            status = process.wait(TIMEOUT_S)
         except OSError as error:
-            return f"it cannot be run ({error.strerror}); look at its first line"
+            return f"it cannot be run ({error.strerror}); check its #! line"
         except subprocess.TimeoutExpired:
             os.killpg(process.pid, signal.SIGKILL)
             process.wait()
-            return f"it did not end within {LIMIT_S:g} s"
-        said.seek(max(0, said.seek(0, os.SEEK_END) - SAID_BYTES_MAX))
-        return (harmless(said.read().decode(errors="replace").strip()) or f"exit code {status}") if status else ""
+            return f"it did not finish within {TIMEOUT_S:g} s"
+        output.seek(max(0, output.seek(0, os.SEEK_END) - OUTPUT_BYTES_MAX))
+        return (sanitize(output.read().decode(errors="replace").strip()) or f"exit code {status}") if status else ""

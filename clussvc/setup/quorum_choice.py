@@ -1,7 +1,7 @@
-"""The choice of a quorum: which disk, is it free to be used, and its preparation.
+"""Quorum selection: chooses a quorum disk, checks that it is free, and prepares it.
 
-Only the machine itself can look at its disks, so this is done by the program that creates a cluster, and by the service
-of the node that is asked to change the quorum.
+Only a machine itself can examine its disks. This code therefore runs in the command that creates a cluster, and in the
+service of the node that is asked to change the quorum.
 """
 
 from __future__ import annotations
@@ -13,17 +13,17 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from clussvc.global_update.apply_quorum import check_quorum, set_quorum
-from clussvc.global_update.update import SetQuorum
+from clussvc.global_update.apply.quorum.change import check_quorum, set_quorum
+from clussvc.global_update.updates import SetQuorum
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import LOG_KB_RANGE, MAX_LOG_KB, Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.ports import QuorumDevice
-from clussvc.quorum.devices import candidates, create_file, device_opener, examine, is_of_a_type, open_device
-from clussvc.quorum.devices.facts import has_paths
-from clussvc.quorum_disk.layout import (
+from clussvc.quorum.devices import candidates, create_file, device_opener, examine, names_quorum_type, open_device
+from clussvc.quorum.devices.discovery import is_multipath
+from clussvc.quorum.disk.layout import (
     DISK_BYTES_MIN,
     FIRST_AREA_SECTOR,
     FIRST_SLOT_SECTOR,
@@ -33,17 +33,20 @@ from clussvc.quorum_disk.layout import (
     encode_superblock,
     used_sectors,
 )
-from clussvc.setup.node_file import NodeFile
+from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_suitability import check_free
 
 DEVICE_TIMEOUT_MS = 1_000
-"""How long a quorum disk may take to answer before it is called lost for the moment."""
+"""I/O timeout after which a quorum disk counts as temporarily lost."""
 PREPARATION_TIMEOUT_MS = 15_000
-"""How long a disk may take to answer while it is looked at and prepared. Nobody's service waits for it, and a storage
-system that writes megabytes for others at the same moment may need more than a second."""
+"""I/O timeout while a disk is examined and prepared. No running service depends on it, and storage that is busy with
+large writes may need more than a second.
+"""
 NEW_FILE_BYTES = 4 * DISK_BYTES_MIN
-"""Room for a log three times as long as the default, so that /maxlogsize can be raised."""
-WORDS = {
+"""Size of a new quorum file. It has room for a log three times as long as the default, so that /maxlogsize can be
+raised.
+"""
+KEYWORDS = {
     "majority": QuorumKind.MAJORITY,
     "mns": QuorumKind.MAJORITY,
     "majority node set": QuorumKind.MAJORITY,
@@ -54,26 +57,29 @@ AUTOMATIC = "auto"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Wanted:
-    """What an administrator asks for."""
+class QuorumRequest:
+    """The quorum that an administrator has requested."""
 
     place: str = AUTOMATIC
-    """``auto``, ``majority``, ``local``, or where the quorum disk is found."""
+    """``auto``, ``majority``, ``local``, or the path or URL of the quorum disk."""
     max_log_kb: int = 0
-    """0: MaxLogSize of MSCS, or as much as the disk has room for."""
+    """The maximum log size. 0 means the MaxLogSize default of MSCS, or as much as fits on the disk."""
     hold_ms: int = 0
     force: bool = False
-    """Overwrite what lies on the disk, and clear what others have reserved, if nobody can be seen to use it."""
+    """Overwrite existing data and clear foreign reservations, unless the disk is visibly in use."""
 
 
-def initiator_name(file: NodeFile) -> str:
-    """This node's name for iSCSI targets; reservations belong to it."""
+def initiator_name(file: NodeConfig) -> str:
+    """Return this node's iSCSI initiator name, to which its reservations belong."""
     return f"iqn.2026-11.net.clussvc:{file.cluster_id[:12]}:{file.node_id}"
 
 
-def opener(file: NodeFile, quorum: Quorum) -> Callable[[], QuorumDevice]:
-    """How this node opens its quorum disk: where the node file says, or else, as after a change to another disk, under
-    the name that the cluster knows."""
+def opener(file: NodeConfig, quorum: Quorum) -> Callable[[], QuorumDevice]:
+    """Return a function that opens the quorum disk.
+
+    It tries ``quorum_device`` from the configuration file first, and falls back to the cluster's path, as after a
+    change to another disk.
+    """
     timeout_ms = max(DEVICE_TIMEOUT_MS, quorum.hold_ms)
     named = device_opener(quorum.device, initiator=initiator_name(file), timeout_ms=timeout_ms)
     if file.quorum_device in ("", quorum.device):
@@ -100,12 +106,14 @@ def opener(file: NodeFile, quorum: Quorum) -> Callable[[], QuorumDevice]:
 
 
 def standbys_can_read(quorum: Quorum) -> bool:
-    """Whether a node can open the quorum disk while another owns it. Opening a quorum of a type would arbitrate."""
-    return quorum.on_disk and (quorum.device.startswith("iscsi:") or not is_of_a_type(quorum.device))
+    """Return whether a node can open the quorum disk while another owns it. A third-party quorum type does not allow
+    that, because opening it starts an arbitration.
+    """
+    return quorum.on_disk and (quorum.device.startswith("iscsi:") or not names_quorum_type(quorum.device))
 
 
 def _is_another_disk(device: QuorumDevice, quorum: Quorum) -> bool:
-    """Whether it certainly is not the quorum disk; a damaged one may be."""
+    """Return whether the device is certainly not the quorum disk. A damaged one might be."""
     try:
         block = decode_superblock(device.read(0, 1))
     except ClusterError as error:
@@ -116,45 +124,48 @@ def _is_another_disk(device: QuorumDevice, quorum: Quorum) -> bool:
 
 
 def choose(
-    wanted: Wanted,
-    file: NodeFile,
+    wanted: QuorumRequest,
+    file: NodeConfig,
     *,
     base_index: int = 0,
     generation: int = 0,
     present: Quorum | None = None,
     pause: Callable[[float], None] = time.sleep,
 ) -> Quorum:
-    """The quorum that is asked for; its disk is prepared then. ``present``: the quorum of the running cluster, whose
-    disk is not prepared again, but is the answer.
+    """Return the requested quorum, after preparing its disk.
 
-    ``auto`` is the smallest suitable shared disk larger than 50 MB, else a local quorum (MSCS 2003: default at
-    creation). ``base_index``: what who begins the log must have applied; ``generation``: how many quorums were before.
+    ``auto`` selects the smallest suitable shared disk above 50 MB, or else a local quorum, as MSCS 2003 does at
+    creation. ``present`` is the running cluster's quorum; if its disk is requested, it is returned without being
+    prepared again. ``base_index`` is the index that a node must have applied to start the log, and ``generation`` is
+    the number of earlier quorums.
 
-    Raises ClusterError: ``device-unsuitable`` (with the reason and the way out; nothing was written), ``device-lost``.
+    Raises ClusterError: ``device-unsuitable`` (with reason and remedy; nothing was written), ``device-lost``.
     """
-    kind = WORDS.get(wanted.place.casefold())
+    kind = KEYWORDS.get(wanted.place.casefold())
     if kind is not None:
         return Quorum(kind=kind, generation=generation)
-    places = [wanted.place] if wanted.place.casefold() != AUTOMATIC else [facts.place for facts in candidates()]
-    for place in places:
-        return prepare(wanted, place, file, base_index=base_index, generation=generation, present=present, pause=pause)
+    locations = [wanted.place] if wanted.place.casefold() != AUTOMATIC else [facts.path for facts in candidates()]
+    for location in locations:
+        return prepare(
+            wanted, location, file, base_index=base_index, generation=generation, present=present, pause=pause
+        )
     return Quorum(kind=QuorumKind.LOCAL, generation=generation)
 
 
-def choose_on_running(wanted: Wanted, file: NodeFile, config: Config, *, base_index: int) -> Quorum:
-    """The next quorum of a running cluster, of which ``config`` is known here at ``base_index``.
+def choose_on_running(wanted: QuorumRequest, file: NodeConfig, config: Config, *, base_index: int) -> Quorum:
+    """Choose the next quorum of a running cluster whose configuration at ``base_index`` is ``config``.
 
-    Raises ClusterError as :func:`choose`, or with the code of the refusal that such a change would meet.
+    Raises ClusterError like :func:`choose`, or with the code with which the change would be refused.
     """
     present = config.quorum
     generation = present.generation + 1
-    kind = WORDS.get(wanted.place.casefold(), QuorumKind.DISK)
+    kind = KEYWORDS.get(wanted.place.casefold(), QuorumKind.DISK)
     example = Quorum(kind=kind, generation=generation)
     if kind is QuorumKind.DISK:
         least = DISK_BYTES_MIN // SECTOR_BYTES
         example = replace(example, device=wanted.place, disk="f" * 16, sectors=least, max_log_kb=LOG_KB_RANGE[0])
     if not example.same_log(present):
-        # Before anything is written: would such a change be refused?
+        # Check whether the change would be refused before writing anything.
         refusal = set_quorum(config, SetQuorum(quorum=example, voters_version=config.voters_version))
         if isinstance(refusal, Report):
             raise ClusterError(refusal.code, refusal.message)
@@ -162,56 +173,56 @@ def choose_on_running(wanted: Wanted, file: NodeFile, config: Config, *, base_in
 
 
 def prepare(
-    wanted: Wanted,
-    place: str,
-    file: NodeFile,
+    wanted: QuorumRequest,
+    location: str,
+    file: NodeConfig,
     *,
     base_index: int,
     generation: int,
     present: Quorum | None = None,
     pause: Callable[[float], None] = time.sleep,
 ) -> Quorum:
-    """Make the disk at ``place`` the cluster's: slots are emptied, then the superblock is written. Before that it is
-    looked at (:mod:`clussvc.setup.quorum_suitability`); ``pause`` waits for so many seconds.
+    """Prepare the disk at ``location`` for this cluster: clear the slots, then write the superblock.
 
-    A disk that a running cluster has prepared for this very generation, and never used, is taken as it is: the change
-    for which it was prepared may have an unknown outcome, and come to be yet.
+    The disk is examined first (:mod:`clussvc.setup.quorum_suitability`); ``pause`` sleeps for a number of seconds. A
+    disk that this cluster has prepared for the same generation and never used is accepted unchanged, because the change
+    that it was prepared for may have an unknown outcome and still be committed.
 
-    Raises ClusterError as :func:`choose`.
+    Raises ClusterError like :func:`choose`.
     """
-    if present is not None and present.on_disk and place == present.device:
-        # Its owner has it open, and another look would only disturb it.
+    if present is not None and present.on_disk and location == present.device:
+        # This is the current quorum disk. Its owner has it open, and examining it would only interfere.
         return present
-    created = _is_new_file(place)
+    created = _is_new_file(location)
     if created:
-        create_file(place, NEW_FILE_BYTES)
+        create_file(location, NEW_FILE_BYTES)
     try:
-        return _prepare_existing(wanted, place, file, base_index, generation, present, pause)
+        return _prepare_existing(wanted, location, file, base_index, generation, present, pause)
     except ClusterError:
         if created:
             with contextlib.suppress(OSError):
-                Path(place).unlink()
+                Path(location).unlink()
         raise
 
 
 def _prepare_existing(
-    wanted: Wanted,
-    place: str,
-    file: NodeFile,
+    wanted: QuorumRequest,
+    location: str,
+    file: NodeConfig,
     base_index: int,
     generation: int,
     present: Quorum | None,
     pause: Callable[[float], None],
 ) -> Quorum:
-    facts = examine(place)
+    facts = examine(location)
     if facts.used_by:
-        # Not even force helps: something works with it at this moment.
+        # Force does not override this: the disk is in use right now.
         raise ClusterError(
-            "device-unsuitable", f"{place} is in use: {facts.used_by}. Choose another disk, or end that use first"
+            "device-unsuitable", f"{location} is in use: {facts.used_by}. Choose another disk, or stop that use first"
         )
-    device = open_device(place, initiator=initiator_name(file), timeout_ms=PREPARATION_TIMEOUT_MS)
+    device = open_device(location, initiator=initiator_name(file), timeout_ms=PREPARATION_TIMEOUT_MS)
     try:
-        sectors = _sectors(place, device)
+        sectors = _sectors(location, device)
         found = _own_block(device, file) if present is not None else None
         if found is not None and present is not None and present.on_disk and f"{found.disk:016x}" == present.disk:
             return present
@@ -225,14 +236,20 @@ def _prepare_existing(
             base_index=unused.base_index if unused is not None else base_index,
             generation=generation,
         )
-        quorum = _quorum_of(block, wanted, place, device)
+        quorum = _quorum_of(block, wanted, location, device)
         if unused is not None:
-            return replace(quorum, reservations=_can_reserve(place, device))
+            return replace(quorum, reservations=_can_reserve(location, device))
         check_free(
-            place, facts, device, cluster_id=file.cluster_id, node=NodeId(file.node_id), force=wanted.force, pause=pause
+            location,
+            facts,
+            device,
+            cluster_id=file.cluster_id,
+            node=NodeId(file.node_id),
+            force=wanted.force,
+            pause=pause,
         )
-        quorum = replace(quorum, reservations=_can_reserve(place, device))
-        # The old superblock goes first: half a preparation is no quorum disk at all.
+        quorum = replace(quorum, reservations=_can_reserve(location, device))
+        # Erase the old superblock first, so that a half-prepared disk is not a quorum disk.
         device.write(0, bytes(SECTOR_BYTES))
         device.write(FIRST_SLOT_SECTOR, bytes((FIRST_AREA_SECTOR - FIRST_SLOT_SECTOR) * SECTOR_BYTES))
         device.write(0, encode_superblock(block))
@@ -241,10 +258,10 @@ def _prepare_existing(
         device.close()
 
 
-def _quorum_of(block: Superblock, wanted: Wanted, place: str, device: QuorumDevice) -> Quorum:
+def _quorum_of(block: Superblock, wanted: QuorumRequest, location: str, device: QuorumDevice) -> Quorum:
     quorum = Quorum(
         kind=QuorumKind.DISK,
-        device=place,
+        device=location,
         disk=f"{block.disk:016x}",
         sectors=block.sectors,
         reservations=device.reservations,
@@ -252,16 +269,19 @@ def _quorum_of(block: Superblock, wanted: Wanted, place: str, device: QuorumDevi
         hold_ms=wanted.hold_ms,
         generation=block.generation,
     )
-    quorum = replace(quorum, max_log_kb=wanted.max_log_kb or min(MAX_LOG_KB, quorum.most_log_kb))
+    quorum = replace(quorum, max_log_kb=wanted.max_log_kb or min(MAX_LOG_KB, quorum.log_capacity_kb))
     if bad := check_quorum(quorum):
-        raise ClusterError("device-unsuitable", f"{place}: {bad.message}")
+        raise ClusterError("device-unsuitable", f"{location}: {bad.message}")
     return quorum
 
 
-def _can_reserve(place: str, device: QuorumDevice) -> bool:
-    """Whether this machine can really register with the disk, which one that tells who is registered may refuse: some
-    targets do not keep registrations over a loss of power, and Linux asks for nothing less."""
-    if not device.reservations or has_paths(place):
+def _can_reserve(location: str, device: QuorumDevice) -> bool:
+    """Return whether this machine can really register with the disk.
+
+    A disk that lists its registrants may still refuse: some targets cannot keep registrations across a power failure,
+    which Linux always requests.
+    """
+    if not device.reservations or is_multipath(location):
         return False
     key = secrets.randbits(63) + 1
     try:
@@ -272,8 +292,8 @@ def _can_reserve(place: str, device: QuorumDevice) -> bool:
     return True
 
 
-def _own_block(device: QuorumDevice, file: NodeFile) -> Superblock | None:
-    """The superblock, if this cluster has prepared the disk."""
+def _own_block(device: QuorumDevice, file: NodeConfig) -> Superblock | None:
+    """Return the superblock if this cluster has prepared the disk."""
     try:
         block = decode_superblock(device.read(0, 1))
     except ClusterError as error:
@@ -284,20 +304,20 @@ def _own_block(device: QuorumDevice, file: NodeFile) -> Superblock | None:
 
 
 def _never_used(device: QuorumDevice, block: Superblock, sectors: int, generation: int) -> bool:
-    """Whether the disk was prepared for this, and no node has written its slot there."""
+    """Return whether the disk was prepared for this generation and no node has written its slot."""
     if block.left or (block.sectors, block.generation) != (sectors, generation):
         return False
     return not any(device.read(FIRST_SLOT_SECTOR, FIRST_AREA_SECTOR - FIRST_SLOT_SECTOR))
 
 
-def _is_new_file(place: str) -> bool:
-    """Whether it is a path where nothing is yet, in a folder that exists; never below /dev."""
-    path = Path(place)
-    return path.is_absolute() and not path.exists() and path.parent.is_dir() and not place.startswith("/dev/")
+def _is_new_file(location: str) -> bool:
+    """Return whether the path does not exist yet, is in an existing directory, and is not below /dev."""
+    path = Path(location)
+    return path.is_absolute() and not path.exists() and path.parent.is_dir() and not location.startswith("/dev/")
 
 
-def _sectors(place: str, device: QuorumDevice) -> int:
+def _sectors(location: str, device: QuorumDevice) -> int:
     try:
         return used_sectors(device.sectors)
     except ClusterError as error:
-        raise ClusterError(error.code, f"{place}: {error.message}") from error
+        raise ClusterError(error.code, f"{location}: {error.message}") from error

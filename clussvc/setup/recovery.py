@@ -1,7 +1,7 @@
-"""A cluster from nothing: an empty machine becomes one of the nodes of a backup, and its only voter.
+"""Disaster recovery from a backup: an empty machine becomes one of the backup's nodes and the only voter.
 
-It is a forced start (docs/decisions/forced-start.md) with what the backup has. Other lost nodes are not made in this
-way but join anew: by a new number they are free of whatever the old one had promised, saved or been in step with.
+This is a forced start (docs/decisions/forced-start.md) from the backup's configuration. The other lost nodes join again
+instead. Their new node ids free them from the votes, checkpoints and synchronous sets of the old ones.
 """
 
 from __future__ import annotations
@@ -10,38 +10,39 @@ import contextlib
 from dataclasses import replace
 from pathlib import Path
 
-from clussvc.comms.asking import authorities_of
-from clussvc.comms.authority import Authority, KeyPair, new_signing_request, same_name
-from clussvc.global_update.apply_node import node_down
-from clussvc.global_update.outcome import Done
-from clussvc.global_update.update import NodeDown
+from clussvc.comms.authority import Authority, KeyPair, new_signing_request, same_subject
+from clussvc.comms.request import fetch_authorities
+from clussvc.global_update.apply.nodes import node_down
+from clussvc.global_update.result import Accepted
+from clussvc.global_update.updates import NodeDown
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
-from clussvc.model.state_properties import survives_recovery
+from clussvc.model.resources.state_properties import survives_recovery
 from clussvc.setup.backup import Backup
-from clussvc.setup.forced_start import Stored, begin_alone
-from clussvc.setup.lifecycle import Birth, raise_boot, refuse_second_cluster, write_keys
-from clussvc.setup.node_file import NodeFile, write_node_file
-from clussvc.setup.own_addresses import check_own
+from clussvc.setup.bootstrap import Bootstrap, raise_boot, refuse_second_cluster, write_keys
+from clussvc.setup.forced_start import StoredState, begin_alone
+from clussvc.setup.local_addresses import check_local_addresses
+from clussvc.setup.node_config import NodeConfig, write_node_config
 
 
-def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence: tuple[str, ...]) -> NodeFile:
-    """Raises ClusterError: ``already-a-node``, ``bad-address``, ``cluster-lives``."""
+def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence: tuple[str, ...]) -> NodeConfig:
+    """Recreate a node from a backup. Raises ClusterError: ``already-a-node``, ``bad-address``, ``cluster-lives``."""
     config = backup.config
     refuse_second_cluster(path, data, config.name)
     node = _of_this_machine(config)
     authority = KeyPair(certificate=backup.keys["ca.pem"], key=backup.keys["ca.key"])
     for other in config.nodes.values():
         if any(
-            same_name(each, authority.certificate)
-            for each in authorities_of((one, other.port) for one in other.addresses)
+            same_subject(each, authority.certificate)
+            for each in fetch_authorities((one, other.port) for one in other.addresses)
         ):
             raise ClusterError(
                 "cluster-lives",
-                f"{other.name} runs, and knows more than the backup. There: 'cluster node {node.name} /evict' and"
-                f" 'cluster /addnodes:{node.name}'; without a majority start it with --forcequorum first",
+                f"{other.name} is running and has a newer state than the backup. On that node, run 'cluster node "
+                f"{node.name} /evict' and 'cluster /addnodes:{node.name}'; if it has no majority, start it with "
+                "--forcequorum first",
             )
-    file = NodeFile(
+    file = NodeConfig(
         cluster=config.name,
         cluster_id=config.cluster,
         node=node.name,
@@ -58,32 +59,33 @@ def recover(path: Path, backup: Backup, *, data: Path, socket: Path, self_fence:
         request, node_id=node.id, node_name=node.name
     )
     write_keys(file, authority, KeyPair(certificate=signed, key=key), backup.keys["heartbeat.key"], backup.keys)
-    # The boot number is the time of day, and the log admits only a later one than the backup has.
+    # The boot number comes from the wall clock, which may be behind. The node is admitted only with a number greater
+    # than that in the backup.
     raise_boot(file, node.boot)
     members = {int(each.id): (each.name, each.addresses, each.port) for each in config.nodes.values()}
-    birth = Birth(profile=config.timing.profile, members=members, joining=False, found=None)
+    initial_bootstrap = Bootstrap(profile=config.timing.profile, members=members, joining=False, found=None)
     begin_alone(
         file,
-        birth,
-        Stored(
-            term=0, entry=backup.index, index=backup.index, config=_at_rest(_all_stopped(without_stale_state(config)))
+        initial_bootstrap,
+        StoredState(
+            term=0, entry=backup.index, index=backup.index, config=_quiesced(_all_stopped(without_stale_state(config)))
         ),
     )
-    write_node_file(path, file)
+    write_node_config(path, file)
     return file
 
 
 def _of_this_machine(config: Config) -> Node:
     for node in config.nodes.values():
         with contextlib.suppress(ClusterError):
-            check_own(node.addresses, on_loopback=True)
+            check_local_addresses(node.addresses, on_loopback=True)
             return node
     known = "; ".join(f"{each.name}: {', '.join(each.addresses)}" for each in config.nodes.values())
     raise ClusterError("bad-address", f"give this machine the addresses of one of the nodes of the backup ({known})")
 
 
 def _all_stopped(config: Config) -> Config:
-    """Record that no node runs and no group has an owner, as the administrator has made sure."""
+    """Record that no node runs and no group has an owner, as the administrator has ensured."""
     for node in [each for each in config.nodes.values() if each.up]:
         stopped = NodeDown(
             node=node.id,
@@ -93,13 +95,13 @@ def _all_stopped(config: Config) -> Config:
             stopped=True,
         )
         result = node_down(config, stopped, 0)
-        assert isinstance(result, Done), result
+        assert isinstance(result, Accepted), result
         config = result.config
     return replace(config, nodes={key: replace(each, quarantined_until_ms=0) for key, each in config.nodes.items()})
 
 
 def without_stale_state(config: Config) -> Config:
-    """Drop what resources had noted about themselves at the time of the backup, where that would now mislead them."""
+    """Drop the private state that resources had stored at the time of the backup, where it would now mislead them."""
     resources = {}
     for key, each in config.resources.items():
         private = {name: value for name, value in each.private.items() if survives_recovery(each.type, name)}
@@ -107,8 +109,10 @@ def without_stale_state(config: Config) -> Config:
     return replace(config, resources=resources)
 
 
-def _at_rest(config: Config) -> Config:
-    """Nothing starts before somebody has looked at the data, no old token works, and no node has the files."""
+def _quiesced(config: Config) -> Config:
+    """Keep everything offline until the data has been checked, void old tokens, and mark checkpoints as not present on
+    any node.
+    """
     return replace(
         config,
         groups={key: replace(each, persistent_state=False) for key, each in config.groups.items()},

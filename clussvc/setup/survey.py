@@ -1,4 +1,4 @@
-"""What a machine says of itself; before it is a node, as ``clussvc survey``, to whoever is about to make it one."""
+"""Machine inventory: the facts that a machine reports about itself, also as ``clussvc survey`` before it is a node."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ from pathlib import Path
 from typing import Any
 
 from clussvc import __version__
-from clussvc.comms.sounding import sound, start_echo
-from clussvc.linux import rtnetlink
-from clussvc.linux.reserved_disks import tells_reservations
+from clussvc.comms.net_probe import probe_paths, start_echo
+from clussvc.linux.net import rtnetlink
+from clussvc.linux.storage.reserved_disks import reports_reservations
 from clussvc.model.errors import ClusterError
-from clussvc.quorum.devices.facts import candidates
+from clussvc.quorum.devices.discovery import candidates
+from clussvc.setup.bootstrap import refuse_second_cluster
 from clussvc.setup.extensions import call_extensions
-from clussvc.setup.lifecycle import refuse_second_cluster
-from clussvc.setup.node_file import DEFAULT_DATA, DEFAULT_FILE
-from clussvc.setup.own_addresses import reachable
+from clussvc.setup.local_addresses import reachable_addresses
+from clussvc.setup.node_config import DEFAULT_DATA, DEFAULT_FILE
 
 
-def inventory(folder: Path) -> dict[str, Any]:
-    """With the room and the speed of the disk of that folder."""
-    with tempfile.TemporaryFile(dir=folder, buffering=0) as trial:
+def inventory(directory: Path) -> dict[str, Any]:
+    """Return the machine's version, hardware, and the free space and sync latency of the directory's disk."""
+    with tempfile.TemporaryFile(dir=directory, buffering=0) as trial:
         began_s = time.monotonic()
         for _ in range(3):
             trial.write(bytes(4_096))
@@ -40,7 +40,7 @@ def inventory(folder: Path) -> dict[str, Any]:
     return {
         "version": __version__,
         "machine": f"{system}, {os.cpu_count()} cores, {memory_gb:.0f} GiB",
-        "free_mb": shutil.disk_usage(folder).free >> 20,
+        "free_mb": shutil.disk_usage(directory).free >> 20,
         "sync_ms": sync_ms,
     }
 
@@ -49,12 +49,14 @@ _CURRENT = Path(sys.prefix).parent / "current"
 
 
 def installed_prefix() -> Path:
-    """The environment from which a service would start now."""
+    """Return the Python environment from which a service would start now."""
     return _CURRENT.resolve() if _CURRENT.is_symlink() and _CURRENT.parent.name == "clussvc" else Path(sys.prefix)
 
 
 def releases() -> dict[str, str]:
-    """The one that ``runs`` and the one that is ``installed``; the Debian package keeps them side by side."""
+    """Return the release that ``runs`` and the one that is ``installed``. The Debian package keeps them side
+    by side.
+    """
     from importlib import metadata
 
     if _CURRENT.is_symlink() and _CURRENT.parent.name == "clussvc":
@@ -63,25 +65,28 @@ def releases() -> dict[str, str]:
 
 
 def survey() -> None:
-    """A line of JSON for each that comes in: ``facts``, ``clock``, ``listen``, and then the ``ways`` to the others."""
+    """Run ``clussvc survey``: answer each JSON request on standard input. The topics are ``facts``, ``clock``,
+    ``listen`` and ``ways`` (network path tests).
+    """
     with contextlib.ExitStack() as listeners:
-        for asked in map(json.loads, sys.stdin):
-            said: dict[str, Any] = {}
-            if asked["topic"] == "facts":
-                said = _facts(asked["cluster"])
-            elif asked["topic"] == "listen":
-                said["ports"] = start_echo(asked["word"], asked["addresses"], asked["port"])
-                for address in asked["addresses"]:
+        for request in map(json.loads, sys.stdin):
+            reply: dict[str, Any] = {}
+            if request["topic"] == "facts":
+                reply = _facts(request["cluster"])
+            elif request["topic"] == "listen":
+                reply["ports"] = start_echo(request["word"], request["addresses"], request["port"])
+                for address in request["addresses"]:
                     family = socket.AF_INET6 if ":" in address else socket.AF_INET
                     try:
-                        listeners.enter_context(socket.create_server((address, asked["port"]), family=family))
+                        listeners.enter_context(socket.create_server((address, request["port"]), family=family))
                     except OSError:
-                        said["ports"][address] = 0
-            elif asked["topic"] == "ways":
-                said["ways"] = [
-                    {**way, "stream": "ms" in way and _connects(way)} for way in sound(asked["word"], asked["ways"])
+                        reply["ports"][address] = 0
+            elif request["topic"] == "ways":
+                reply["ways"] = [
+                    {**path, "stream": "ms" in path and _connects(path)}
+                    for path in probe_paths(request["word"], request["ways"])
                 ]
-            print(json.dumps({"clock_ms": time.time_ns() // 1_000_000, **said}), flush=True)
+            print(json.dumps({"clock_ms": time.time_ns() // 1_000_000, **reply}), flush=True)
 
 
 def _facts(cluster: str) -> dict[str, Any]:
@@ -95,18 +100,18 @@ def _facts(cluster: str) -> dict[str, Any]:
         for each in rtnetlink.own_addresses()
     }
     homes: dict[str, str] = {}
-    for address, _ in reachable(()):
+    for address, _ in reachable_addresses(()):
         homes.setdefault(str(subnets[address]), address)
     return {
         **inventory(DEFAULT_DATA if DEFAULT_DATA.is_dir() else DEFAULT_DATA.parent),
         "name": name,
         "homes": homes,
-        "disks": {each.place: tells_reservations(each.place) for each in candidates()},
+        "disks": {each.path: reports_reservations(each.path) for each in candidates()},
         "watchdog": Path("/dev/watchdog").exists(),
     }
 
 
-def _connects(way: dict[str, Any]) -> bool:
-    with contextlib.suppress(OSError), socket.create_connection((way["address"], way["port"]), 2, (way["own"], 0)):
+def _connects(path: dict[str, Any]) -> bool:
+    with contextlib.suppress(OSError), socket.create_connection((path["address"], path["port"]), 2, (path["own"], 0)):
         return True
     return False

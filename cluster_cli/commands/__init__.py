@@ -1,0 +1,1 @@
+"""The implementation of the ``cluster`` commands, with one module per object or topic."""

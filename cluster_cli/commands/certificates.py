@@ -1,4 +1,4 @@
-"""``cluster admincert``."""
+"""``cluster admincert``: issue, list and revoke client certificates."""
 
 from __future__ import annotations
 
@@ -9,22 +9,22 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from clussvc.admin.client import CERTIFICATE_FILES, CommandRefused, certificate_end, certificate_folder
-from clussvc.linux.files import write_whole
+from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
-from clussvc.model.text import read_text
+from clussvc.model.user_input.text import read_text
 from cluster_cli import render
 from cluster_cli.commands import common
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Progress, Session
-from cluster_cli.syntax import Invocation
+from cluster_cli.session import CommandFailed, Session, WaitState
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     name, given = invocation.name, invocation.argument("folder")
     if invocation.has("revoke"):
         session.change("Upkeep", "revoke", name, invocation.argument("revoke") or "")
-        return common.done("It opens nothing any more.")
+        return common.done("The revocation is in effect.")
     if invocation.has("list"):
         found = [
             each
@@ -37,41 +37,43 @@ def run(invocation: Invocation, session: Session) -> Screen:
         )
         return Screen(text="\n".join(render.CERTIFICATES.lines(rows)), data=found)
     if not name:
-        raise Failed(87, "Whose certificate? cluster admincert NAME /role:ROLE [/folder:FOLDER].", "bad-argument")
+        raise CommandFailed(87, "Give a name: cluster admincert NAME /role:ROLE [/folder:DIRECTORY].", "bad-argument")
     if invocation.has("wait"):
-        session.wait(lambda: _takes_part(session), common.limit_of(invocation, None))
-    made = session.call("Cluster", "make_admin_certificate", name, invocation.argument("role") or "read-only")
+        session.wait(lambda: _is_member(session), common.wait_timeout(invocation, None))
+    issued = session.call("Cluster", "make_admin_certificate", name, invocation.argument("role") or "read-only")
     if given == "-":
-        return Screen(text=render.as_json(made), data=made)
-    folder = keep(made, given)
-    until = certificate_end(folder)
-    data = {"folder": str(folder), "cluster": made["cluster"], "name": name, "until": until}
-    text = f"The certificate of '{name}' for cluster '{made['cluster']}' is in {folder}."
+        return Screen(text=render.as_json(issued), data=issued)
+    directory = save_certificate(issued, given)
+    until = certificate_end(directory)
+    data = {"folder": str(directory), "cluster": issued["cluster"], "name": name, "until": until}
+    text = f"The certificate of '{name}' for cluster '{issued['cluster']}' is in {directory}."
     return Screen(text=f"{text} It is valid until {until}." if until else text, data=data)
 
 
-def _takes_part(session: Session) -> Progress:
+def _is_member(session: Session) -> WaitState:
     with contextlib.suppress(ClusterError, CommandRefused):
         if session.call("Node", "local", fresh=True)["state"] in ("Up", "Paused"):
-            return Progress.DONE
-    return Progress.PENDING
+            return WaitState.DONE
+    return WaitState.PENDING
 
 
-def keep(made: Mapping[str, str], given: str | None) -> Path:
-    """Write it into that folder, or into the usual one."""
+def save_certificate(issued: Mapping[str, str], given: str | None) -> Path:
+    """Write an issued certificate to the given directory, or to the default one."""
     try:
-        folder = Path(given).expanduser() if given else certificate_folder(made["cluster"])
-        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        directory = Path(given).expanduser() if given else certificate_folder(issued["cluster"])
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         for key, file in CERTIFICATE_FILES.items():
-            write_whole(folder / file, made[key].encode(), mode=0o600)
+            write_atomically(directory / file, issued[key].encode(), mode=0o600)
     except (OSError, RuntimeError, ClusterError) as problem:
-        where = given or "its folder"
-        raise Failed(5, f"The certificate could not be written into {where}: {problem}.", "cannot-write") from problem
-    return folder
+        where = given or "its directory"
+        raise CommandFailed(
+            5, f"The certificate could not be written to {where}: {problem}.", "cannot-write"
+        ) from problem
+    return directory
 
 
-def note_addresses(session: Session) -> None:
-    """Let the folder by which this cluster is reached know all its nodes."""
+def update_addresses(session: Session) -> None:
+    """Add the addresses of all nodes to the cluster's certificate directory."""
     path = certificate_folder(session.target or "") / CERTIFICATE_FILES["addresses"]
     if session.target and path.is_file():
         known = read_text(path.read_bytes()).splitlines()
@@ -80,7 +82,7 @@ def note_addresses(session: Session) -> None:
             for each in session.call("Node", "status")
             if each["admin_port"]
         ]
-        write_whole(path, "\n".join(dict.fromkeys(known + now)).encode(), mode=0o600)
+        write_atomically(path, "\n".join(dict.fromkeys(known + now)).encode(), mode=0o600)
 
 
 def _host(address: str) -> str:
@@ -88,5 +90,5 @@ def _host(address: str) -> str:
 
 
 def account() -> str:
-    """Who types this, as a name for a certificate."""
+    """Return ``user@host`` of the current user, as a name for a certificate."""
     return f"{getpass.getuser()}@{platform.node()}"[:64]

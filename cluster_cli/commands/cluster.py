@@ -1,4 +1,4 @@
-"""``cluster`` itself: creation, joining, properties, quorum, versions."""
+"""``cluster`` without an object: creating and joining, properties, quorum and versions."""
 
 from __future__ import annotations
 
@@ -9,28 +9,28 @@ from typing import Any, Final
 from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate_folder, default_socket
 from clussvc.model.errors import ClusterError
 from cluster_cli import render
-from cluster_cli.commands import common, upkeep
+from cluster_cli.commands import common, maintenance
+from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session
-from cluster_cli.syntax import Invocation, split_list
+from cluster_cli.session import CommandFailed, Session
 
 TOKEN_VALID_S = 3_600
 TOKENS_MAX = 16
-"""Tokens of one command."""
+"""The most join tokens that one command creates."""
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     action = invocation.action
     match action.name:
         case "status" if invocation.has("hold") and not invocation.has("status"):
-            return upkeep.hold(invocation, session)
+            return maintenance.hold(invocation, session)
         case "rotatekeys" | "changepassword":
-            from cluster_cli.commands.upkeep import rotate_keys
+            from cluster_cli.commands.maintenance import rotate_keys
 
             return rotate_keys(invocation, session)
         case "backup" | "recover" | "update" | "outcome":
-            return getattr(upkeep, action.name)(invocation, session)  # type: ignore[no-any-return]
+            return getattr(maintenance, action.name)(invocation, session)  # type: ignore[no-any-return]
         case "status":
             return _status(session)
         case "create":
@@ -45,9 +45,12 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "version":
             return _version(session)
         case "console":
-            made = session.call("Insight", "console_link")
-            session.remark(f"It works once, within five minutes. The certificate has the SHA-256 {made['fingerprint']}")
-            return Screen(text=made["link"], data=made)
+            created = session.call("Insight", "console_link")
+            session.note(
+                "The link works once, within five minutes. The certificate's SHA-256 fingerprint is "
+                f"{created['fingerprint']}"
+            )
+            return Screen(text=created["link"], data=created)
         case "sessions" | "endsession":
             from cluster_cli.commands import sessions
 
@@ -69,13 +72,13 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return getattr(configuration, action.name)(invocation, session)  # type: ignore[no-any-return]
         case "properties" | "privproperties":
             return common.properties(invocation, session, "cluster")
-    raise Failed(87, f"/{action.name} is not done by 'cluster'.", "bad-argument")
+    raise CommandFailed(87, f"/{action.name} is not supported by 'cluster'.", "bad-argument")
 
 
 def _network_priorities(session: Session) -> Screen:
     names = session.call("Network", "priorities")
     lines = render.owner_lines("Internal Networks", names)
-    return Screen(text=render.titled("Listing the internal networks in the order of their use:", lines), data=names)
+    return Screen(text=render.titled("Listing the internal networks in order of priority:", lines), data=names)
 
 
 def _status(session: Session) -> Screen:
@@ -89,15 +92,15 @@ def _status(session: Session) -> Screen:
             ("Coordinator", data["coordinator"] or "(none known)"),
             ("Timing", data["timing_profile"]),
             ("Objects", f"{data['nodes']} nodes, {data['groups']} groups, {data['resources']} resources"),
-            # A node of an earlier release does not tell.
+            # Nodes of earlier releases do not report this.
             *([("Certified", _until(data["certificate_ends"]))] if data.get("certificate_ends") else []),
         ]
     )
     return Screen(text=render.titled(f"Listing status for cluster '{data['name']}':", lines), data=data)
 
 
-def _until(ends: dict[str, str]) -> str:
-    return "until " + ", ".join(f"{day} ({whose})" for whose, day in ends.items())
+def _until(expiries: dict[str, str]) -> str:
+    return "until " + ", ".join(f"{day} ({holder})" for holder, day in expiries.items())
 
 
 def _version(session: Session) -> Screen:
@@ -114,7 +117,7 @@ def _version(session: Session) -> Screen:
 
 
 def _level(data: Any) -> str:
-    # A node of an older release says nothing of it.
+    # Nodes of earlier releases do not report a level.
     level, newest = data.get("level", 0), data.get("level_max", 0)
     return f"{level}" if level >= newest else f"{level} ('cluster /upgrade' raises it to {newest})"
 
@@ -126,7 +129,7 @@ def _upgrade(session: Session) -> Screen:
         data = session.call("Cluster", "version")
         return common.done(f"The cluster is now at functional level {data['level']}.")
     return common.done(
-        f"The cluster is at functional level {data.get('level', 0)} already, the newest of this release."
+        f"The cluster is already at functional level {data.get('level', 0)}, the highest of this release."
     )
 
 
@@ -140,16 +143,16 @@ QUORUMS: Final = {
     "quorum disk": "quorum disk",
     "physical disk": "quorum disk",
 }
-"""What an administrator may call them; another word is the place of a quorum disk."""
+"""Accepted names of quorum types. Any other word is the path or URL of a quorum disk."""
 
 
 def _quorum(invocation: Invocation, session: Session) -> Screen:
     wanted, size = invocation.argument("quorumresource"), invocation.argument("maxlogsize") or "0"
     hold = invocation.argument("hold") or ("" if invocation.has("hold") else "0")
     if not size.isdecimal():
-        raise Failed(87, f"/maxlogsize:{size} is not a number of KB.", "bad-argument")
+        raise CommandFailed(87, f"/maxlogsize:{size} is not a number of KB.", "bad-argument")
     if not hold.isdecimal() and hold.casefold() != "auto":
-        raise Failed(87, f"/hold:{hold} is neither a number of milliseconds nor auto.", "bad-argument")
+        raise CommandFailed(87, f"/hold:{hold} is neither a number of milliseconds nor auto.", "bad-argument")
     hold_ms = int(hold) if hold.isdecimal() else -1
     path, force = invocation.argument("path") or "", invocation.has("force")
     witness = invocation.argument("witness")
@@ -160,14 +163,15 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
     if wanted or path or int(size) or hold_ms:
         kind = QUORUMS.get((wanted or "").casefold())
         if wanted and kind is None and path:
-            raise Failed(
-                87, f"'{wanted}' is none of majority, local, disk; /path says where the disk is.", "bad-argument"
+            raise CommandFailed(
+                87, f"'{wanted}' is not majority, local or disk; the disk itself is given with /path.", "bad-argument"
             )
-        place = path or (wanted or "" if kind is None else "")
-        session.change("Cluster", "set_quorum", kind or "", int(size), hold_ms, place, force)
+        location = path or (wanted or "" if kind is None else "")
+        session.change("Cluster", "set_quorum", kind or "", int(size), hold_ms, location, force)
     data = session.call("Cluster", "quorum")
     if (witness or wanted or path) and "seen_by" in data:
-        # The other nodes have not reported on the new storage yet; the change itself has warned of any that lack it.
+        # Show only this node's access: the other nodes have not reported on the new storage yet. The change itself has
+        # already warned about nodes that cannot use it.
         data["seen_by"] = {node: each for node, each in data["seen_by"].items() if node == data["asked_node"]}
     lines: list[tuple[str, object]] = [("Quorum Resource", data["type"])]
     if data["device"]:
@@ -180,13 +184,13 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
             ("Guarded by", guard),
             ("Hold", f"{data['hold_ms']} ms ({'set' if data['hold_is_set'] else 'by the timing profile'})"),
             ("Owner", data["coordinator"] or "(none known)"),
-            *(_seen_by(data) if data["type"] == "Physical Disk" else []),
+            *(_device_access(data) if data["type"] == "Physical Disk" else []),
         ]
     else:
         lines += [
             ("Voting nodes", ", ".join(data["voters"])),
             ("Votes needed", data["votes_needed"]),
-            ("Votes held", f"{data['votes_held']} (as the asked node sees it)"),
+            ("Votes held", f"{data['votes_held']} (as seen by the answering node)"),
             ("Coordinator", data["coordinator"] or "(none known)"),
         ]
         lines += _tie_breakers(data)
@@ -194,7 +198,7 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
 
 
 def _tie_breakers(data: Any) -> list[tuple[str, object]]:
-    """What the votes rest on besides the nodes that have one; nothing in a cluster without such things."""
+    """Return the rows for non-voters, dynamic votes and the witness, if there are any."""
     lines: list[tuple[str, object]] = []
     if data["without_vote"]:
         lines.append(("Without a vote", ", ".join(data["without_vote"])))
@@ -207,22 +211,22 @@ def _tie_breakers(data: Any) -> list[tuple[str, object]]:
         lines += [
             ("Witness", data["witness"]),
             ("Witness state", state),
-            *_seen_by(data),
+            *_device_access(data),
         ]
     return lines
 
 
-def _seen_by(data: Any) -> list[tuple[str, object]]:
-    """Whether each node reaches the disk or witness. A node of an earlier release reports only on its own witness."""
-    troubles = data.get("seen_by", {data["asked_node"]: data["witness_trouble"]} if data["witness"] else {})
+def _device_access(data: Any) -> list[tuple[str, object]]:
+    """Return whether each node reaches the disk or witness. An earlier release reports only its own witness access."""
+    problems = data.get("seen_by", {data["asked_node"]: data["witness_trouble"]} if data["witness"] else {})
     return [
-        (f"Seen by {node}", "not checked" if trouble is None else trouble or "reached")
-        for node, trouble in troubles.items()
+        (f"Seen by {node}", "not checked" if problem is None else problem or "reached")
+        for node, problem in problems.items()
     ]
 
 
 def _list(session: Session) -> Screen:
-    """The cluster of this machine, and those that there are certificate folders for."""
+    """List the local cluster and those that have a certificate directory."""
     found = []
     try:
         found.append({"name": session.call("Cluster", "version")["cluster"], "through": default_socket()})
@@ -231,8 +235,8 @@ def _list(session: Session) -> Screen:
             raise
     base = certificate_folder("x").parent if not os.environ.get("CLUSSVC_CERTS") else Path(os.environ["CLUSSVC_CERTS"])
     if base.is_dir():
-        folders = sorted(path for path in base.iterdir() if (path / CERTIFICATE_FILES["addresses"]).is_file())
-        found.extend({"name": path.name, "through": str(path), "until": certificate_end(path)} for path in folders)
+        directories = sorted(path for path in base.iterdir() if (path / CERTIFICATE_FILES["addresses"]).is_file())
+        found.extend({"name": path.name, "through": str(path), "until": certificate_end(path)} for path in directories)
     lines = [
         f"{one['name']:<20} {one['through']}" + (f" (until {one['until']})" if one.get("until") else "")
         for one in found
@@ -240,24 +244,24 @@ def _list(session: Session) -> Screen:
     return Screen(text=render.titled("Listing clusters that can be reached from here:", lines), data=found)
 
 
-def _place(invocation: Invocation) -> list[str]:
-    """How this machine takes part, for the service's own command line."""
-    words: list[str] = []
+def _node_arguments(invocation: Invocation) -> list[str]:
+    """Return this machine's name, addresses, port and profile as arguments for ``clussvc``."""
+    args: list[str] = []
     address = invocation.argument("ipaddress")
     if address:
         first, *more = split_list(address) or ("",)
-        # cluster.exe gives mask and connection as well; here the system knows the mask, and the network by its address.
-        for one in (first, *filter(_is_meant_as_address, more)):
-            words += ["--address", one]
+        # In cluster.exe, /ipaddress also takes a mask and a connection name. Skip those: both follow from the address.
+        for one in (first, *filter(_is_address, more)):
+            args += ["--address", one]
     for option in ("node", "port", "profile"):
         value = invocation.argument(option)
         if value:
-            words += [f"--{option}", value]
-    return words
+            args += [f"--{option}", value]
+    return args
 
 
-def _is_meant_as_address(text: str) -> bool:
-    """A further address of this machine, rather than a mask or the name of a connection."""
+def _is_address(text: str) -> bool:
+    """Return whether the text is a further address, and not a mask or a connection name."""
     dotted = text.count(".") == 3 and all(part.strip().isdecimal() for part in text.split("."))
     return (dotted and not text.strip().startswith("255.")) or ":" in text
 
@@ -265,60 +269,70 @@ def _is_meant_as_address(text: str) -> bool:
 def _create(invocation: Invocation, session: Session) -> Screen:
     name = invocation.cluster
     if not name:
-        raise Failed(87, "/create needs the name of the new cluster: cluster NAME /create /ipaddr:IP.", "bad-argument")
+        raise CommandFailed(
+            87, "/create needs the name of the new cluster: cluster NAME /create /ipaddr:IP.", "bad-argument"
+        )
     if invocation.has("nodes"):
-        from cluster_cli.commands import founding
+        from cluster_cli.commands import provisioning
 
-        return founding.create(invocation, session, name)
+        return provisioning.create(invocation, session, name)
     if not invocation.argument("ipaddress"):
-        raise Failed(87, "/create needs /ipaddr:IP, the address of this machine for the other nodes.", "bad-argument")
-    words = ["create", "--cluster", name, *_place(invocation), *["--quorum=local"] * invocation.has("minimum")]
-    for option, meant in (("quorumresource", "--quorum"), ("maxlogsize", "--max-log-size")):
+        raise CommandFailed(
+            87, "/create needs /ipaddr:IP, the address at which other nodes reach this machine.", "bad-argument"
+        )
+    args = ["create", "--cluster", name, *_node_arguments(invocation), *["--quorum=local"] * invocation.has("minimum")]
+    for option, flag in (("quorumresource", "--quorum"), ("maxlogsize", "--max-log-size")):
         value = invocation.argument(option)
         if value:
-            words += [meant, value]
-    return _service([*words, *(["--force"] if invocation.has("force") else [])], "create", name)
+            args += [flag, value]
+    return _service([*args, *(["--force"] if invocation.has("force") else [])], "create", name)
 
 
 def _join(invocation: Invocation, token: str) -> Screen:
     if not invocation.argument("ipaddress"):
-        raise Failed(87, "/join needs /ipaddr:IP, the address of this machine for the other nodes.", "bad-argument")
+        raise CommandFailed(
+            87, "/join needs /ipaddr:IP, the address at which other nodes reach this machine.", "bad-argument"
+        )
     if invocation.has("profile"):
-        raise Failed(87, "/profile belongs to /create; a node that joins uses the cluster's timing.", "bad-argument")
+        raise CommandFailed(
+            87, "/profile belongs to /create; a node that joins uses the cluster's timing.", "bad-argument"
+        )
     named = ["--cluster", invocation.cluster] if invocation.cluster else []
-    return _service(["join", token, *named, *_place(invocation)], "join", "this machine")
+    return _service(["join", token, *named, *_node_arguments(invocation)], "join", "this machine")
 
 
-def _service(words: list[str], what: str, whom: str) -> Screen:
-    common.service_program(words)
+def _service(args: list[str], what: str, whom: str) -> Screen:
+    common.service_program(args)
     return common.done(f"'clussvc {what}' finished for {whom[:40]}.")
 
 
 def _add_nodes(invocation: Invocation, session: Session) -> Screen:
     if invocation.has("nodes"):
-        from cluster_cli.commands import founding
+        from cluster_cli.commands import provisioning
 
-        return founding.add(invocation, session)
+        return provisioning.add(invocation, session)
     named = (*split_list(invocation.action.argument or ""), *split_list(invocation.argument("node") or ""))
     names = [name for name in dict.fromkeys(named) if name] or [""]
     if len(names) > TOKENS_MAX:
-        raise Failed(87, f"{len(names)} nodes were named; {TOKENS_MAX} can be added at once.", "bad-argument")
+        raise CommandFailed(
+            87, f"{len(names)} nodes were named; at most {TOKENS_MAX} can be added at once.", "bad-argument"
+        )
     valid = invocation.argument("validfor") or str(TOKEN_VALID_S)
     if not valid.isdecimal():
-        raise Failed(87, f"/validfor:{valid} is not a number of seconds.", "bad-argument")
-    made = []
+        raise CommandFailed(87, f"/validfor:{valid} is not a number of seconds.", "bad-argument")
+    created = []
     for name in names:
         token = session.call("Cluster", "make_join_token", name, int(valid))
-        made.append({"node": name or None, "token": token, "valid_s": int(valid)})
+        created.append({"node": name or None, "token": token, "valid_s": int(valid)})
     lines = []
-    for one in made:
+    for one in created:
         lines.append(f"On {one['node'] or 'the new machine'}, within {_duration(int(valid))}:")
         lines.append(
             f"  cluster /join:{one['token']}"
             + (f" /node:{one['node']}" if one["node"] else "")
             + " /ipaddr:ITS-ADDRESS"
         )
-    return Screen(text="\n".join(lines), data=made)
+    return Screen(text="\n".join(lines), data=created)
 
 
 def _duration(seconds: int) -> str:

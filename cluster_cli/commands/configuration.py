@@ -1,4 +1,4 @@
-"""``cluster /export`` and ``/apply``: the whole configuration in a file."""
+"""``cluster /export``, ``/apply`` and ``/restore``: the whole configuration as a file, and rollback."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from cluster_cli import differences, documents, history_time, render
 from cluster_cli.commands import insight
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session, report_of_error
-from cluster_cli.syntax import Invocation
+from cluster_cli.session import CommandFailed, Session, report_of_error
 
 NOTHING_CHANGED: Final = 259
 """ERROR_NO_MORE_ITEMS; the exit code is 3."""
 CANCELLED: Final = 1223
 STEPS_MAX: Final = 5_000
-"""More than the largest configuration needs."""
+"""Limit on the steps (log entries) of one apply. It is more than the largest configuration needs."""
 INSTANCES_STOP_S: Final = 300.0
 """How long the deletion of a parallel group waits for its instances to stop."""
 PLACEMENT_S: Final = 5.0
@@ -30,13 +30,13 @@ PLACEMENT_S: Final = 5.0
 GROUP_NOT_READY: Final = 5016
 RETRY_S: Final = 0.2
 CONTEXT_EVENTS: Final = 200
-"""How many events on either side of a time are read to find those that a wrong clock has stamped."""
+"""How many events before and after a time are read to detect timestamps from a wrong clock."""
 
 
 def export(invocation: Invocation, session: Session) -> Screen:
-    """Write it into a file, or show it."""
+    """Write the configuration to a file, or show it."""
     document = session.call("Configuration", "export")
-    text = documents.written(document)
+    text = documents.to_yaml(document)
     name = invocation.argument("export")
     if not name or name == "-":
         return Screen(text=text.rstrip("\n"), data=document)
@@ -45,24 +45,26 @@ def export(invocation: Invocation, session: Session) -> Screen:
 
 
 def apply(invocation: Invocation, session: Session) -> Screen:
-    """Show the difference, and make it if that is wanted."""
+    """Show the difference from a file, and apply it after confirmation."""
     name = invocation.argument("apply") or ""
-    return _make(invocation, session, documents.read(name), invocation.has("prune"))
+    return _apply_document(invocation, session, documents.read(name), invocation.has("prune"))
 
 
 def restore(invocation: Invocation, session: Session) -> Screen:
-    """Go back to what the configuration was at an event, at a time, or in a backup."""
+    """Restore the configuration as it was at an event, at a time, or in a backup."""
     text = invocation.argument("restore") or ""
     if not text.isdecimal() and ("/" in text or text.endswith(".zip") or Path(text).is_file()):
-        return _make(invocation, session, _of_backup(Path(text).expanduser(), session), invocation.has("prune"))
+        return _apply_document(
+            invocation, session, _backup_document(Path(text).expanduser(), session), invocation.has("prune")
+        )
     if invocation.has("prune"):
-        session.remark("/prune was not needed: going back to an event always deletes what was created later.")
-    cursor = int(text) if text.isdecimal() else _cursor_at(session, insight.moment(invocation, "restore"), text)
-    return _make(invocation, session, {}, False, cursor)
+        session.note("/prune was not needed: restoring to an event always deletes what was created later.")
+    cursor = int(text) if text.isdecimal() else _cursor_at(session, insight.time_argument(invocation, "restore"), text)
+    return _apply_document(invocation, session, {}, False, cursor)
 
 
 def _cursor_at(session: Session, at_ms: int, text: str) -> int:
-    """The last event by that time. Refuses if a wrong clock leaves it open whether a change came before or after."""
+    """Return the cursor of the last event up to ``at_ms``. Refuses if a wrong clock makes a change's time ambiguous."""
     early = session.call("EventStream", "newest", CONTEXT_EVENTS, only={"until_ms": at_ms})["events"]
     events = early[:1]
     while events and (len(events) <= CONTEXT_EVENTS or events[-CONTEXT_EVENTS]["cursor"] <= early[-1]["cursor"]):
@@ -74,51 +76,53 @@ def _cursor_at(session: Session, at_ms: int, text: str) -> int:
     if changes := [each for each in doubtful if each.get("changes")]:
         listed = "".join(f"\n  {each['cursor']}  {render.event_line(each)}" for each in changes[:10])
         before = f" (the last one before them is {event['cursor']})" if event else ""
-        raise Failed(
+        raise CommandFailed(
             87,
-            f"A node's clock was wrong around {text}, so it is unknown whether these changes came before that time:"
-            f"{listed}\nNothing was changed. Name the event to go back to: cluster /restore:CURSOR{before}.",
+            f"A node's clock was wrong around {text}, so it is unknown whether these changes came before that "
+            f"time:{listed}\nNothing was changed. Name the event to restore: cluster /restore:CURSOR{before}.",
             "time-ambiguous",
         )
     if event is None:
-        raise Failed(87, f"The history of this node does not reach back to {text}.", "bad-argument")
+        raise CommandFailed(87, f"This node's event history does not reach back to {text}.", "bad-argument")
     if event["cursor"] != early[-1]["cursor"]:
-        session.remark(
-            f"Some events were stamped by a wrong clock. By their order, {text} is at event {event['cursor']}."
+        session.note(
+            f"Some events have timestamps from a wrong clock. By their order, {text} is at event {event['cursor']}."
         )
     return int(event["cursor"])
 
 
-def _of_backup(path: Path, session: Session) -> Any:
+def _backup_document(path: Path, session: Session) -> Any:
     from clussvc.admin.document import with_secrets
-    from clussvc.admin.restoring import document_of_backup
+    from clussvc.admin.restore.restoring import document_of_backup
     from clussvc.setup.backup import read_backup
 
     config = read_backup(path).config
     if config.cluster != session.call("Cluster", "status")["id"]:
-        way = "Use /recover on an empty machine, or /export there and /apply here"
-        raise Failed(13, f"{path} is of another cluster ({config.name}); nothing was changed. {way}.", "bad-backup")
-    # Nodes before 0.3.0 refuse the section that marks the document of a backup.
+        remedy = "Use /recover on an empty machine, or /export there and /apply here"
+        raise CommandFailed(
+            13, f"{path} is a backup of another cluster ({config.name}); nothing was changed. {remedy}.", "bad-backup"
+        )
+    # Nodes before 0.3.0 refuse the section "identifiers", which marks a document as a backup.
     recent = session.call("Cluster", "version").get("level_max", 0) >= 2
     return document_of_backup(config) if recent else with_secrets(config)
 
 
-def _make(invocation: Invocation, session: Session, *wanted: Any) -> Screen:
-    """Make the cluster what is wanted, in one step of the log as far as it fits into one."""
+def _apply_document(invocation: Invocation, session: Session, *wanted: Any) -> Screen:
+    """Show the difference and apply it, in one log entry if it fits into one."""
     found = session.call("Configuration", "compare", *wanted)
     data = {"changed": found["changed"], "values": found["values"]}
     for note in found["notes"]:
-        session.remark(note)
+        session.note(note)
     data |= {"notes": found["notes"]} if found["notes"] else {}
     if not found["changed"]:
-        return Screen(text="Nothing has to be changed.", data=data, status=NOTHING_CHANGED)
+        return Screen(text="Nothing needs to be changed.", data=data, status=NOTHING_CHANGED)
     text = "\n".join(differences.lines(found["values"]))
     if session.whatif:
-        return _supposed(found)
+        return _what_if_screen(found)
     if not invocation.has("yes"):
         session.progress(f"{render.printable(text)}\n")
-        if session.json or not _agreed():
-            raise Failed(CANCELLED, "Nothing was changed. Add /yes to make this change.", "not-confirmed")
+        if session.json or not _confirmed():
+            raise CommandFailed(CANCELLED, "Nothing was changed. Add /yes to make this change.", "not-confirmed")
         text = ""
     _apply_steps(session, found, *wanted)
     done = "The change was made."
@@ -126,7 +130,7 @@ def _make(invocation: Invocation, session: Session, *wanted: Any) -> Screen:
 
 
 def _apply_steps(session: Session, found: Mapping[str, Any], document: Any, *how: Any) -> None:
-    """Apply the difference step by step. An error after the first step reports how far it came."""
+    """Apply the difference step by step. An error after the first step reports how many steps were made."""
     steps, brief = found["steps"], {"brief": True} if "brief" in found else {}
     done, since_s = 0, time.monotonic()
     try:
@@ -137,13 +141,15 @@ def _apply_steps(session: Session, found: Mapping[str, Any], document: Any, *how
                 if found["steps"] <= 1:
                     return
             except CommandRefused as refused:
-                if time.monotonic() - since_s >= _patience_s(refused.report):
+                if time.monotonic() - since_s >= _retry_timeout_s(refused.report):
                     raise
                 time.sleep(RETRY_S)
             if done >= STEPS_MAX:
-                raise Failed(5023, "The configuration keeps changing while it is applied.", "configuration-changed")
+                raise CommandFailed(
+                    5023, "The configuration keeps changing while it is applied.", "configuration-changed"
+                )
             found = session.call("Configuration", "compare", document, *how, **brief)
-    except (CommandRefused, ClusterError, Failed) as problem:
+    except (CommandRefused, ClusterError, CommandFailed) as problem:
         if not done:
             raise
         report = report_of_error(problem) if isinstance(problem, ClusterError) else problem.report
@@ -155,32 +161,32 @@ def _apply_steps(session: Session, found: Mapping[str, Any], document: Any, *how
         raise CommandRefused(replace(report, message=message)) from problem
 
 
-def _patience_s(refusal: Report) -> float:
-    """For how long a refused step is repeated, because it waits for what the step before has started."""
+def _retry_timeout_s(refusal: Report) -> float:
+    """Return how long to retry a refused step that is waiting for the effect of the previous one."""
     if refusal.status != GROUP_NOT_READY:
         return 0.0
     return INSTANCES_STOP_S if "(Group.delete " in refusal.message else PLACEMENT_S
 
 
-def supposed(session: Session) -> Screen:
-    """What the changes of a command would mean."""
-    found = session.suppose()
+def what_if(session: Session) -> Screen:
+    """Show what the command's collected changes would do (``/whatif``)."""
+    found = session.preview()
     for note in found["notes"]:
-        session.remark(note)
-    return _supposed(found)
+        session.note(note)
+    return _what_if_screen(found)
 
 
-def _supposed(found: Mapping[str, Any]) -> Screen:
-    """What would change, and what would follow from it."""
+def _what_if_screen(found: Mapping[str, Any]) -> Screen:
+    """Show what would change, and the consequences."""
     if not found["changed"]:
         return Screen(text="Nothing would be changed.", data=found)
     values = [*differences.lines(found["values"])]
     head = ["Nothing was changed. What would change:", "", *values] if values else ["Nothing was changed."]
-    return Screen(text="\n".join(head) + f"\n\n{insight.followed(found['what_if']).lstrip()}", data=found)
+    return Screen(text="\n".join(head) + f"\n\n{insight.describe_consequences(found['what_if']).lstrip()}", data=found)
 
 
-def _agreed() -> bool:
-    """Whether somebody at a terminal says yes."""
+def _confirmed() -> bool:
+    """Ask for confirmation. Returns False if there is no terminal."""
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         return False
     print("Make this change? [y/N] ", end="", flush=True)

@@ -1,4 +1,4 @@
-"""``cluster monitor``: who runs what, whether any one node may fail, and what happened; live, or once."""
+"""``cluster monitor``: group owners, failure tolerance and recent events, live or once."""
 
 from __future__ import annotations
 
@@ -8,25 +8,25 @@ import sys
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from cluster_cli.commands.insight import explain
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.monitor.feed import Feed
-from cluster_cli.monitor.picture import plain
+from cluster_cli.monitor.layout import plain
 from cluster_cli.render import Screen
 from cluster_cli.session import Session
-from cluster_cli.syntax import Invocation
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Show the page until somebody leaves it; where there is no terminal, show it once."""
+    """Show the overview until the user quits, or once if there is no terminal."""
     live = not session.json and not invocation.has("once") and sys.stdin.isatty() and sys.stdout.isatty()
-    if live and os.environ.get("TERM", "dumb") != "dumb" and _shown_live(session):
+    if live and os.environ.get("TERM", "dumb") != "dumb" and _run_live(session):
         return Screen(text="", data=None)
-    seen = Feed(session).seen()
-    data = {**seen.status, "page": seen.page, "events": seen.events}
-    return Screen(text="\n".join(plain(seen)), data=data)
+    snapshot = Feed(session).snapshot()
+    data = {**snapshot.status, "page": snapshot.page, "events": snapshot.events}
+    return Screen(text="\n".join(plain(snapshot)), data=data)
 
 
-def _shown_live(session: Session) -> bool:
-    """False: the terminal cannot do it."""
+def _run_live(session: Session) -> bool:
+    """Run the live view. Returns False if the terminal does not support it."""
     import curses
 
     from cluster_cli.monitor.terminal import Terminal
@@ -37,7 +37,7 @@ def _shown_live(session: Session) -> bool:
         except (ClusterError, CommandRefused) as problem:
             return str(problem)
 
-    # The page's own connection: one of its questions is always open.
+    # The feed needs its own connection, because it always has a long poll open.
     feed = Feed(Session(target=session.target, socket_path=session.socket_path))
     feed.start()
     try:

@@ -6,13 +6,13 @@ from typing import Any
 
 from cluster_cli import render
 from cluster_cli.commands import common
+from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
-from cluster_cli.session import Failed, Session
-from cluster_cli.syntax import Invocation
+from cluster_cli.session import CommandFailed, Session
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     if invocation.object == "netinterface":
         return _net_interface(invocation, session)
     name = invocation.name
@@ -20,18 +20,18 @@ def run(invocation: Invocation, session: Session) -> Screen:
     match action.name:
         case "status":
             screen = _table(session, name)
-            whom = f"network '{screen.data[0]['name']}'" if name else "all available networks"
-            return Screen(text=render.titled(f"Listing status for {whom}:", [screen.text]), data=screen.data)
+            subject = f"network '{screen.data[0]['name']}'" if name else "all available networks"
+            return Screen(text=render.titled(f"Listing status for {subject}:", [screen.text]), data=screen.data)
         case "listinterfaces":
             found = session.call("Network", "interfaces", name)
-            whom = f"network interfaces on network '{name}'" if name else "all network interfaces"
-            return _interfaces(session, whom, found)
+            subject = f"network interfaces on network '{name}'" if name else "all network interfaces"
+            return _interfaces(session, subject, found)
         case "properties" | "privproperties":
             return common.properties(invocation, session, "network")
         case "rename":
             session.change("Network", "rename", name, action.argument)
             return _table(session, action.argument)
-    raise Failed(87, f"/{action.name} is not done by 'cluster network'.", "bad-argument")
+    raise CommandFailed(87, f"/{action.name} is not supported by 'cluster network'.", "bad-argument")
 
 
 def _net_interface(invocation: Invocation, session: Session) -> Screen:
@@ -41,17 +41,19 @@ def _net_interface(invocation: Invocation, session: Session) -> Screen:
         return common.change(action, session, "NetInterface", (node, network), private=which == "private")
     if action.name != "status":
         lines = session.call("NetInterface", which, node, network)
-        title = f"Listing properties for {_whom(node, network)}:"
+        title = f"Listing properties for {_describe_selection(node, network)}:"
         return Screen(text=render.titled(title, render.property_lines("netinterface", lines, "")), data=lines)
     return interfaces(session, node, network)
 
 
 def interfaces(session: Session, node: str | None, network: str | None = None) -> Screen:
-    """The interfaces of one node, on one network, or all."""
-    return _interfaces(session, _whom(node, network), session.call("NetInterface", "status", node, network))
+    """Show the interfaces of one node, of one network, or all."""
+    return _interfaces(
+        session, _describe_selection(node, network), session.call("NetInterface", "status", node, network)
+    )
 
 
-def _whom(node: str | None, network: str | None) -> str:
+def _describe_selection(node: str | None, network: str | None) -> str:
     if not node and not network:
         return "all network interfaces"
     of = f" of node '{node}'" if node else ""
@@ -59,12 +61,12 @@ def _whom(node: str | None, network: str | None) -> str:
     return f"network interfaces{of}{on}"
 
 
-def _interfaces(session: Session, whom: str, found: list[dict[str, Any]]) -> Screen:
+def _interfaces(session: Session, subject: str, found: list[dict[str, Any]]) -> Screen:
     for one in found:
         if one["because"]:
-            session.remark(f"{one['name']} has failed: {one['because']}.")
+            session.note(f"{one['name']} has failed: {one['because']}.")
     lines = render.INTERFACES.lines((one["node"], one["network"], one["address"], one["state"]) for one in found)
-    return Screen(text=render.titled(f"Listing status for {whom}:", lines), data=found)
+    return Screen(text=render.titled(f"Listing status for {subject}:", lines), data=found)
 
 
 def _table(session: Session, name: str | None) -> Screen:

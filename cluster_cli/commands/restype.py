@@ -1,4 +1,4 @@
-"""``cluster restype``."""
+"""``cluster restype``: list, register, unregister and test resource types."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ import json
 
 from cluster_cli import render
 from cluster_cli.commands import common
+from cluster_cli.grammar.syntax import Invocation, Option
 from cluster_cli.render import Screen
-from cluster_cli.session import STATUS_RESOURCE_FAILED, Failed, Session
-from cluster_cli.syntax import Invocation, Option
+from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Do what the command says."""
+    """Run the command."""
     action, name = invocation.action, invocation.name or ""
     match action.name:
         case "list":
@@ -29,7 +29,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "create":
             intervals = [_interval(invocation, each) for each in ("looksalive", "isalive")]
             if invocation.has("dllname"):
-                session.remark("A resource type is found by its name, so /dllname was not needed.")
+                session.note("A resource type is found by its name, so /dllname was not needed.")
             session.progress(f"Creating resource type '{name}'...\n")
             session.change("ResourceType", "create", name, *intervals, invocation.argument("type") or "")
             return _list(session, name)
@@ -38,42 +38,44 @@ def run(invocation: Invocation, session: Session) -> Screen:
             session.change("ResourceType", "delete", name)
             return common.done("")
         case "check":
-            return _try_out(session, name, action)
-    raise Failed(87, f"/{action.name} is not done by 'cluster resourcetype'.", "bad-argument")
+            return _test_resource(session, name, action)
+    raise CommandFailed(87, f"/{action.name} is not supported by 'cluster resourcetype'.", "bad-argument")
 
 
-def _try_out(session: Session, name: str, action: Option) -> Screen:
-    """Only this machine is asked: it need not be a node."""
-    session.progress(f"Running a resource of type '{name}' through its life on this machine...\n")
+def _test_resource(session: Session, name: str, action: Option) -> Screen:
+    """Run the resource test on this machine, which need not be a node."""
+    session.progress(f"Testing the life cycle of a resource of type '{name}' on this machine...\n")
     given = [f"{one.name}={one.text}" for one in action.assignments]
     outcome = json.loads(common.service_program(["trial", "--", name, action.argument or "", *given], quiet=True)[-1])
-    lines = render.TRIAL.lines(
-        (step["name"], f"{step['took_ms']} ms", step["trouble"] or "well") for step in outcome["steps"]
+    lines = render.RESOURCE_TEST.lines(
+        (step["name"], f"{step['took_ms']} ms", step["trouble"] or "passed") for step in outcome["steps"]
     )
-    verdict = "A cluster would run it." if outcome["good"] else "A cluster would have trouble with it."
-    said = ["", "It said:", *(f"  {line}" for line in outcome["said"])] if outcome["said"] else []
-    text = "\n".join([*lines, "", verdict, *outcome["remarks"], *said])
+    verdict = "The resource passed the test." if outcome["good"] else "The resource failed the test."
+    output = ["", "Its output:", *(f"  {line}" for line in outcome["said"])] if outcome["said"] else []
+    text = "\n".join([*lines, "", verdict, *outcome["remarks"], *output])
     return Screen(text=text, data=outcome, status=0 if outcome["good"] else STATUS_RESOURCE_FAILED)
 
 
 def _interval(invocation: Invocation, option: str) -> int | None:
     text = invocation.argument(option)
     if text is not None and not text.isdecimal():
-        raise Failed(87, f"/{option}:{text} is not a number of milliseconds.", "bad-argument")
+        raise CommandFailed(87, f"/{option}:{text} is not a number of milliseconds.", "bad-argument")
     return None if text is None else int(text)
 
 
 def _list(session: Session, name: str | None) -> Screen:
     types = session.call("ResourceType", "types", name)
     lines = render.RESOURCE_TYPES.lines((one["name"], one["class"], one["description"]) for one in types)
-    whom = f"resource type '{types[0]['name']}'" if name else "all resource types"
-    return Screen(text=render.titled(f"Listing {whom}:", lines), data=types)
+    aliases = [f"{alias} is an alias of {one['name']}." for one in types for alias in one.get("aliases", ())]
+    lines = [*lines, "", *aliases] if aliases else lines
+    subject = f"resource type '{types[0]['name']}'" if name else "all resource types"
+    return Screen(text=render.titled(f"Listing {subject}:", lines), data=types)
 
 
 def _properties(session: Session, name: str | None) -> Screen:
     types = session.call("ResourceType", "types", name)
     lines = [
-        # A node of the first release has no versions of types, and nothing to set.
+        # Nodes of release 0.1.0 report no type version, and cannot set type properties.
         {
             "kind": kind,
             "read_only": fixed or "version" not in one,
@@ -90,6 +92,6 @@ def _properties(session: Session, name: str | None) -> Screen:
             ("M", "RequiredDependencies", "required_dependencies", True),
         )
     ]
-    whom = f"'{types[0]['name']}'" if name else "all resource types"
-    text = render.titled(f"Listing properties for {whom}:", render.property_lines("resourcetype", lines, ""))
+    subject = f"'{types[0]['name']}'" if name else "all resource types"
+    text = render.titled(f"Listing properties for {subject}:", render.property_lines("resourcetype", lines, ""))
     return Screen(text=text, data=lines)

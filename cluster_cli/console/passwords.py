@@ -1,4 +1,8 @@
-"""Checks the passwords of local accounts through PAM, as a network service has to."""
+"""Password authentication of local accounts through PAM, with rate limiting.
+
+The delay after a wrong password slows brute force attacks without an account lockout. Directory accounts (LDAP) are
+reached only through PAM and NSS.
+"""
 
 from __future__ import annotations
 
@@ -18,24 +22,24 @@ FAILURE_DELAY_S: Final = 2.0
 WAIT_S: Final = 15.0
 """How long an attempt waits for its turn."""
 PER_ADDRESS_MAX: Final = 4
-"""Attempts from one address that are under way at once. For each account it is one."""
+"""Limit of concurrent attempts from one address. For each account from that address, the limit is one."""
 WAITING_MAX: Final = 8
 
 _DISALLOW_NULL_AUTHTOK: Final = 0x1
 _FAIL_DELAY: Final = 10
 _NO_DELAY: Final = ctypes.CFUNCTYPE(None, ctypes.c_int, ctypes.c_uint, ctypes.c_void_p)(lambda *_: None)
-"""Replaces PAM's own pause after a failure, which it would spend holding the lock that all callers share."""
+"""Callback that disables PAM's own delay after a failure. That delay would hold the lock that all callers share."""
 
 _pam_lock: Final = threading.Lock()
-"""Not every PAM module is thread-safe."""
+"""Serializes PAM calls, because not every PAM module is thread-safe."""
 
 
 class TooManyAttempts(Exception):
-    """The attempt was not checked, because too many of the same caller are under way."""
+    """The attempt was not checked, because the same caller has too many attempts in progress."""
 
 
-class _Turns:
-    """Lets a bounded number of threads in for each key, in the order of their arrival."""
+class _FairLimiter:
+    """Admits a limited number of threads per key, in order of arrival."""
 
     def __init__(self, at_once: int) -> None:
         self._at_once = at_once
@@ -64,17 +68,17 @@ class _Turns:
                 self._changed.notify_all()
 
 
-_of_account: Final = _Turns(1)
-_of_address: Final = _Turns(PER_ADDRESS_MAX)
+_account_limiter: Final = _FairLimiter(1)
+_address_limiter: Final = _FairLimiter(PER_ADDRESS_MAX)
 
 
 def by_password(account: str, password: str, address: str) -> Caller | None:
-    """The caller with the role that the account has on this node, or None if it may not sign in.
+    """Return the caller with the account's role on this node, or None if it may not sign in.
 
     A failure delays only further attempts from the same address. Raises TooManyAttempts.
     """
-    with _of_account.take((address, account)), _of_address.take(address):
-        name = _ask_pam(account, password, address) if password and "\0" not in account + password else None
+    with _account_limiter.take((address, account)), _address_limiter.take(address):
+        name = _check_with_pam(account, password, address) if password and "\0" not in account + password else None
         with contextlib.suppress(KeyError):
             found = pwd.getpwnam(name or "")
             caller = caller_by_uid(found.pw_uid, found.pw_gid)
@@ -85,12 +89,12 @@ def by_password(account: str, password: str, address: str) -> Caller | None:
 
 
 def is_still_allowed(account: str, address: str) -> bool:
-    """Whether PAM's account rules still admit an account that has signed in. Raises TooManyAttempts."""
-    return _ask_pam(account, None, address) is not None
+    """Return whether PAM's account rules still accept a signed-in account. Raises TooManyAttempts."""
+    return _check_with_pam(account, None, address) is not None
 
 
-def _ask_pam(account: str, password: str | None, address: str) -> str | None:
-    """The account's name according to PAM, or None if it is refused. Without a password only the account is checked."""
+def _check_with_pam(account: str, password: str | None, address: str) -> str | None:
+    """Return the account's name according to PAM, or None if refused. Without a password, check only the account."""
     import pamela
 
     if not _pam_lock.acquire(timeout=WAIT_S):

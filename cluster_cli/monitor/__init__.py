@@ -1,1 +1,1 @@
-"""``cluster monitor``: the first page of the cluster, live in the terminal."""
+"""``cluster monitor``: a live overview of the cluster in the terminal."""

@@ -1,4 +1,7 @@
-"""Shows the page with curses, which sends only what has changed, and waits for keys and news without doing anything."""
+"""The curses front end of ``cluster monitor``. It redraws only what changed, and sleeps until a key or new data.
+
+This is the interactive text user interface (TUI).
+"""
 
 from __future__ import annotations
 
@@ -11,39 +14,39 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from cluster_cli.monitor.feed import Feed
-from cluster_cli.monitor.picture import FRESH_S, Chosen, Row, Seen, Style, page
+from cluster_cli.monitor.layout import FRESH_S, Cursor, MonitorData, Row, Style, page
 
 TICK_S = 1.0
-"""How often the age of an old answer is told."""
+"""How often the age of stale data is redrawn."""
 ESCAPE_MS = 100
-"""A key that sends several characters has sent them by then, over a slow line as well."""
+"""Time for all characters of an escape sequence to arrive, even over a slow connection."""
 ESCAPE: Final = 27
 COLOURS: Final = {Style.GOOD: curses.COLOR_GREEN, Style.BAD: curses.COLOR_RED}
 
 
 class Terminal:
-    """The page, its keys, and the explanation of a group."""
+    """Draws the overview or a group's explanation, and handles keys."""
 
     def __init__(self, feed: Feed, explain: Callable[[str], str]) -> None:
         self._feed = feed
         self._explain = explain
-        self._chosen = Chosen()
-        self._seen: Seen = feed.seen()
+        self._cursor = Cursor()
+        self._data: MonitorData = feed.snapshot()
 
     def run(self) -> None:
-        """Until somebody leaves. Raises curses.error where the terminal cannot do it."""
+        """Run until the user quits. Raises curses.error if the terminal is not supported."""
         curses.wrapper(self._loop)
 
     def _loop(self, window: curses.window) -> None:
         styles = _styles()
         curses.set_escdelay(ESCAPE_MS)
         window.nodelay(True)
-        # Without a handler of ours the size would be looked at with the next key only.
+        # Without this handler, a resize would be noticed only at the next key press.
         signal.signal(signal.SIGWINCH, lambda *_: self._feed.wake())
         while True:
-            self._seen = self._feed.seen()
+            self._data = self._feed.snapshot()
             self._draw(window, styles)
-            left_s = FRESH_S - self._seen.age_s
+            left_s = FRESH_S - self._data.age_s
             select.select([sys.stdin, self._feed], [], [], left_s if left_s > 0 else TICK_S)
             while (key := window.getch()) != curses.ERR:
                 if not self._press(key):
@@ -54,17 +57,17 @@ class Terminal:
         if window.getmaxyx() != (rows, columns):
             curses.resizeterm(rows, columns)
         window.erase()
-        # The last column stays empty: behind its last row a terminal would scroll.
-        for number, row in enumerate(page(self._seen, self._chosen, columns=columns - 1, rows=rows)):
+        # Leave the last column empty: writing to its last row would scroll the terminal.
+        for number, row in enumerate(page(self._data, self._cursor, columns=columns - 1, rows=rows)):
             _write(window, number, row, styles)
         window.refresh()
 
     def _press(self, key: int) -> bool:
-        """Whether to go on."""
-        chosen, lines = self._chosen, self._seen.page["lines"]
+        """Handle a key. Returns False to quit."""
+        cursor, lines = self._cursor, self._data.page["lines"]
         if key in (ord("q"), ESCAPE):
-            leaving = not chosen.text
-            chosen.text = []
+            leaving = not cursor.text
+            cursor.text = []
             return not leaving
         steps = {
             curses.KEY_UP: -1,
@@ -73,19 +76,19 @@ class Terminal:
             ord("j"): 1,
             curses.KEY_PPAGE: -10,
             curses.KEY_NPAGE: 10,
-            curses.KEY_HOME: -len(lines) - len(chosen.text),
-            curses.KEY_END: len(lines) + len(chosen.text),
+            curses.KEY_HOME: -len(lines) - len(cursor.text),
+            curses.KEY_END: len(lines) + len(cursor.text),
         }
-        if key in steps and chosen.text:
-            chosen.text_line = min(max(0, chosen.text_line + steps[key]), len(chosen.text) - 1)
+        if key in steps and cursor.text:
+            cursor.text_line = min(max(0, cursor.text_line + steps[key]), len(cursor.text) - 1)
         elif key in steps:
-            chosen.line = min(max(0, chosen.line + steps[key]), max(0, len(lines) - 1))
+            cursor.line = min(max(0, cursor.line + steps[key]), max(0, len(lines) - 1))
         elif key in (curses.KEY_LEFT, curses.KEY_RIGHT):
             step = 1 if key == curses.KEY_RIGHT else -1
-            chosen.node = min(max(0, chosen.node + step), len(self._seen.page["nodes"]) - 1)
-        elif key in (ord("\n"), ord("\r"), curses.KEY_ENTER, ord("e")) and chosen.line < len(lines):
-            chosen.text = self._explain(lines[chosen.line]["group"]).split("\n")
-            chosen.text_line = 0
+            cursor.node = min(max(0, cursor.node + step), len(self._data.page["nodes"]) - 1)
+        elif key in (ord("\n"), ord("\r"), curses.KEY_ENTER, ord("e")) and cursor.line < len(lines):
+            cursor.text = self._explain(lines[cursor.line]["group"]).split("\n")
+            cursor.text_line = 0
         return True
 
 
@@ -94,7 +97,7 @@ def _write(window: curses.window, number: int, row: Row, styles: Mapping[Style, 
         try:
             window.addstr(number, cell.column, cell.text, styles[cell.style])
         except curses.error:
-            continue  # The terminal became smaller at this moment; the next picture fits.
+            continue  # The terminal has just shrunk; the next redraw will fit.
 
 
 def _styles() -> dict[Style, int]:
@@ -104,11 +107,11 @@ def _styles() -> dict[Style, int]:
         Style.GOOD: curses.A_BOLD,
         Style.BAD: curses.A_BOLD,
         Style.FAINT: curses.A_NORMAL,
-        Style.CHOSEN: curses.A_REVERSE,
+        Style.SELECTED: curses.A_REVERSE,
     }
     if not curses.has_colors():
         return found
-    # Else it would paint everything white on black.
+    # Otherwise curses draws everything white on black.
     curses.use_default_colors()
     if os.environ.get("NO_COLOR"):
         return found

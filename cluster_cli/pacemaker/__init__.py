@@ -1,23 +1,23 @@
-"""A configuration of Pacemaker (CIB XML) as groups, resources and policies of this cluster.
+"""Import of a Pacemaker configuration (CIB XML) as groups, resources and policies.
 
-Agents stay what they are. What has no counterpart is said and left out, never passed over. Nothing here knows the
-cluster: out come the changes to ask for.
+Resource agents are used unchanged. Anything without an equivalent is reported, never dropped silently. This package
+does not contact the cluster; its result is a list of changes to request.
 """
 
 from __future__ import annotations
 
 from cluster_cli.pacemaker.cib import read_cib
-from cluster_cli.pacemaker.constraints import constrain
+from cluster_cli.pacemaker.constraints import translate_constraints
 from cluster_cli.pacemaker.fencing import translate_fencing
-from cluster_cli.pacemaker.plan import Plan
-from cluster_cli.pacemaker.resources import take_resources
+from cluster_cli.pacemaker.plan import ImportPlan
+from cluster_cli.pacemaker.resources import translate_resources
 
 
-def translate(text: str) -> Plan:
-    """Understand a CIB. Raises Failed."""
-    cib, plan = read_cib(text), Plan()
-    take_resources(cib, plan)
-    constrain(cib, plan)
+def translate(text: str) -> ImportPlan:
+    """Translate a CIB. Raises CommandFailed."""
+    cib, plan = read_cib(text), ImportPlan()
+    translate_resources(cib, plan)
+    translate_constraints(cib, plan)
     translate_fencing(cib, plan)
-    plan.left_out += cib.beyond_resources()
+    plan.untranslated += cib.untranslated_sections()
     return plan

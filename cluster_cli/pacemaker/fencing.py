@@ -12,25 +12,25 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 from xml.etree.ElementTree import Element
 
-from clussvc.model.secrets import is_secret_parameter, masked_value
+from clussvc.model.security.secrets import is_secret_parameter, masked_value
 from cluster_cli.pacemaker.cib import Cib, is_true, score_of, time_ms
-from cluster_cli.pacemaker.plan import Plan, Stonith
+from cluster_cli.pacemaker.plan import ImportPlan, Stonith
 
 _NOT_FOR_AGENTS: Final = frozenset({"action", "priority", "provides", "stonith-timeout"})
 _UNVERIFIABLE: Final = frozenset({"fence_kdump", "fence_ovh", "fence_rcd_serial"})
 
 
-def translate_fencing(cib: Cib, plan: Plan) -> None:
+def translate_fencing(cib: Cib, plan: ImportPlan) -> None:
     """Fill in the fencing commands and notes of the plan."""
     topology = _topology(cib, plan)
     listed = [node for device in plan.stonith.values() for node in _hosts(device.parameters)]
     for node in dict.fromkeys(cib.nodes or [*topology, *listed]):
-        # Without a topology, Pacemaker tries the devices of a node until one succeeds: each is a level of its own.
+        # Without a topology, Pacemaker tries a node's devices until one succeeds, so each is its own level.
         levels = topology.get(node) or [[name] for name, each in plan.stonith.items() if _covers(each, node)]
         for number, names in enumerate(levels, 1):
             if bad := [name for name in names if not _is_usable(plan.stonith.get(name))]:
-                why = f"{', '.join(bad)} cannot be used here, and the rest alone would not fence the node"
-                plan.left_out.append(f"fencing level {number} of {node} ({', '.join(names)}): {why}")
+                reason = f"{', '.join(bad)} cannot be used here, and the rest alone would not fence the node"
+                plan.untranslated.append(f"fencing level {number} of {node} ({', '.join(names)}): {reason}")
             else:
                 plan.fence_commands += _commands(cib, [plan.stonith[name] for name in names], node, number)
     if plan.stonith and not (cib.nodes or topology or listed):
@@ -50,8 +50,11 @@ def translate_fencing(cib: Cib, plan: Plan) -> None:
         )
 
 
-def _topology(cib: Cib, plan: Plan) -> dict[str, list[list[str]]]:
-    """The levels of each node in order. A level for its name beats one for a pattern, and that one for an attribute."""
+def _topology(cib: Cib, plan: ImportPlan) -> dict[str, list[list[str]]]:
+    """Return each node's fencing levels in order.
+
+    Levels that name the node take precedence over those with a pattern, and those over levels with a node attribute.
+    """
     found: dict[str, list[list[str]]] = {}
     entries = sorted(cib.root.iterfind("fencing-topology/*"), key=lambda each: score_of(each.get("index", "")) or 0)
     for kind in ("target", "target-pattern", "target-attribute"):
@@ -59,7 +62,7 @@ def _topology(cib: Cib, plan: Plan) -> dict[str, list[list[str]]]:
         for entry in (each for each in entries if kind in each.attrib):
             nodes = _targets(cib, entry, kind)
             if not nodes:
-                plan.left_out.append(f"fencing-level {entry.get('id', '')}: its {kind} matches no known node")
+                plan.untranslated.append(f"fencing-level {entry.get('id', '')}: its {kind} matches no known node")
             for node in (each for each in nodes if each not in decided):
                 found.setdefault(node, []).append([name.strip() for name in entry.get("devices", "").split(",")])
     return found
@@ -79,7 +82,7 @@ def _targets(cib: Cib, entry: Element, kind: str) -> list[str]:
 
 
 def _hosts(parameters: Mapping[str, str]) -> dict[str, str]:
-    """The nodes that a device is restricted to, each with its plug if the host map has one."""
+    """Return the nodes that a device is restricted to, each with its plug if the host map has one."""
     entries = (re.split(r"[:=]", each, maxsplit=1) for each in re.split(r"[;\s]+", parameters.get("pcmk_host_map", "")))
     listed = dict.fromkeys(filter(None, re.split(r"[,;\s]+", parameters.get("pcmk_host_list", ""))), "")
     return listed | {each[0]: each[1] for each in entries if len(each) == 2}
@@ -100,8 +103,8 @@ def _action(cib: Cib, device: Stonith) -> str:
 
 
 def _commands(cib: Cib, level: list[Stonith], node: str, number: int) -> Iterator[str]:
-    """One command for each device of a level; all get the same Order."""
-    # Old configurations reboot a server with two feeds by a level of four devices: off, off, on, on.
+    """Yield one command for each device of a level, all with the same Order."""
+    # Old configurations reboot a server with two power feeds through a level of four devices: off, off, on, on.
     switching_off = [device for device in level if _action(cib, device) != "on"]
     for device in switching_off:
         given = device.parameters

@@ -1,4 +1,4 @@
-"""What is to be made of a configuration of Pacemaker: for the cluster as changes, for people as lines."""
+"""The result of translating a Pacemaker configuration, as changes for the cluster and as text for the user."""
 
 from __future__ import annotations
 
@@ -6,65 +6,65 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from clussvc.model.secrets import MASK, looks_secret, masked_text
-from cluster_cli.pacemaker.cib import INFINITY, added
+from clussvc.model.security.secrets import MASK, looks_secret, masked_text
+from cluster_cli.pacemaker.cib import INFINITY, add_scores
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
-class Part:
-    """One resource."""
+class ImportedResource:
+    """A resource to create."""
 
     name: str
     type: str
     private: dict[str, str]
     common: dict[str, str] = field(default_factory=dict)
-    needs: list[Part] = field(default_factory=list)
+    needs: list[ImportedResource] = field(default_factory=list)
     stickiness: int = 0
 
-    def rests_on(self, other: Part) -> bool:
-        """Whether it is that one, or needs it by way of whatever others."""
-        seen, waiting = set(), [self]
+    def depends_on(self, other: ImportedResource) -> bool:
+        """Return whether this resource is ``other``, or depends on it directly or indirectly."""
+        visited, waiting = set(), [self]
         while waiting:
-            seen.add(part := waiting.pop())
-            waiting += [each for each in part.needs if each not in seen]
-        return other in seen
+            visited.add(resource := waiting.pop())
+            waiting += [each for each in resource.needs if each not in visited]
+        return other in visited
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
-class Home:
-    """One group, with its resources in their order."""
+class ImportedGroup:
+    """A group to create, with its resources in order."""
 
     name: str
-    parts: list[Part]
+    resources: list[ImportedResource]
     instances: int | None = None
-    """On how many nodes it runs at once; 0: on all. None: it is an ordinary group."""
+    """The number of nodes that run it at once: 0 for all, None for an ordinary group."""
     scores: dict[str, int] = field(default_factory=dict)
-    """How much it wants each node."""
+    """The location score of each node."""
     classes: list[str] = field(default_factory=list)
-    """It keeps away from other groups of these."""
+    """Its anti-affinity classes."""
 
-    def want(self, node: str, score: int) -> None:
-        """Besides what it wants already."""
-        self.scores[node] = added(self.scores.get(node, 0), score)
+    def add_score(self, node: str, score: int) -> None:
+        """Add to a node's location score."""
+        self.scores[node] = add_scores(self.scores.get(node, 0), score)
 
     @property
     def preferred(self) -> list[str]:
-        """Best first."""
+        """The preferred owners, most preferred first."""
         return sorted((node for node, score in self.scores.items() if score > 0), key=lambda node: -self.scores[node])
 
     @property
     def banned(self) -> list[str]:
-        """Where it must not run."""
+        """The nodes on which it must not run."""
         return [node for node, score in self.scores.items() if score == -INFINITY]
 
     @property
     def common(self) -> dict[str, str]:
-        """Its properties. Pacemaker moves a group to a node that it wants more than it sticks to the present one."""
+        """The group's properties. Pacemaker fails back if a node's score advantage exceeds the stickiness."""
         found: dict[str, str] = {}
         if self.instances is not None:
             found |= {"GroupType": "parallel", "MaxInstances": str(self.instances)}
         best, second, *_ = (*(self.scores[node] for node in self.preferred), 0, 0)
-        if self.preferred and best - second > sum(part.stickiness for part in self.parts):
+        if self.preferred and best - second > sum(resource.stickiness for resource in self.resources):
             found["AutoFailbackType"] = "1"
         if self.classes:
             found["AntiAffinityClassNames"] = ",".join(self.classes)
@@ -73,7 +73,7 @@ class Home:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Stonith:
-    """A fence device of Pacemaker, which may serve several nodes."""
+    """A Pacemaker fence device, which may serve several nodes."""
 
     name: str
     agent: str
@@ -81,83 +81,83 @@ class Stonith:
 
 
 @dataclass(slots=True, kw_only=True)
-class Plan:
-    """What it means here, and sentences on what it does not."""
+class ImportPlan:
+    """The translated groups and fencing, and messages about what was not translated."""
 
-    homes: list[Home] = field(default_factory=list)
-    spans: dict[str, list[Part]] = field(default_factory=dict)
-    """What each name of Pacemaker's has become: of a group all its resources, in their order."""
-    leaders: dict[str, Part] = field(default_factory=dict)
-    """What the promoted role of a clone has become."""
+    groups: list[ImportedGroup] = field(default_factory=list)
+    resources_by_id: dict[str, list[ImportedResource]] = field(default_factory=dict)
+    """The resources that each Pacemaker id became. For a group, all its resources in order."""
+    primaries: dict[str, ImportedResource] = field(default_factory=dict)
+    """The Leadership resource that each clone's promoted role became."""
     fences: set[str] = field(default_factory=set)
-    """Names of fence devices, which have no place of their own here."""
+    """The ids of fence devices, whose location constraints are ignored."""
     stonith: dict[str, Stonith] = field(default_factory=dict)
     fence_notes: list[str] = field(default_factory=list)
     fence_commands: list[str] = field(default_factory=list)
     """Commands that set up the same fencing; the administrator runs them."""
-    left_out: list[str] = field(default_factory=list)
+    untranslated: list[str] = field(default_factory=list)
 
-    def home_of(self, part: Part) -> Home:
-        """At present."""
-        return next(home for home in self.homes if part in home.parts)
+    def group_of(self, resource: ImportedResource) -> ImportedGroup:
+        """Return the group that currently contains the resource."""
+        return next(group for group in self.groups if resource in group.resources)
 
     def changes(self) -> Iterator[Sequence[Any]]:
-        """What to ask the cluster for; everything is made offline. Copies stand before their Leadership."""
-        for home in sorted(self.homes, key=lambda each: each.instances is None):
-            yield "Group", "create", home.name, None
-            if home.common:
-                yield "Group", "set_properties", home.name, _assigned(home.common), []
-            for part in home.parts:
-                said = (_assigned(part.common), _assigned(part.private))
-                yield "Resource", "create", part.name, part.type, home.name, False, *said
-            for part in home.parts:
-                yield from (("Resource", "add_dependency", part.name, each.name) for each in part.needs)
-                yield from (("Resource", "remove_owner", part.name, node) for node in home.banned)
-            if home.preferred:
-                yield "Group", "set_owners", home.name, home.preferred
+        """Yield the changes to request. Everything is created offline, and replicas before their Leadership."""
+        for group in sorted(self.groups, key=lambda each: each.instances is None):
+            yield "Group", "create", group.name, None
+            if group.common:
+                yield "Group", "set_properties", group.name, _assigned(group.common), []
+            for resource in group.resources:
+                values = (_assigned(resource.common), _assigned(resource.private))
+                yield "Resource", "create", resource.name, resource.type, group.name, False, *values
+            for resource in group.resources:
+                yield from (("Resource", "add_dependency", resource.name, each.name) for each in resource.needs)
+                yield from (("Resource", "remove_owner", resource.name, node) for node in group.banned)
+            if group.preferred:
+                yield "Group", "set_owners", group.name, group.preferred
 
     def lines(self) -> Iterator[str]:
-        """What would be made, for people."""
-        for home in self.homes:
-            places = (("preferably on", home.preferred), ("never on", home.banned))
-            said = [f"{how} {' '.join(nodes)}" for how, nodes in places if nodes]
-            yield ", ".join([f"Group {home.name}", *said, *filter(None, [_shown(home.common)])])
-            for part in home.parts:
-                needs = f" (after {', '.join(each.name for each in part.needs)})" if part.needs else ""
-                yield f"  {part.name}: {part.type} {_shown(part.private | part.common)}{needs}"
-        if self.left_out:
-            yield from ("", "Not translated:", *(f"  {sentence}" for sentence in self.left_out))
+        """Yield a description of what would be created."""
+        for group in self.groups:
+            placements = (("preferably on", group.preferred), ("never on", group.banned))
+            values = [f"{how} {' '.join(nodes)}" for how, nodes in placements if nodes]
+            yield ", ".join([f"Group {group.name}", *values, *filter(None, [_shown(group.common)])])
+            for resource in group.resources:
+                needs = f" (after {', '.join(each.name for each in resource.needs)})" if resource.needs else ""
+                yield f"  {resource.name}: {resource.type} {_shown(resource.private | resource.common)}{needs}"
+        if self.untranslated:
+            yield from ("", "Not translated:", *(f"  {sentence}" for sentence in self.untranslated))
 
     def fencing_lines(self) -> Iterator[str]:
-        """What the fencing of the configuration means here, for people."""
+        """Yield the notes and commands for fencing."""
         yield from ("", "Fencing:", *(f"  {line}" for line in self.fence_notes))
         if self.fence_commands:
             yield "  The import does not set up fencing. Run this once Pacemaker is stopped (replace any SECRET):"
             yield from (f"    {command}" for command in self.fence_commands)
 
     def data(self) -> dict[str, Any]:
-        """The same for programs."""
+        """Return the plan for JSON output."""
         groups = [
             {
-                "name": home.name,
-                "common": home.common,
-                "preferred_owners": home.preferred,
-                "never_on": home.banned,
-                "resources": [*map(_plain, home.parts)],
+                "name": group.name,
+                "common": group.common,
+                "preferred_owners": group.preferred,
+                "never_on": group.banned,
+                "resources": [*map(_plain, group.resources)],
             }
-            for home in self.homes
+            for group in self.groups
         ]
         fencing = {"note": " ".join(self.fence_notes), "commands": self.fence_commands}
-        return {"groups": groups, "not_translated": self.left_out, "fencing": fencing}
+        return {"groups": groups, "not_translated": self.untranslated, "fencing": fencing}
 
 
-def _plain(part: Part) -> dict[str, Any]:
-    needs = [each.name for each in part.needs]
+def _plain(resource: ImportedResource) -> dict[str, Any]:
+    needs = [each.name for each in resource.needs]
     return {
-        "name": part.name,
-        "type": part.type,
-        "private": _without_secrets(part.private),
-        "common": part.common,
+        "name": resource.name,
+        "type": resource.type,
+        "private": _without_secrets(resource.private),
+        "common": resource.common,
         "needs": needs,
     }
 
@@ -173,7 +173,7 @@ def _shown(values: dict[str, str]) -> str:
 
 
 def _assigned(values: dict[str, str]) -> list[dict[str, Any]]:
-    """Properties as the service takes them."""
+    """Convert properties to the wire format of the API."""
     return [
         {"name": name, "text": text, "parts": text.split(",") if name == "AntiAffinityClassNames" else [text]}
         | {"format": None}

@@ -1,9 +1,11 @@
-"""Templates: whole services by one command, ``cluster group SQL /create /template:postgresql address=... disk=...``.
+"""Templates, which create a whole service with one command.
 
-A template is a file beside this one, or in ``/etc/clussvc/templates`` of the machine on which the command is typed; the
-latter take the place of shipped ones of the same name. ``application.toml`` says how one is written. It says which
-values it takes, and which resources with which properties they make. Nothing here knows the cluster: out come the
-changes to ask for, which are made all at once or not at all.
+An example is ``cluster group SQL /create /template:postgresql address=... disk=...``.
+
+A template is a TOML file in this directory, or in ``/etc/clussvc/templates`` on the machine where the command runs; the
+latter override shipped ones with the same name. It declares the values that it takes and the resources to create from
+them. ``application.toml`` documents the format. This module does not contact the cluster; its result is a list of
+changes, which are made atomically.
 """
 
 from __future__ import annotations
@@ -17,8 +19,9 @@ from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
-from cluster_cli.session import Failed
-from cluster_cli.syntax import split_list
+from clussvc.model.aliases import resolve_alias
+from cluster_cli.grammar.syntax import split_list
+from cluster_cli.session import CommandFailed
 
 SHIPPED: Final = Path(__file__).parent
 SCRIPTS: Final = SHIPPED.parents[1] / "resource_scripts"
@@ -26,196 +29,202 @@ ADDED: Final = Path("/etc/clussvc/templates")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Value:
-    """Something that the administrator says."""
+class TemplateValue:
+    """A parameter of a template."""
 
     help: str
     default: str | None = None
-    """What counts when it is not said; None: it must be said."""
+    """The default; None if the value is required."""
     kind: str = "text"
-    """``text``; ``address``: an address with the length of its prefix; ``secret``: made up if it is not said."""
+    """``text``; ``address``: an address with a prefix length; ``secret``: generated if it is not given."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Part:
-    """One resource."""
+class TemplateResource:
+    """A resource that a template creates."""
 
     name: str
     type: str
     private: Mapping[str, str | int]
     needs: tuple[str, ...] = ()
-    """Names of resources on which it depends; of these only those that are made."""
+    """The names of its dependencies. Those that are not created are skipped."""
     when: str = ""
-    """It is made only if this value is not empty."""
+    """The name of a template value. If it is set, the resource is created only if that value is not empty."""
     common: Mapping[str, str | int] = field(default_factory=dict)
     """Its common properties, such as RestartThreshold."""
     group: str = "{group}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class MoreGroup:
-    """A group beside the one that the administrator names, or the properties of that one."""
+class TemplateGroup:
+    """An additional group, or properties of the group that the administrator names."""
 
     name: str
     common: Mapping[str, str | int]
     """Its common properties, such as GroupType."""
     online: bool = False
-    """It comes online at once, since it serves nobody by itself."""
+    """The group is brought online at once, because it serves no clients by itself."""
     when: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Template:
-    """What stands in one file."""
+    """A parsed template file."""
 
     name: str
     description: str
-    values: Mapping[str, Value]
-    resources: tuple[Part, ...]
-    groups: tuple[MoreGroup, ...] = ()
+    values: Mapping[str, TemplateValue]
+    resources: tuple[TemplateResource, ...]
+    groups: tuple[TemplateGroup, ...] = ()
 
-    def resources_for(self, group: str, said: Mapping[str, str]) -> list[tuple[Any, ...]]:
-        """The changes that fill the new group of that name, and make those that it needs beside it.
+    def resources_for(self, group: str, given: Mapping[str, str]) -> list[tuple[Any, ...]]:
+        """Return the changes that fill the new group and create any additional groups.
 
-        Raises Failed with all that is wrong with the values.
+        Raises CommandFailed with a list of all problems in the values.
         """
-        known = self._complete(group, said)
+        known = self._complete(group, given)
         groups: list[tuple[Any, ...]] = []
         wanted: list[tuple[Any, ...]] = []
         for more in (each for each in self.groups if not each.when or known[each.when]):
-            common = [_assigned(each, _filled(str(text), known)) for each, text in more.common.items()]
-            name = _filled(more.name, known)
+            common = [_assigned(each, _substituted(str(text), known)) for each, text in more.common.items()]
+            name = _substituted(more.name, known)
             groups += [("Group", "create", name, None)] if name != group else []
             groups.append(("Group", "set_properties", name, common, []))
             wanted += [("Group", "online", name, None)] if more.online else []
         parts = [part for part in self.resources if not part.when or known[part.when]]
-        names = {_filled(part.name, known) for part in parts}
-        made: list[tuple[Any, ...]] = []
+        names = {_substituted(part.name, known) for part in parts}
+        created: list[tuple[Any, ...]] = []
         links: list[tuple[Any, ...]] = []
         for part in parts:
-            name = _filled(part.name, known)
-            private = [_assigned(each, _filled(str(text), known)) for each, text in part.private.items()]
-            common = [_assigned(each, _filled(str(text), known)) for each, text in part.common.items()]
-            home = _filled(part.group, known)
-            made.append(("Resource", "create", name, part.type, home, False, common, private))
-            needs = (_filled(each, known) for each in part.needs)
+            name = _substituted(part.name, known)
+            private = [_assigned(each, _substituted(str(text), known)) for each, text in part.private.items()]
+            common = [_assigned(each, _substituted(str(text), known)) for each, text in part.common.items()]
+            group_name = _substituted(part.group, known)
+            created.append(("Resource", "create", name, part.type, group_name, False, common, private))
+            needs = (_substituted(each, known) for each in part.needs)
             links += [("Resource", "add_dependency", name, each) for each in needs if each in names]
-        return groups + made + links + wanted
+        return groups + created + links + wanted
 
-    def _complete(self, group: str, said: Mapping[str, str]) -> dict[str, str]:
-        """All values, and what follows from them."""
-        problems = [f"it knows no value {name!r}" for name in said if name not in self.values]
+    def _complete(self, group: str, given: Mapping[str, str]) -> dict[str, str]:
+        """Return all values, with defaults and derived values filled in."""
+        problems = [f"unknown value {name!r}" for name in given if name not in self.values]
         known = {"group": group, "scripts": str(SCRIPTS)}
         for name, value in self.values.items():
-            text = said.get(name, "") or value.default
+            text = given.get(name, "") or value.default
             if value.kind == "secret" and not text:
                 text = secrets.token_urlsafe(24)
             if text is None:
                 problems.append(f"{name}=... is missing ({value.help})")
                 continue
-            known[name] = text = _filled(text, known)
+            known[name] = text = _substituted(text, known)
             if value.kind == "address":
                 try:
-                    known |= _of_address(name, text)
+                    known |= _address_values(name, text)
                 except ValueError as error:
                     problems.append(f"{name}={text}: {error}")
         if problems:
             takes = ", ".join(self.values)
-            raise Failed(87, f"Template {self.name}: {'; '.join(problems)}. Its values are: {takes}.", "bad-argument")
+            raise CommandFailed(
+                87, f"Template {self.name}: {'; '.join(problems)}. Its values are: {takes}.", "bad-argument"
+            )
         return known
 
 
-T = TypeVar("T", Value, Part, MoreGroup)
+T = TypeVar("T", TemplateValue, TemplateResource, TemplateGroup)
 
 
 def find(name: str) -> Template:
-    """The template of that name. Raises Failed."""
+    """Return the template with that name. Raises CommandFailed."""
     paths = _paths()
+    name = resolve_alias("template", name, paths)
     if name.casefold() not in paths:
         listed = ", ".join(paths)
-        raise Failed(
-            87, f"There is no template {name!r}; there are: {listed}, and what you add to {ADDED}.", "no-template"
+        raise CommandFailed(
+            87,
+            f"There is no template {name!r}; the templates are: {listed}. You can add your own in {ADDED}.",
+            "no-template",
         )
     return _read(paths[name.casefold()])
 
 
-def every() -> Iterator[Template]:
-    """All templates in the order of their names."""
+def all_templates() -> Iterator[Template]:
+    """Yield all templates, sorted by name."""
     return (_read(path) for _, path in sorted(_paths().items()))
 
 
 def _paths() -> dict[str, Path]:
-    return {path.stem.casefold(): path for folder in (SHIPPED, ADDED) for path in sorted(folder.glob("*.toml"))}
+    return {path.stem.casefold(): path for directory in (SHIPPED, ADDED) for path in sorted(directory.glob("*.toml"))}
 
 
 def _read(path: Path) -> Template:
-    """What the file says. Raises Failed that names the file."""
+    """Parse a template file. Raises CommandFailed with the file name."""
     try:
         content = _content(path)
         template = Template(
             name=path.stem.casefold(),
             description=str(content["description"]),
-            values={name: _made(Value, said) for name, said in content.get("values", {}).items()},
-            resources=tuple(_made(Part, said) for said in content["resources"]),
-            groups=tuple(_made(MoreGroup, said) for said in content.get("groups", ())),
+            values={name: _from_table(TemplateValue, given) for name, given in content.get("values", {}).items()},
+            resources=tuple(_from_table(TemplateResource, given) for given in content["resources"]),
+            groups=tuple(_from_table(TemplateGroup, given) for given in content.get("groups", ())),
         )
         _check(template)
     except KeyError as error:
-        raise Failed(1, f"The template {path} says nothing of {error}.", "bad-template") from error
+        raise CommandFailed(1, f"The template {path} is missing the key {error}.", "bad-template") from error
     except (OSError, ValueError, TypeError, AttributeError) as error:
-        raise Failed(1, f"The template {path} cannot be used: {error}.", "bad-template") from error
+        raise CommandFailed(1, f"The template {path} cannot be used: {error}.", "bad-template") from error
     return template
 
 
 def _content(path: Path) -> dict[str, Any]:
-    """With the values and resources of the template on which it builds, if it names one."""
+    """Load a template file, merged with the values and resources of its base template (``upon``) if it has one."""
     content = tomllib.loads(path.read_text(encoding="utf-8-sig"))
-    if name := content.get("upon"):
+    if upon := content.get("upon"):
+        name = resolve_alias("template", str(upon), _paths())
         base = tomllib.loads(_paths()[name].read_text(encoding="utf-8-sig")) if name in _paths() else None
         if base is None or "upon" in base:
-            raise ValueError(f"'upon' must name a template that builds on no other, and is {name!r}")
+            raise ValueError(f"'upon' must name a template that has no base itself, not {name!r}")
         content["values"] = {**base.get("values", {}), **content.get("values", {})}
         content["resources"] = [*base["resources"], *content["resources"]]
     return content
 
 
-def _made(of: type[T], said: Mapping[str, Any]) -> T:
+def _from_table(of: type[T], given: Mapping[str, Any]) -> T:
     names = [each.name for each in fields(of)]
-    if unknown := said.keys() - names:
-        raise ValueError(f"{sorted(unknown)[0]!r} is none of: {', '.join(names)}")
-    return of(**said)
+    if unknown := given.keys() - names:
+        raise ValueError(f"unknown key {sorted(unknown)[0]!r}; the keys are: {', '.join(names)}")
+    return of(**given)
 
 
 def _check(template: Template) -> None:
-    """Every value that is used is known."""
+    """Check that every placeholder refers to a declared value."""
     known = {"group", "scripts", *template.values}
     for name, value in template.values.items():
         if value.kind == "address":
-            known |= _of_address(name, "192.0.2.1/24").keys()
+            known |= _address_values(name, "192.0.2.1/24").keys()
     for more in template.groups:
         if more.when and more.when not in known:
-            raise ValueError(f"{more.name!r} uses {more.when!r}, which is none of its values")
+            raise ValueError(f"{more.name!r} uses the undeclared value {more.when!r}")
     for part in template.resources:
         texts = (part.name, part.group, *part.needs, *map(str, part.private.values()), f"{{{part.when or 'group'}}}")
-        for found in _PLACE.findall(" ".join(texts)):
+        for found in _PLACEHOLDER.findall(" ".join(texts)):
             if found not in known:
-                raise ValueError(f"{part.name!r} uses {found!r}, which is none of its values")
+                raise ValueError(f"{part.name!r} uses the undeclared value {found!r}")
 
 
-_PLACE: Final = re.compile(r"\{([\w.]+)\}")
+_PLACEHOLDER: Final = re.compile(r"\{([\w.]+)\}")
 
 
-def _filled(text: str, known: Mapping[str, str]) -> str:
-    return _PLACE.sub(lambda found: known.get(found[1], found[0]), text)
+def _substituted(text: str, known: Mapping[str, str]) -> str:
+    return _PLACEHOLDER.sub(lambda found: known.get(found[1], found[0]), text)
 
 
-def _of_address(name: str, text: str) -> dict[str, str]:
-    """The host, the length of the prefix, and which of the two kinds it is; all empty for no address."""
+def _address_values(name: str, text: str) -> dict[str, str]:
+    """Return the values derived from an address: host, prefix length, IPv4 and IPv6. All are empty for no address."""
     if not text:
         return {f"{name}.{part}": "" for part in ("host", "prefix", "ipv4", "ipv6")} | {f"{name}.given": "0"}
     interface = ipaddress.ip_interface(text)
     if "/" not in text:
-        raise ValueError("add the length of its prefix, such as 192.0.2.50/24")
+        raise ValueError("add the prefix length, such as 192.0.2.50/24")
     host, prefix = str(interface.ip), str(interface.network.prefixlen)
     ipv4, ipv6 = (host, "") if interface.version == 4 else ("", host)
     return {
@@ -228,5 +237,5 @@ def _of_address(name: str, text: str) -> dict[str, str]:
 
 
 def _assigned(name: str, text: str) -> dict[str, Any]:
-    """A private property as the service takes it."""
+    """Convert a property to the wire format of the API."""
     return {"name": name, "text": text, "parts": list(split_list(text)), "format": None}

@@ -1,10 +1,10 @@
-# Alerts for clussvc. "page": somebody should look now, also at night. "ticket": mend it this week.
+# Alerts for clussvc. "page": needs attention now, even at night. "ticket": fix it this week.
 #
-# Load it with rule_files in prometheus.yml; docs/tasks/monitoring.md says what each metric means.
+# Load it with rule_files in prometheus.yml; docs/operations/monitoring.md describes the metrics.
 groups:
   - name: clussvc
     rules:
-      # The nodes to believe: those with quorum, or all of them where none has it.
+      # The nodes whose data is trusted: those with quorum, or all of them if none has it.
       - record: instance:clussvc_believed:bool
         expr: clussvc_quorate == on (cluster) group_left () max by (cluster) (clussvc_quorate)
 
@@ -15,30 +15,30 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: Group {{ $labels.group }} of {{ $labels.cluster }} is to be online, and is not
-          description: "'cluster explain {{ $labels.group }}' says why."
+          summary: Group {{ $labels.group }} of {{ $labels.cluster }} should be online but is not
+          description: "'cluster explain {{ $labels.group }}' shows why."
 
       - alert: ClussvcNoQuorum
         expr: max by (cluster) (clussvc_quorate) == 0
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: No node of {{ $labels.cluster }} that answers has quorum
-          description: "Nothing runs there. 'cluster /quorum' on any node says which votes are missing."
+          summary: No node of {{ $labels.cluster }} that is reachable has quorum
+          description: "No resources are running. 'cluster /quorum' on any node shows which votes are missing."
 
       - alert: ClussvcSilent
         expr: count by (cluster) (last_over_time(clussvc_quorate[1d])) unless count by (cluster) (clussvc_quorate)
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: No node of {{ $labels.cluster }} answers Prometheus any more
+          summary: No node of {{ $labels.cluster }} can be scraped
 
       - alert: ClussvcFencingFailed
         expr: max by (cluster, node) (clussvc_node_fence_failed) == 1
         labels: {severity: page}
         annotations:
           summary: Node {{ $labels.node }} of {{ $labels.cluster }} could not be fenced
-          description: "Its groups wait until somebody makes sure that it is off: 'cluster node' says what to do."
+          description: "Its groups wait until it is confirmed to be off; 'cluster node' shows what to do."
 
       - alert: ClussvcNodeDown
         expr: max by (cluster, node) (clussvc_node_state{state="Down"} and on (cluster, instance) clussvc_quorate == 1) == 1
@@ -53,7 +53,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: If node {{ $labels.node }} of {{ $labels.cluster }} failed now, something would stay offline
-          description: "'cluster simulate any node down' says what, and why."
+          description: "'cluster simulate any node down' shows what and why."
 
       - alert: ClussvcFailsOverOften
         expr: max by (cluster, group) (increase(clussvc_group_failovers_total[1h])) > 2
@@ -68,7 +68,7 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: Node {{ $labels.node }} of {{ $labels.cluster }} works on one network only
+          summary: Node {{ $labels.node }} of {{ $labels.cluster }} has only one working network
 
       - alert: ClussvcPausedLong
         expr: max by (cluster, node) (clussvc_node_state{state="Paused"} and on (cluster, instance) clussvc_quorate == 1) == 1
@@ -76,7 +76,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: Node {{ $labels.node }} of {{ $labels.cluster }} has been paused for hours
-          description: "'cluster node {{ $labels.node }} /resume' ends that."
+          description: "'cluster node {{ $labels.node }} /resume' resumes it."
 
       - alert: ClussvcReleasesMixed
         expr: count by (cluster) (count by (cluster, version) (clussvc_build_info)) > 1
@@ -90,5 +90,5 @@ groups:
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: The certificate {{ $labels.certificate }} of {{ $labels.cluster }} ends within two weeks
-          description: "It should have renewed itself; the service log of that node says what is in the way."
+          summary: The certificate {{ $labels.certificate }} of {{ $labels.cluster }} expires within two weeks
+          description: "Automatic renewal has failed; see the service log of that node."

@@ -1,20 +1,20 @@
-"""A node of an earlier release, as far as commands can tell: it lacks questions that today's nodes answer."""
+"""Simulates a node of an earlier release by removing API methods that it lacks."""
 
 from __future__ import annotations
 
 from contextlib import AbstractContextManager
 from unittest.mock import patch
 
-from clussvc.admin import objects
-from clussvc.admin.servants.cluster import ClusterServant
+from clussvc.admin.handlers import registry
+from clussvc.admin.handlers.cluster import ClusterHandler
 
 
-class EarlierCluster(ClusterServant):
-    """It cannot say how far an operation is."""
+class EarlierCluster(ClusterHandler):
+    """The Cluster object without ``progress``."""
 
     progress = None  # type: ignore[assignment]
 
 
 def earlier_release() -> AbstractContextManager[object]:
-    """Nodes that are asked meanwhile are of an earlier release."""
-    return patch.dict(objects.SERVANTS, {"Cluster": EarlierCluster})  # type: ignore[arg-type]
+    """Return a context in which new connections reach a node of an earlier release."""
+    return patch.dict(registry.HANDLERS, {"Cluster": EarlierCluster})  # type: ignore[arg-type]

@@ -1,9 +1,9 @@
-"""A cluster for the tests of administration: the real ``apply`` on a configuration in memory, and no machines.
+"""A fake cluster for administration tests: the real ``apply`` on a configuration in memory, without machines.
 
-``FakeAccess`` stands for the service behind its port. What coordinator and owners would do is done here at once, by
-real updates: released groups are assigned to the first preferred owner that can take them, moves are carried out,
-resources come online when they are wanted. ``hold`` leaves all that undone, ``failing`` names resources that fail
-instead of coming online, and ``quorum`` False makes the node refuse as one without quorum does.
+``FakeAccess`` implements the service's port. It does the work of the coordinator and the owners immediately, with real
+updates: released groups go to the first preferred owner that can take them, moves are carried out, and wanted resources
+come online. ``hold`` suspends all that, ``failing`` names resources that fail instead of coming online, and with
+``quorum`` False the node refuses changes like one without quorum.
 """
 
 from __future__ import annotations
@@ -18,23 +18,23 @@ from typing import Any
 
 from clussvc.admin.console_sessions import ConsoleSessions
 from clussvc.fencing.agents import AgentMetadata
-from clussvc.global_update.apply import apply
-from clussvc.global_update.eligibility import why_not
-from clussvc.global_update.forms import sayable
-from clussvc.global_update.update import (
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.checks.eligibility import check_can_own
+from clussvc.global_update.format_versions import author_at_level
+from clussvc.global_update.updates import (
     AddJoinToken,
     AdmitNode,
     AssignGroup,
-    FoundCluster,
+    CreateCluster,
     GroupReleased,
     NodeDown,
     NodeUp,
     Proposal,
     ReportInterfaces,
-    ReportStandings,
+    ReportReplicaStatus,
     ReportStates,
     ResourceStatus,
-    SetCopies,
+    SetSyncSet,
     SetVoter,
     Update,
 )
@@ -42,29 +42,29 @@ from clussvc.membership.regroup import next_eviction
 from clussvc.membership.timing_advice import TimingMeasured
 from clussvc.model import reports
 from clussvc.model.config import Config, FenceDevice, Group, Interface
-from clussvc.model.copies import Standing
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
-from clussvc.model.redaction import Redactor
 from clussvc.model.reports import Report
-from clussvc.model.resource_type import Claim, PropertyInfo, TypeDeclaration
+from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, TypeDeclaration
+from clussvc.model.security.redaction import Redactor
 from clussvc.model.states import MoveCause, NodePhase, ResourceState
 from clussvc.model.view import LiveView, PeerView
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
-from clussvc.resources.types.trial import run_check
+from clussvc.resources.types.config_check import run_check
 from clussvc.service.known_secrets import KnownSecrets
 
 START_MS = 1_767_225_600_000
-"""2026-01-01 00:00:00 UTC; every entry of the log is a second later than the one before."""
+"""2026-01-01 00:00:00 UTC. Each log entry is one second later than the previous one."""
 NODES = ("NODE1", "NODE2", "NODE3")
 
 
 def marker(name: str, package: str) -> TypeDeclaration:
-    """A type that a package brings."""
+    """Return the declaration of a third-party type."""
     return TypeDeclaration(
         name=name,
         description="A file that marks the owner.",
@@ -72,7 +72,7 @@ def marker(name: str, package: str) -> TypeDeclaration:
             PropertyInfo(name="Path", kind="S", required=True),
             PropertyInfo(name="Password", kind="S", secret=True),
         ),
-        claims=(Claim(kind="disk", properties=("Path",)),),
+        claims=(ExclusiveClaim(kind="disk", properties=("Path",)),),
         package=package,
     )
 
@@ -82,11 +82,11 @@ FIRST_TYPES = tuple(
     for each in built_in_declarations()
     if each.name.startswith("Generic ") or each.name in ("IP Address", "Network Load Balancing")
 )
-"""For stories in which all types are listed, so that they do not change when the product gains one."""
+"""A fixed set for tests that list all types, so that their output does not change when a type is added."""
 
 
 class FakeAccess:
-    """Three nodes, all up; this is NODE1, which coordinates."""
+    """A cluster of three nodes, all up. The local node is NODE1, the coordinator."""
 
     def __init__(self, name: str = "DEMO", types: Sequence[TypeDeclaration] | None = None) -> None:
         self._types = tuple(built_in_declarations() if types is None else types)
@@ -100,33 +100,33 @@ class FakeAccess:
         self._sessions = ConsoleSessions()
         self.audited: list[tuple[str, str, str]] = []
         self.hold = False
-        self.says = {}
+        self.replies = {}
         self.packages: list[TypeDeclaration] = []
-        """What types packages on this node bring."""
+        """The third-party types that are installed on this node."""
         self.witnesses: list[tuple[str, str]] = []
         self.quorum = True
         self.failing: set[str] = set()
         self.occupied: set[str] = set()
-        """Disks on which something lies."""
+        """Disks that contain data."""
         self.executed: list[tuple[Update, RequestId | None]] = []
         self.balancer: dict[str, Mapping[str, Any]] = {}
-        """What this node's host of a load-balanced cluster answers, by the question."""
+        """The replies of the local NLB host, by request."""
         self.missing: tuple[str, ...] = ()
-        """What this node's machine does not permit its service."""
+        """Warnings about privileges that the service lacks on this machine."""
         self.broken_devices: dict[str, str] = {}
-        """Fence devices that do not work, and what they say."""
+        """Fence devices that fail, with their error messages."""
         self.liars: set[str] = set()
-        """Fence devices that say that they have switched a node off, and have not."""
+        """Fence devices that report success without powering the node off."""
         self.switched: list[tuple[str, str]] = []
-        """What was done with fence devices."""
+        """The actions that fence devices were asked to perform."""
         self._off: set[NodeId] = set()
         self.renewed: Callable[[str], Mapping[str, str]] = lambda certificate: {"certificate": certificate, "ca": ""}
-        """What the authority makes of an administrator's certificate."""
+        """Renews an administrator's certificate."""
         self.unknown_outcomes = 0
-        """So many of the next changes are made but answered with ``outcome-unknown``."""
+        """This many of the next changes are made but answered with ``outcome-unknown``."""
         self._found(name)
 
-    # --- the port ---------------------------------------------------------------------------------------------------
+    # --- the ClusterAccess port ---------------------------------------------------------------------------------------
 
     def installed_types(self) -> Sequence[TypeDeclaration]:
         return (*self._types, *self.packages)
@@ -137,11 +137,11 @@ class FakeAccess:
         return TypeCatalogue().find(type_name).check(values)
 
     def check_config(self, check, node):
-        """Only scripts are checked: the servers' own checkers need not be installed."""
+        """Check only scripts, so that the servers' own checkers need not be installed."""
         return run_check(TypeCatalogue().find(check.type), check) if check.type == "Generic Script" else ()
 
     def inquire(self, question, nodes=()):
-        """Nodes that are up are well, but for what the story has them say."""
+        """Reply as healthy nodes would, except for the values in ``replies``."""
         if question.get("topic") == "sessions":
             return {"NODE1": self._sessions.answer(question)}
         well = {
@@ -161,13 +161,13 @@ class FakeAccess:
             "mute_devices": {},
         }
         return {
-            node.name: {**well, **self.says.get(node.name, {})} if node.up else {"silent": "it is not heard"}
+            node.name: {**well, **self.replies.get(node.name, {})} if node.up else {"silent": "it is unreachable"}
             for node in self.config().nodes.values()
             if not nodes or node.name in nodes
         }
 
     def redactor(self) -> Redactor:
-        self._secrets.follow(self.config())
+        self._secrets.update_config(self.config())
         return self._secrets.redactor
 
     def backup(self):
@@ -177,7 +177,9 @@ class FakeAccess:
         self.audited.append((action, author.who, message))
 
     def clocks_ms(self, max_age_ms):
-        return [time.time_ns() // 10**6 + said["ahead_ms"] for said in self.inquire({}).values() if "ahead_ms" in said]
+        return [
+            time.time_ns() // 10**6 + value["ahead_ms"] for value in self.inquire({}).values() if "ahead_ms" in value
+        ]
 
     def console_sessions(self):
         return self._sessions
@@ -214,8 +216,8 @@ class FakeAccess:
             self.executed.append((update, request))
             if not self.quorum:
                 return reports.no_quorum("NODE1", "1 of 2 votes needed")
-            refusal = self._propose(update, request, sayable(self._config, author))
-            self._sessions.follow(self.config(), None if refusal else update)
+            refusal = self._propose(update, request, author_at_level(self._config, author))
+            self._sessions.on_config(self.config(), None if refusal else update)
             if refusal is None and not self.hold:
                 self.settle()
             if self.unknown_outcomes:
@@ -225,7 +227,7 @@ class FakeAccess:
 
     def history(self, *, after: int, limit: int, wait_ms: int = 0, only: Selection = EVERYTHING) -> list[HistoryEntry]:
         def found() -> list[HistoryEntry]:
-            taken = [entry for entry in self._history if entry.cursor > after and only.takes(entry)]
+            taken = [entry for entry in self._history if entry.cursor > after and only.matches(entry)]
             return taken[-limit:] if only.newest else taken[:limit]
 
         with self._news:
@@ -271,14 +273,12 @@ class FakeAccess:
         return {"authority": "2035-12-30", "NODE1": "2035-12-30"}
 
     def shortcomings(self) -> tuple[str, ...]:
-        """What the story says."""
         return self.missing
 
     def round_trips_ms(self) -> dict[str, int]:
-        return {"NODE1 and NODE2": self.says.get("NODE2", {}).get("round_trip_ms", 1)}
+        return {"NODE1 and NODE2": self.replies.get("NODE2", {}).get("round_trip_ms", 1)}
 
     def measure_timing(self) -> TimingMeasured:
-        """As if it had been quiet for a while."""
         return TimingMeasured(
             interval_ms=100,
             sender_late_ms=1,
@@ -288,19 +288,19 @@ class FakeAccess:
         )
 
     def prepare_witness(self, path: str, token: str, *, force: bool) -> None:
-        """Everything below /mnt is a share that no node serves."""
+        """Accept every path below /mnt as a share that no node serves."""
         if not path.startswith("/mnt/") and not force:
             raise ClusterError(
                 "witness-refused",
-                f"{path} lies on a file system of this machine alone (ext4), and a witness must outlive every node;"
-                " choose another share, or use /force if you know better",
+                f"{path} is on a local file system (ext4), but a witness must survive the loss of any node;"
+                " choose another share, or use /force to accept it",
             )
         self.witnesses.append((path, token))
 
     def fence_agent(self, agent: str) -> AgentMetadata:
-        """Two agents are installed: one for a device with one machine, one for a power strip."""
+        """Describe one of two agents: for a single machine (IPMI), or for a power strip."""
         if agent not in ("fence_ipmilan", "fence_apc"):
-            raise ClusterError("agent-not-found", f"there is no fence agent {agent!r} on this node")
+            raise ClusterError("agent-not-found", f"fence agent {agent!r} was not found on this node")
         strip = agent == "fence_apc"
         return AgentMetadata(
             description="APC" if strip else "IPMI",
@@ -312,7 +312,6 @@ class FakeAccess:
         )
 
     def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
-        """As the story says."""
         if action == "validate-all":
             if "password" not in device.private and "username" in device.private:
                 raise ClusterError("fence-parameters", "Failed: You have to enter password or password script")
@@ -327,12 +326,11 @@ class FakeAccess:
             self._off.add(device.node)
 
     def fence_level(self, devices: Sequence[FenceDevice], why: str) -> None:
-        """As the story says."""
         for device in devices:
             self.use_fence_device(device, "off", device.timeout_ms)
 
     def ask_balancer(self, resource: ResourceId, question: Mapping[str, object]) -> Mapping[str, Any]:
-        """As the story says; the real answers come from a process that a fake has not."""
+        """Return the canned reply in ``balancer``."""
         answer = self.balancer.get(str(question["ask"]))
         if answer is None:
             name = self.config().resources[resource].name
@@ -348,40 +346,44 @@ class FakeAccess:
     def stop_service(self) -> None:
         self.execute_all_down()
 
-    # --- what the rest of the cluster does ----------------------------------------------------------------------
+    # --- the rest of the cluster --------------------------------------------------------------------------------------
 
     def kill(self, name: str) -> None:
-        """The others declare a node down."""
+        """Declare a node down, as the other nodes would."""
         node = self.config().node_named(name)
         assert node is not None
         down = NodeDown(
             node=node.id,
             incarnation=node.incarnation,
             voters_version=self.config().voters_version,
-            because="nobody heard it",
+            because="its heartbeats stopped",
         )
         assert self._propose(down) is None
         self.settle()
 
-    def follow(self, name: str, *nodes: str) -> None:
-        """A leader begins its term, and tells whose copies are in step with it."""
+    def report_in_sync(self, name: str, *nodes: str) -> None:
+        """Start a primary's term, with the replicas on these nodes in sync."""
         resource = self.config().resource_named(name)
         assert resource is not None
         group = self.config().groups[resource.group]
         assert group.owned is not None
-        for term, told in ((0, None), (resource.term + 1, nodes)):
-            ids = None if told is None else tuple(one.id for one in self.config().nodes.values() if one.name in told)
-            said = SetCopies(resource=resource.id, node=group.owned, epoch=group.epoch, term=term, nodes=ids)
-            assert self._propose(said) is None
+        for term, in_sync in ((0, None), (resource.term + 1, nodes)):
+            ids = (
+                None
+                if in_sync is None
+                else tuple(one.id for one in self.config().nodes.values() if one.name in in_sync)
+            )
+            value = SetSyncSet(resource=resource.id, node=group.owned, epoch=group.epoch, term=term, nodes=ids)
+            assert self._propose(value) is None
         ahead = {one.name: one.name in nodes for one in self.config().nodes.values()}
         standings = tuple(
-            Standing(node=node, fitness=1_000 + 65_536 * whole, until_ms=1_700_000_000_000 + 42_000 * whole)
+            ReplicaStatus(node=node, fitness=1_000 + 65_536 * whole, until_ms=1_700_000_000_000 + 42_000 * whole)
             for node, whole in ahead.items()
         )
-        assert self._propose(ReportStandings(resource=resource.id, node=group.owned, standings=standings)) is None
+        assert self._propose(ReportReplicaStatus(resource=resource.id, node=group.owned, standings=standings)) is None
 
     def add_network(self) -> None:
-        """Every node has an address on one more network."""
+        """Give every node an address on one more network."""
         config = self.config()
         place = len(config.all_networks)
         nodes = {
@@ -390,8 +392,8 @@ class FakeAccess:
         }
         self._config = replace(config, nodes=nodes)
 
-    def tell_interfaces(self, name: str, trouble: str, silent: tuple[str, ...] = ()) -> None:
-        """A node tells of its interfaces: of the first the trouble, or whom it does not hear there."""
+    def report_interfaces(self, name: str, trouble: str, silent: tuple[str, ...] = ()) -> None:
+        """Report a node's interfaces, with a fault or with unreachable peers on the first network."""
         config = self.config()
         node = config.node_named(name)
         assert node is not None
@@ -410,7 +412,7 @@ class FakeAccess:
         self._must(ReportInterfaces(node=node.id, incarnation=node.incarnation, interfaces=interfaces))
 
     def settle(self) -> None:
-        """Coordinator and owners do what there is to do, until nothing is left."""
+        """Do the work of the coordinator and the owners until none is left."""
         for _ in range(100):
             if not (self._evict() or self._hand_over() or self._assign() or self._report()):
                 return
@@ -421,14 +423,14 @@ class FakeAccess:
         return step is not None and self._propose(step) is None
 
     def execute_all_down(self) -> None:
-        """An orderly stop of this node."""
+        """Do nothing; the fake node is never really stopped."""
 
-    # --- inside -----------------------------------------------------------------------------------------------------
+    # --- internals ----------------------------------------------------------------------------------------------------
 
     def _found(self, name: str) -> None:
         group = GroupId("cluster-group")
         self._must(
-            FoundCluster(
+            CreateCluster(
                 name=name,
                 timing_profile="lan",
                 node_name=NODES[0],
@@ -510,7 +512,9 @@ class FakeAccess:
     def _target(self, group: Group) -> NodeId | None:
         config = self.config()
         able = [
-            node.id for node in config.nodes.values() if not group.parallel and why_not(config, group, node.id) is None
+            node.id
+            for node in config.nodes.values()
+            if not group.parallel and check_can_own(config, group, node.id) is None
         ]
         if group.move is not None and group.move.to in able:
             return group.move.to

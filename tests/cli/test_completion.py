@@ -1,4 +1,4 @@
-"""The tab key in real shells."""
+"""Tab completion in real shells."""
 
 import os
 import pty
@@ -12,7 +12,7 @@ import pytest
 
 from clussvc.admin.server import AdminServer
 from cluster_cli.completion import candidates
-from laboratory.lab import REPOSITORY, eventually
+from cluster_cli.lab.lab import REPOSITORY, eventually
 from tests.cli.fake_access import FakeAccess
 
 FILES = REPOSITORY / "packaging" / "completion"
@@ -29,13 +29,13 @@ def env(tmp_path):
         yield {"PATH": path, "HOME": str(tmp_path), "CLUSSVC_SOCKET": str(tmp_path / "s"), "TERM": "vt100"}
 
 
-def test_without_a_service_words_are_still_known(tmp_path):
+def test_options_are_completed_without_a_service(tmp_path):
     assert candidates(["res", "X", "/addd"], str(tmp_path)) == ["/adddependency"]
     assert candidates(["group", ""], str(tmp_path)) == []
 
 
 @pytest.mark.parametrize("shell", SHELLS)
-def test_typed(shell, env):
+def test_tab_completes_names_and_arguments(shell, env):
     if not shutil.which(shell.split()[0]):
         pytest.skip(f"{shell} is not installed")
     (ours, theirs), shown = pty.openpty(), bytearray()
@@ -59,6 +59,6 @@ def test_typed(shell, env):
 
 
 @pytest.mark.skipif(not shutil.which("fish"), reason="fish is not installed")
-def test_fish(env):
+def test_fish_completes_node_names(env):
     script = f"source {FILES}/cluster.fish; complete -C 'cluster node '"
     assert subprocess.check_output(["fish", "-Nc", script], env=env, text=True).split() == ["NODE1", "NODE2", "NODE3"]

@@ -9,8 +9,9 @@ import pytest
 
 from clussvc.admin.server import AdminServer
 from cluster_cli import nlb_main
+from cluster_cli.grammar.objects import OBJECTS
+from cluster_cli.grammar.spec import ANY_ACTION, ANY_CHANGE
 from cluster_cli.main import execute
-from cluster_cli.objects import ANY_ACTION, ANY_CHANGE, OBJECTS
 from tests.cli.fake_access import FakeAccess
 
 APPLICATION = '/type:"Generic Application" /priv CommandLine=/bin/true'
@@ -49,8 +50,8 @@ def online(run):
 def test_every_modifier_declares_its_actions(spec):
     known = {spec.default, *(option.name for option in spec.options)}
     for option in spec.options:
-        if option.modifier and not option.idle and option.actions not in (ANY_ACTION, ANY_CHANGE):
-            assert option.actions, f'/{option.name} needs .of("ACTION", ...) in cluster_cli/objects.py'
+        if option.modifier and not option.windows_only and option.actions not in (ANY_ACTION, ANY_CHANGE):
+            assert option.actions, f'/{option.name} needs .of("ACTION", ...) in cluster_cli/grammar/objects/'
             assert {*option.actions, *option.harmless_with, *option.needs.values(), *option.excludes} <= known
 
 
@@ -82,7 +83,7 @@ REFUSED = {
     "cluster log /gen /level:5": "/level belongs to",
     "cluster import cib.xml /list /yes": "cannot be combined with /yes",
     "cluster validate WEB /nodes:a": "takes no names of groups",
-    "cluster simulate node NODE1 down NODE2": "one word too many",
+    "cluster simulate node NODE1 down NODE2": "Unexpected argument",
     "cluster group WEB /prop Description=a description=b": "given twice",
     "cluster A group WEB /offline /cluster:B": "Two clusters were named",
     "nlb rule FARM add 'All 80 TCP Single' /local": "for all hosts",
@@ -133,7 +134,7 @@ def test_correct_commands_cause_no_warning(run):
         assert "Warning" not in run(line)[2], line
 
 
-def test_all_groups_of_one_node(run):
+def test_node_limits_all_groups_to_one_node(run):
     before = online(run)
 
     assert run("cluster group * /offline /node:NODE2")[0] == 0
@@ -168,11 +169,11 @@ def test_dest_limits_a_command_to_one_host(run):
     assert [host["node"] for host in run("nlb stop FARM /dest:NODE2", data=True)[1][0]["hosts"]] == ["NODE2"]
 
 
-def test_ending_a_hold_that_does_not_exist_is_reported(run):
+def test_ending_maintenance_mode_that_is_not_on_is_reported(run):
     run("cluster group WEB /hold")
 
-    assert "has no hold of its own" in run("cluster /hold:off")[1]
-    assert "The hold is over" in run("cluster group WEB /hold:off")[1]
+    assert "is not in maintenance mode itself" in run("cluster /hold:off")[1]
+    assert "Maintenance mode has ended" in run("cluster group WEB /hold:off")[1]
 
 
 def test_a_reason_does_not_reveal_the_secret_that_the_same_command_sets(run):

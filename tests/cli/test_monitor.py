@@ -1,4 +1,4 @@
-"""``cluster monitor`` in a terminal: a program of its own behind a pseudo terminal, and an emulator that shows it."""
+"""``cluster monitor`` as a separate process on a pseudo-terminal, observed through a terminal emulator."""
 
 from __future__ import annotations
 
@@ -17,19 +17,19 @@ from dataclasses import replace
 import pyte
 import pytest
 
-from clussvc.admin import objects
-from clussvc.admin.servants.cluster import ClusterServant
+from clussvc.admin.handlers import registry
+from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.server import AdminServer
-from clussvc.model.text import width
-from cluster_cli.monitor.picture import Chosen, Seen, cut, page, wrapped
+from clussvc.model.user_input.text import width
+from cluster_cli.monitor.layout import Cursor, MonitorData, cut, page, wrapped
 from tests.adapters.metrics.test_server import add
 from tests.cli.fake_access import FakeAccess
 
 DOWN, UP, RIGHT = b"\x1bOB", b"\x1bOA", b"\x1bOC"
 
 
-class Watched:
-    """The program, and what its terminal shows."""
+class EmulatedTerminal:
+    """The running program and its emulated screen."""
 
     def __init__(self, socket, columns=80, rows=24, **environment):
         self.screen = pyte.Screen(columns, rows)
@@ -54,13 +54,13 @@ class Watched:
         fcntl.ioctl(self.master, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
 
     def read(self, for_s):
-        """Take in what comes within that time."""
+        """Feed the program's output to the emulator for that long."""
         end_s = time.monotonic() + for_s
         while (left_s := end_s - time.monotonic()) > 0:
             if select.select([self.master], [], [], left_s)[0]:
                 try:
                     sent = os.read(self.master, 65_536)
-                except OSError:  # The program has ended.
+                except OSError:  # The program has exited.
                     return
                 self.sent += len(sent)
                 self.raw += sent
@@ -77,7 +77,7 @@ class Watched:
             self.read(0.05)
 
     def used_s(self):
-        """Processor time."""
+        """Return the program's CPU time."""
         with open(f"/proc/{self.process.pid}/stat") as stat:
             fields = stat.read().rsplit(")", 1)[1].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
@@ -107,14 +107,14 @@ def socket(access, tmp_path):
 
 @pytest.fixture
 def watched(socket):
-    made = Watched(socket)
+    made = EmulatedTerminal(socket)
     yield made
     made.end()
 
 
-def test_it_is_live_and_sends_only_what_changed(watched, access):
+def test_the_view_is_live_and_redraws_only_changes(watched, access):
     watched.until("WEB            ONLINE")
-    assert "Any one node may fail: yes" in watched.text and "Seen by NODE1 now, with quorum" in watched.text
+    assert "Tolerates one node failure: yes" in watched.text and "Seen by NODE1 now, with quorum" in watched.text
     watched.read(0.5)
     before = watched.sent
 
@@ -125,8 +125,7 @@ def test_it_is_live_and_sends_only_what_changed(watched, access):
     assert watched.sent - before < 1_000, "a whole picture is larger"
 
 
-def test_it_idles(watched):
-    """When nothing happens, nothing is sent, and less than 1 % of a core is used."""
+def test_an_idle_view_prints_nothing_and_uses_little_cpu(watched):
     watched.until("WEB            ONLINE")
     watched.read(1)
     sent, used_s = watched.sent, watched.used_s()
@@ -135,17 +134,17 @@ def test_it_idles(watched):
     assert (watched.used_s() - used_s) / 11 < 0.01
 
 
-def test_keys(watched):
+def test_enter_explains_a_group_and_q_goes_back(watched):
     watched.until("WEB            ONLINE")
     watched.press(DOWN + b"\n")
     watched.until("NODE1 owns WEB.")
     watched.press(b"q")
-    watched.until("Any one node may fail")
+    watched.until("Tolerates one node failure")
     watched.press(b"q")
     assert watched.process.wait(10) == 0
 
 
-def test_a_terminal_that_changes_its_size(watched):
+def test_the_view_follows_a_resize(watched):
     watched.until("q quit")
     watched.resize(50, 12)
     watched.process.send_signal(signal.SIGWINCH)
@@ -159,13 +158,13 @@ def test_a_terminal_that_changes_its_size(watched):
     assert watched.process.wait(10) == 0
 
 
-def test_wide_letters_and_others_stay_in_their_place(access, socket):
+def test_wide_and_right_to_left_names_keep_the_columns_aligned(access, socket):
     for name in ("網路服務", "שירות אינטרנט", "nai\u0308ve"):
         add(access, name, f"R{name}")
-    # No name may have these, but an older release may have let them in.
+    # Names may not contain these characters, but an older release may have accepted them.
     groups = {key: replace(each, name=f"{each.name}\x1b[31m\u202e<b>") for key, each in access.config().groups.items()}
     access._config = replace(access.config(), groups=groups)
-    made = Watched(socket)
+    made = EmulatedTerminal(socket)
     try:
         made.until("網")
         made.read(0.3)
@@ -182,8 +181,8 @@ def test_wide_letters_and_others_stay_in_their_place(access, socket):
 
 
 @pytest.mark.parametrize(("environment", "coloured"), [({}, True), ({"NO_COLOR": "1"}, False)])
-def test_colours(socket, environment, coloured):
-    made = Watched(socket, **environment)
+def test_no_color_disables_colours(socket, environment, coloured):
+    made = EmulatedTerminal(socket, **environment)
     try:
         made.until("WEB            ONLINE")
         colours = {cell.fg for row in made.screen.buffer.values() for cell in row.values()}
@@ -192,8 +191,8 @@ def test_colours(socket, environment, coloured):
         made.end()
 
 
-def test_a_terminal_that_can_do_nothing(socket):
-    made = Watched(socket, TERM="dumb")
+def test_a_dumb_terminal_gets_the_view_once(socket):
+    made = EmulatedTerminal(socket, TERM="dumb")
     try:
         made.until("WEB            ONLINE")
         assert made.process.wait(10) == 0
@@ -201,26 +200,26 @@ def test_a_terminal_that_can_do_nothing(socket):
         made.end()
 
 
-def test_a_node_of_an_earlier_release(access, tmp_path, monkeypatch):
-    class Earlier(ClusterServant):
+def test_a_node_of_an_earlier_release_is_reported(access, tmp_path, monkeypatch):
+    class Earlier(ClusterHandler):
         overview = None
 
-    monkeypatch.setitem(objects.SERVANTS, "Cluster", Earlier)
+    monkeypatch.setitem(registry.HANDLERS, "Cluster", Earlier)
     server = AdminServer(access, tmp_path / "admin.sock")
     server.start()
-    made = Watched(tmp_path / "admin.sock")
+    made = EmulatedTerminal(tmp_path / "admin.sock")
     try:
-        made.until("The node has an earlier release")
+        made.until("The node runs an earlier release")
         assert made.process.wait(10) != 0
     finally:
         made.end()
         server.stop()
 
 
-def test_a_service_that_ends_is_told(access, tmp_path):
+def test_a_stopped_service_is_reported_and_reconnected(access, tmp_path):
     server = AdminServer(access, tmp_path / "admin.sock")
     server.start()
-    made = Watched(tmp_path / "admin.sock")
+    made = EmulatedTerminal(tmp_path / "admin.sock")
     try:
         made.until("Seen by NODE1 now")
         server.stop()
@@ -246,24 +245,24 @@ def seen(groups, nodes, **more):
         "any_node_may_fail": {"safe": False, "because": ["Without it much would stop."] * nodes},
     }
     status = {"name": "C", "node": "N", "phase": "member", "holds_quorum": True, "note": "", "index": 1}
-    return Seen(status=status, page=page_, events=[], **more)
+    return MonitorData(status=status, page=page_, events=[], **more)
 
 
 @pytest.mark.parametrize("columns", [1, 7, 79, 300])
 @pytest.mark.parametrize("rows", [1, 4, 24, 100])
-def test_it_fits_every_terminal(columns, rows):
-    for chosen in (Chosen(), Chosen(line=999, node=63), Chosen(text=["line " * 40] * 300, text_line=299)):
+def test_the_layout_fits_every_terminal_size(columns, rows):
+    for chosen in (Cursor(), Cursor(line=999, node=63), Cursor(text=["line " * 40] * 300, text_line=299)):
         shown = page(seen(1_000, 64), chosen, columns=columns, rows=rows)
         assert len(shown) == rows
         assert all(cell.column + width(cell.text) <= columns for row in shown for cell in row)
 
 
-def test_the_chosen_group_is_in_sight():
-    shown = page(seen(200, 3), Chosen(line=150), columns=80, rows=24)
+def test_the_selected_group_is_scrolled_into_view():
+    shown = page(seen(200, 3), Cursor(line=150), columns=80, rows=24)
     assert any(cell.text == "GROUP150" for row in shown for cell in row)
 
 
-def test_texts_are_cut_by_columns():
+def test_texts_are_truncated_by_display_width():
     assert cut("網路服務", 5) == "網路…" and cut("abc", 3) == "abc" and cut("abcd", 3) == "ab…"
     assert wrapped("one two three four", 9, 2) == ["one two", "three fo…"]
     assert wrapped("x" * 30, 9, 5) == ["x" * 8 + "…"]

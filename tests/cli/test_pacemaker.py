@@ -1,18 +1,18 @@
-"""Configurations of Pacemaker in the words of this cluster."""
+"""Translation of Pacemaker configurations."""
 
 from __future__ import annotations
 
 import pytest
 
 from clussvc.admin.server import AdminServer
+from cluster_cli.lab.cluster import run_cli
 from cluster_cli.pacemaker import translate
-from cluster_cli.session import Failed
-from laboratory.formation import typed
+from cluster_cli.session import CommandFailed
 from tests.cli.fake_access import FakeAccess
 
 
-def values(tag="meta_attributes", **said):
-    pairs = "".join(f'<nvpair name="{name.replace("_", "-")}" value="{text}"/>' for name, text in said.items())
+def values(tag="meta_attributes", **given):
+    pairs = "".join(f'<nvpair name="{name.replace("_", "-")}" value="{text}"/>' for name, text in given.items())
     return f"<{tag}>{pairs}</{tag}>"
 
 
@@ -20,8 +20,8 @@ def agent(name, inside="", kind="Dummy"):
     return f'<primitive id="{name}" class="ocf" provider="heartbeat" type="{kind}">{inside}</primitive>'
 
 
-def members(*names, **said):
-    how = " ".join(f'{name}="{text}"' for name, text in said.items())
+def members(*names, **given):
+    how = " ".join(f'{name}="{text}"' for name, text in given.items())
     return f"<resource_set {how}>" + "".join(f'<resource_ref id="{name}"/>' for name in names) + "</resource_set>"
 
 
@@ -32,7 +32,7 @@ def cib(resources, constraints="", more=""):
 
 
 def needs(plan):
-    return {part.name: [each.name for each in part.needs] for home in plan.homes for part in home.parts}
+    return {part.name: [each.name for each in part.needs] for imported in plan.groups for part in imported.resources}
 
 
 ABC = agent("a") + agent("b") + agent("c")
@@ -60,13 +60,13 @@ def test_a_service_on_a_promoted_clone():
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_the_cluster_takes_it(tmp_path, encoding):
+def test_the_cluster_accepts_the_import(tmp_path, encoding):
     access, file = FakeAccess(), tmp_path / "cib.xml"
     access.value_problems = lambda *_: ()
     file.write_text(MIRRORED, encoding=encoding)
 
     with AdminServer(access, str(tmp_path / "socket")):
-        done = typed(tmp_path / "socket", ("import", str(file), "/yes"))
+        done = run_cli(tmp_path / "socket", ("import", str(file), "/yes"))
 
     assert not done.returncode, done.stderr
     config = access.config()
@@ -75,7 +75,7 @@ def test_the_cluster_takes_it(tmp_path, encoding):
     assert {*config.resource_named("disk").possible_owners} == {1, 2}
 
 
-def test_operations_and_failures():
+def test_operations_and_failure_settings_become_properties():
     operations = """<operations><op name="monitor" interval="10s"/><op name="start" timeout="90s"/>
     <op name="monitor" interval="1s" enabled="false"/><op name="monitor" interval="1m">
     <instance_attributes><nvpair name="OCF_CHECK_LEVEL" value="10"/></instance_attributes></op></operations>"""
@@ -84,7 +84,7 @@ def test_operations_and_failures():
 
     plan = translate(cib(agent("a", operations) + agent("b", values(migration_threshold=0)), more=defaults))
 
-    (a,), (b,) = plan.spans.values()
+    (a,), (b,) = plan.resources_by_id.values()
     assert a.private["CheckLevel"] == "10"
     assert a.common == {
         "LooksAlivePollInterval": "10000",
@@ -96,16 +96,16 @@ def test_operations_and_failures():
     assert b.common == {"PendingTimeout": "10000", "RestartPeriod": "120000"}
 
 
-def test_templates_and_references():
+def test_templates_and_references_are_resolved():
     shared = values("instance_attributes", x=1, y=1).replace(">", ' id="shared">', 1)
     resources = f"""<template id="t" class="ocf" provider="own" type="app">{shared}</template>
     <primitive id="a" template="t">{values("instance_attributes", y=2)}</primitive>"""
 
     plan = translate(cib(resources + agent("b", '<instance_attributes id-ref="shared"/>')))
 
-    assert plan.spans["a"][0].private == {"Agent": "ocf:own:app", "x": "1", "y": "2"}
-    assert plan.spans["b"][0].private["x"] == "1"
-    assert plan.left_out == []
+    assert plan.resources_by_id["a"][0].private == {"Agent": "ocf:own:app", "x": "1", "y": "2"}
+    assert plan.resources_by_id["b"][0].private["x"] == "1"
+    assert plan.untranslated == []
 
 
 @pytest.mark.parametrize(
@@ -119,23 +119,23 @@ def test_templates_and_references():
         ('<rsc_order first="a" then="b" kind="Optional"/>', {}),
     ],
 )
-def test_orders(order, expected):
+def test_order_constraints_become_dependencies(order, expected):
     plan = translate(cib(ABC, order + TOGETHER))
 
-    assert len(plan.homes) == 1
+    assert len(plan.groups) == 1
     assert needs(plan) == {"a": [], "b": [], "c": []} | expected
 
 
-@pytest.mark.parametrize(("stickiness", "goes_home"), [(0, True), (49, True), (50, False), ("INFINITY", False)])
-def test_a_group_goes_home_unless_it_sticks(stickiness, goes_home):
+@pytest.mark.parametrize(("stickiness", "fails_back"), [(0, True), (49, True), (50, False), ("INFINITY", False)])
+def test_a_group_fails_back_unless_stickiness_prevents_it(stickiness, fails_back):
     defaults = f"<rsc_defaults>{values(resource_stickiness=stickiness)}</rsc_defaults>"
 
-    (home,) = translate(cib(WEB, '<rsc_location rsc="web" node="NODE1" score="100"/>', defaults)).homes
+    (imported,) = translate(cib(WEB, '<rsc_location rsc="web" node="NODE1" score="100"/>', defaults)).groups
 
-    assert ("AutoFailbackType" in home.common) == goes_home
+    assert ("AutoFailbackType" in imported.common) == fails_back
 
 
-def test_nodes_that_are_not_allowed():
+def test_location_constraints_ban_nodes():
     other = '<expression attribute="#uname" operation="ne" value="NODE1"/>'
     located = f"""<rsc_location rsc="a" node="NODE2" score="0"/><rsc_location rsc="a" node="NODE1" score="9"/>
     <rsc_location rsc="b"><rule score="-INFINITY">{other}</rule></rsc_location>
@@ -145,55 +145,55 @@ def test_nodes_that_are_not_allowed():
 
     plan = translate(cib(ABC, located, opt_in))
 
-    assert [home.banned for home in plan.homes] == [["NODE3"], ["NODE2", "NODE3"], []]
-    assert plan.left_out == ["c: it may run on no node there, and on every one here"]
+    assert [imported.banned for imported in plan.groups] == [["NODE3"], ["NODE2", "NODE3"], []]
+    assert plan.untranslated == ["c: Pacemaker allows it on no node, but here it may run on every node"]
 
 
-def test_groups_that_avoid_each_other():
+def test_negative_colocation_becomes_anti_affinity():
     plan = translate(cib(ABC, '<rsc_colocation id="apart" rsc="a" with-rsc="c" score="-100"/>'))
 
-    assert [home.common.get("AntiAffinityClassNames") for home in plan.homes] == ["apart", None, "apart"]
-    assert plan.left_out == []
+    assert [imported.common.get("AntiAffinityClassNames") for imported in plan.groups] == ["apart", None, "apart"]
+    assert plan.untranslated == []
 
 
 @pytest.mark.parametrize(
-    ("said", "words"),
+    ("given", "words"),
     [
         (cib('<primitive id="f" class="stonith" type="fence_apc"/>'), "cluster fence NAME /create"),
-        (cib(agent("g", kind="galera")), "asking Pacemaker"),
-        (cib(f'<master id="m">{agent("p", kind="pgsql")}</master>'), "postgresql-copies"),
-        (cib(f'<master id="m">{agent("p")}{values(master_max=2)}</master>'), "exactly one copy"),
-        (cib(f'<clone id="m">{agent("p")}{values(globally_unique="true")}</clone>'), "all are alike"),
+        (cib(agent("g", kind="galera")), "Pacemaker's node attributes"),
+        (cib(f'<master id="m">{agent("p", kind="pgsql")}</master>'), "postgresql-ha"),
+        (cib(f'<master id="m">{agent("p")}{values(master_max=2)}</master>'), "exactly one replica"),
+        (cib(f'<clone id="m">{agent("p")}{values(globally_unique="true")}</clone>'), "all instances are identical"),
         (cib('<bundle id="m"/>'), "Container"),
         (cib(agent("a", values(allow_migrate="true"))), "a: allow-migrate"),
         (cib(agent("a", '<operations><op name="stop" on-fail="fence"/></operations>')), "on-fail=fence"),
         (cib(agent("a", "<instance_attributes><rule/></instance_attributes>")), "have a rule"),
-        (cib(ABC, '<rsc_order first="a" then="b"/>'), "do not wait for each other"),
-        (cib(ABC, '<rsc_order first="a" then="gone"/>'), "gone is nothing"),
-        (cib(ABC, '<rsc_colocation rsc="a" with-rsc="b" score="100"/>'), "only should be together"),
+        (cib(ABC, '<rsc_order first="a" then="b"/>'), "cannot depend on each other"),
+        (cib(ABC, '<rsc_order first="a" then="gone"/>'), "gone was not translated"),
+        (cib(ABC, '<rsc_colocation rsc="a" with-rsc="b" score="100"/>'), "advisory colocation"),
         (cib(ABC, '<rsc_colocation rsc="a" with-rsc="b" score="-INFINITY"/>'), "share a node"),
-        (cib(ABC, '<rsc_location rsc="a" node="NODE1" score="red"/>'), "no number"),
-        (cib(ABC, '<rsc_location rsc="a"><rule score="1"><date_expression/></rule></rsc_location>'), "a rule"),
+        (cib(ABC, '<rsc_location rsc="a" node="NODE1" score="red"/>'), "not a number"),
+        (cib(ABC, '<rsc_location rsc="a"><rule score="1"><date_expression/></rule></rsc_location>'), "its rule"),
         (cib(ABC, '<rsc_ticket id="t" rsc="a"/>'), "rsc_ticket t"),
         (cib(ABC, more="<alerts><alert/></alerts>"), "NotifyProgram"),
         (cib(ABC, more=f"<crm_config>{values('cluster_property_set', stonith_enabled=1)}</crm_config>"), "stonith-"),
     ],
     ids=lambda each: "" if each.startswith("<") else each,
 )
-def test_what_has_no_counterpart_is_named(said, words):
-    (sentence,) = translate(said).left_out
+def test_untranslated_parts_are_reported(given, words):
+    (sentence,) = translate(given).untranslated
 
     assert words in sentence
 
 
 @pytest.mark.parametrize("text", ["", "no XML", "<a/>", '<!DOCTYPE a [<!ENTITY b "c">]><cib><resources/></cib>'])
-def test_what_is_no_configuration_is_refused(text):
-    with pytest.raises(Failed):
+def test_invalid_input_is_refused(text):
+    with pytest.raises(CommandFailed):
         translate(text)
 
 
-def stonith(name, kind, **said):
-    pairs = "".join(f'<nvpair name="{key}" value="{text}"/>' for key, text in said.items())
+def stonith(name, kind, **given):
+    pairs = "".join(f'<nvpair name="{key}" value="{text}"/>' for key, text in given.items())
     inside = f"<instance_attributes>{pairs}</instance_attributes>"
     return f'<primitive id="{name}" class="stonith" type="{kind}">{inside}</primitive>'
 
@@ -226,7 +226,7 @@ def test_a_fencing_topology_becomes_levels():
         "right-NODE2-1": "Order=100",
     }
     assert plan.fence_commands[2].endswith("/agent:fence_apc /prop Order=200 Action=off /priv ip=192.0.2.9 plug=5")
-    assert any("level 1 of NODE3" in line and "missing cannot be used" in line for line in plan.left_out)
+    assert any("level 1 of NODE3" in line and "missing cannot be used" in line for line in plan.untranslated)
     assert "hunter2" not in repr([*plan.fencing_lines(), plan.data()])
 
 
@@ -244,11 +244,11 @@ def test_stonith_is_enabled_unless_the_file_disables_it():
 @pytest.mark.parametrize("kind", ["pgsqlms", "SAPHana", "SAPHanaController"])
 def test_agents_that_need_their_peers_attributes_are_left_out(kind):
     plan = translate(cib(f'<clone id="db">{agent("one", kind=kind)}{values(promotable="true")}</clone>'))
-    assert [] == plan.homes and "attributes of its peers" in plan.left_out[0]
+    assert [] == plan.groups and "attributes of its peers" in plan.untranslated[0]
 
 
 def test_an_address_that_prefers_the_promoted_role_joins_its_group():
     clone = f'<clone id="db">{agent("one", kind="Stateful")}{values(promotable="true")}</clone>'
     wish = '<rsc_colocation id="c" rsc="ip" with-rsc="db" with-rsc-role="Promoted" score="2000"/>'
     plan = translate(cib(clone + agent("ip"), wish))
-    assert ["one-leader", "ip"] == [part.name for part in plan.home_of(plan.leaders["db"]).parts]
+    assert ["one-leader", "ip"] == [part.name for part in plan.group_of(plan.primaries["db"]).resources]

@@ -1,4 +1,4 @@
-"""The program itself, in a process of its own: exit codes, streams, remote targets, and what it costs to start."""
+"""The commands as separate processes: exit codes, output streams, remote targets and start-up cost."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 
 from clussvc.admin.server import AdminServer, TlsSettings
 from clussvc.comms.authority import Authority, new_signing_request
-from clussvc.setup.lifecycle import service_lock
+from clussvc.setup.bootstrap import service_lock
 from tests.cli.fake_access import FakeAccess
 
 HEAVY = (
@@ -24,11 +24,11 @@ HEAVY = (
     "clussvc.codec",
     "Pyro5.server",
 )
-"""What a status command has no use for; the budget of its start is 0.3 s on a slow machine."""
+"""Modules that a status command must not import. Its start-up budget is 0.3 s on a slow machine."""
 
 
 def run(*words: str, **environment: str) -> subprocess.CompletedProcess[str]:
-    """``cluster`` with these words."""
+    """Run ``cluster`` with these arguments."""
     return subprocess.run(
         [sys.executable, "-m", "cluster_cli", *words],
         env={**os.environ, **environment},
@@ -39,8 +39,8 @@ def run(*words: str, **environment: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_success_and_failure(tmp_path: Path) -> None:
-    """The screen on one stream, the failure on the other, and the low eight bits of the status."""
+def test_output_streams_and_exit_codes(tmp_path: Path) -> None:
+    """Results go to stdout and failures to stderr. The exit code is the low eight bits of the status."""
     socket = str(tmp_path / "admin.sock")
     with AdminServer(FakeAccess(), socket):
         good = run("group", "--socket", socket)
@@ -52,8 +52,7 @@ def test_success_and_failure(tmp_path: Path) -> None:
     assert bad.stderr.startswith("System error 5013 has occurred (0x00001395).\nThere is no group 'NOTHING'")
 
 
-def test_no_service(tmp_path: Path) -> None:
-    """The usual first mistake: the message names the socket and how to start."""
+def test_without_a_service_the_message_names_the_socket_and_the_remedy(tmp_path: Path) -> None:
     result = run("node", CLUSSVC_SOCKET=str(tmp_path / "none.sock"))
 
     assert 1753 & 0xFF == result.returncode
@@ -61,14 +60,12 @@ def test_no_service(tmp_path: Path) -> None:
     assert "clussvc run" in result.stderr
 
 
-def test_version_and_unknown_output() -> None:
-    """What click does for us."""
+def test_click_handles_version_and_output_options() -> None:
     assert run("--version").stdout.startswith("cluster, version ")
     assert 2 == run("group", "--output", "xml").returncode
 
 
-def test_a_reader_that_has_seen_enough(tmp_path: Path) -> None:
-    """``cluster ... | head -1`` ends quietly."""
+def test_a_closed_pipe_is_not_an_error(tmp_path: Path) -> None:
     socket = str(tmp_path / "admin.sock")
     with AdminServer(FakeAccess(), socket):
         command = f"{sys.executable} -m cluster_cli.main --socket {socket} events | head -c 1"
@@ -77,8 +74,8 @@ def test_a_reader_that_has_seen_enough(tmp_path: Path) -> None:
     assert "" == result.stderr
 
 
-def test_from_another_machine(tmp_path: Path) -> None:
-    """``cluster NAME ...`` finds the certificate folder, tries the addresses in it, and obeys the role."""
+def test_a_remote_cluster_by_name_and_by_address(tmp_path: Path) -> None:
+    """``cluster NAME ...`` finds the certificate directory, tries each address in it, and is limited by the role."""
     access = FakeAccess()
     authority = Authority.create(cluster_id=access.config().cluster, cluster_name="DEMO")
     key, request = new_signing_request("NODE1")
@@ -92,15 +89,15 @@ def test_from_another_machine(tmp_path: Path) -> None:
         key=tmp_path / "key.pem",
         authority=tmp_path / "ca.pem",
     )
-    folder = tmp_path / "clussvc" / "DEMO"
-    folder.mkdir(parents=True)
+    directory = tmp_path / "clussvc" / "DEMO"
+    directory.mkdir(parents=True)
     pair = authority.issue_administrator(name="olga", role="operator")
-    (folder / "certificate.pem").write_bytes(pair.certificate)
-    (folder / "key.pem").write_bytes(pair.key)
-    (folder / "ca.pem").write_bytes(authority.pair.certificate)
+    (directory / "certificate.pem").write_bytes(pair.certificate)
+    (directory / "key.pem").write_bytes(pair.key)
+    (directory / "ca.pem").write_bytes(authority.pair.certificate)
     with AdminServer(access, tmp_path / "admin.sock", tls) as server:
-        # Nobody listens at the first address; port 1 is reserved.
-        (folder / "addresses").write_text(f"127.0.0.1:1\n127.0.0.1:{server.tcp_port}\n")
+        # Nothing listens on the first address; port 1 is reserved.
+        (directory / "addresses").write_text(f"127.0.0.1:1\n127.0.0.1:{server.tcp_port}\n")
         moved = run("DEMO", "group", "Cluster Group", "/moveto:NODE2", XDG_CONFIG_HOME=str(tmp_path))
         denied = run("DEMO", "group", "X", "/create", "--output", "json", XDG_CONFIG_HOME=str(tmp_path))
         by_address = run(f"127.0.0.1:{server.tcp_port}", "node", XDG_CONFIG_HOME=str(tmp_path))
@@ -113,7 +110,7 @@ def test_from_another_machine(tmp_path: Path) -> None:
 
 
 def nlb(*words: str, **environment: str) -> subprocess.CompletedProcess[str]:
-    """``nlb`` with these words."""
+    """Run ``nlb`` with these arguments."""
     return subprocess.run(
         [sys.executable, "-m", "cluster_cli.nlb_main", *words],
         env={**os.environ, **environment},
@@ -125,7 +122,7 @@ def nlb(*words: str, **environment: str) -> subprocess.CompletedProcess[str]:
 
 
 def test_nlb_from_another_machine(tmp_path: Path) -> None:
-    """Remote control by certificate: who may only look cannot stop a host, and a password changes nothing."""
+    """The certificate's role decides: a read-only user cannot stop a host, even with a password."""
     access = FakeAccess()
     authority = Authority.create(cluster_id=access.config().cluster, cluster_name="DEMO")
     key, request = new_signing_request("NODE1")
@@ -143,12 +140,12 @@ def test_nlb_from_another_machine(tmp_path: Path) -> None:
     with AdminServer(access, socket, tls) as server:
         made = nlb("create", "WEB", "/ip:10.0.0.200", "/mask:24", "/hosts:NODE1,NODE2", CLUSSVC_SOCKET=socket)
         for role in ("read-only", "operator"):
-            folder = tmp_path / role
-            folder.mkdir()
+            directory = tmp_path / role
+            directory.mkdir()
             pair = authority.issue_administrator(name="olga", role=role)
-            (folder / "certificate.pem").write_bytes(pair.certificate)
-            (folder / "key.pem").write_bytes(pair.key)
-            (folder / "ca.pem").write_bytes(authority.pair.certificate)
+            (directory / "certificate.pem").write_bytes(pair.certificate)
+            (directory / "key.pem").write_bytes(pair.key)
+            (directory / "ca.pem").write_bytes(authority.pair.certificate)
         target = f"/cluster:127.0.0.1:{server.tcp_port}"
         looked = nlb("query", "WEB", target, CLUSSVC_CERTS=str(tmp_path / "read-only"))
         denied = nlb("stop", "WEB:2", target, "/PASSW", "secret", CLUSSVC_CERTS=str(tmp_path / "read-only"))
@@ -167,8 +164,7 @@ def test_nlb_from_another_machine(tmp_path: Path) -> None:
     assert ("NODE1 start", "NODE2 stop") == resource.private["HostStates"]
 
 
-def test_nothing_heavy_is_loaded(tmp_path: Path) -> None:
-    """A status command stays quick because it loads little."""
+def test_a_status_command_imports_nothing_heavy(tmp_path: Path) -> None:
     socket = str(tmp_path / "admin.sock")
     program = (
         "import atexit, os, sys\n"
@@ -183,19 +179,19 @@ def test_nothing_heavy_is_loaded(tmp_path: Path) -> None:
     assert "[]" == result.stdout.splitlines()[-1]
 
 
-def made_node(folder: Path) -> Path:
-    """A node that has never been started; its node file."""
-    config = folder / "node.toml"
+def made_node(directory: Path) -> Path:
+    """Create a node without starting it, and return its configuration file."""
+    config = directory / "node.toml"
     words = ["create", "--cluster", "T", "--node", "NODE1", "--address", "127.0.0.1", "--quorum", "majority"]
-    places = ["--config", str(config), "--data", str(folder / "data"), "--socket", str(folder / "s")]
+    places = ["--config", str(config), "--data", str(directory / "data"), "--socket", str(directory / "s")]
     subprocess.run(
         [sys.executable, "-m", "clussvc.service.main", *words, *places], check=True, capture_output=True, timeout=60
     )
     return config
 
 
-def test_a_node_is_given_up(tmp_path: Path) -> None:
-    """Without any service; the abbreviation, another node's name, the data for programs, and once more."""
+def test_forcecleanup_resets_a_node(tmp_path: Path) -> None:
+    """No service is needed. Another node's name is refused, and a second clean-up finds nothing."""
     config = made_node(tmp_path)
     where = {"CLUSSVC_SOCKET": str(tmp_path / "s"), "CLUSSVC_CONFIG": str(config)}
     other = run("node", "NODE2", "/force", **where)
@@ -208,18 +204,18 @@ def test_a_node_is_given_up(tmp_path: Path) -> None:
     lines = done.stdout.splitlines()
     assert f"Removed {config}" in lines and f"Removed {tmp_path / 'data' / 'keys'}" in lines
     assert "The cluster T had no other node, so it is gone." in lines
-    assert "NODE1 is no node any more, and can be made one of any cluster." == lines[-1]
+    assert "NODE1 is no longer a node, and can join any cluster." == lines[-1]
 
     again = run("--output", "json", "node", "/forcecleanup", **where)
     assert 0 == again.returncode
-    assert {"done": ["Nothing of a cluster was found on this machine, and nothing was removed."]} == json.loads(
+    assert {"done": ["No cluster state was found on this machine, and nothing was removed."]} == json.loads(
         again.stdout
     )
     assert made_node(tmp_path).exists()
 
 
-def test_a_node_whose_service_runs_is_not_given_up(tmp_path: Path) -> None:
-    """Whoever holds the data folder is at work with it, whether it answers or not."""
+def test_forcecleanup_is_refused_while_the_service_runs(tmp_path: Path) -> None:
+    """A process that holds the lock on the data directory counts as running, even if it does not answer."""
     config = made_node(tmp_path)
     with service_lock(tmp_path / "data"):
         refused = run("node", "/forcecleanup", CLUSSVC_SOCKET=str(tmp_path / "s"), CLUSSVC_CONFIG=str(config))

@@ -1,20 +1,20 @@
-"""Changes of the timing and the quorum that are refused before anything happens, and access problems in reports."""
+"""Early refusals of timing and quorum changes, and reports of witness access problems."""
 
 from dataclasses import replace
 
 import pytest
 
-from clussvc.admin import quorum_checks
+from clussvc.admin.checks import quorum_checks
+from clussvc.admin.handlers.cluster import ClusterHandler
 from clussvc.admin.roles import Caller, Role
-from clussvc.admin.servants.cluster import ClusterServant
-from clussvc.global_update.update import SetWitness
-from clussvc.groups.resilience import any_node_may_fail
+from clussvc.global_update.updates import SetWitness
+from clussvc.groups.reporting.resilience import tolerates_node_failure
 from clussvc.model.errors import ClusterError
 from tests.cli.fake_access import FakeAccess
 
 
-def servant(access):
-    return ClusterServant(access, Caller(who="root", role=Role.ADMINISTRATOR), {})
+def handler(access):
+    return ClusterHandler(access, Caller(who="root", role=Role.ADMINISTRATOR), {})
 
 
 @pytest.mark.parametrize(
@@ -28,9 +28,9 @@ def servant(access):
 )
 def test_a_faster_profile_is_refused_if_the_round_trip_rules_it_out(round_trip_ms, name, profile, accepted):
     access = FakeAccess()
-    access.says["NODE2"] = {"round_trip_ms": round_trip_ms}
+    access.replies["NODE2"] = {"round_trip_ms": round_trip_ms}
 
-    answer = servant(access).set_properties("request-1", [{"name": name, "text": profile}], [])
+    answer = handler(access).set_properties("request-1", [{"name": name, "text": profile}], [])
 
     assert access.config().timing.profile == (profile.lower() if accepted else "lan")
     assert accepted or "the round trip between NODE1 and NODE2 is 105 ms" in answer["report"]["message"]
@@ -43,13 +43,13 @@ def test_without_quorum_no_storage_is_prepared(monkeypatch):
         monkeypatch.setattr(access, method, lambda *_, **__: pytest.fail("storage was prepared"))
 
     for answer in (
-        servant(access).set_quorum("request-1", "", 0, 0, "/srv/q"),
-        servant(access).set_witness("request-2", "/mnt/w"),
+        handler(access).set_quorum("request-1", "", 0, 0, "/srv/q"),
+        handler(access).set_witness("request-2", "/mnt/w"),
     ):
         assert "'clussvc run /forcequorum:NODE1'" in answer["report"]["message"]
 
 
-def test_a_finished_refusal_is_not_wrapped_again(monkeypatch):
+def test_a_complete_refusal_message_is_not_wrapped_again(monkeypatch):
     access, message = FakeAccess(), "The majority node set cannot become a quorum disk now: it has a witness."
 
     def refuse(**_):
@@ -57,21 +57,21 @@ def test_a_finished_refusal_is_not_wrapped_again(monkeypatch):
 
     monkeypatch.setattr(access, "choose_quorum", refuse)
 
-    assert servant(access).set_quorum("request-1", "", 0, 0, "/srv/q")["report"]["message"] == message
+    assert handler(access).set_quorum("request-1", "", 0, 0, "/srv/q")["report"]["message"] == message
 
 
-def test_below_level_2_the_nodes_are_asked_about_the_witness(monkeypatch):
+def test_below_level_2_the_nodes_are_queried_about_the_witness(monkeypatch):
     access = FakeAccess()
     assert access.execute(SetWitness(path="/mnt/w", token="0" * 16)) is None
     config = access.config()
     two = {key: node for key, node in config.nodes.items() if node.name != "NODE3"}
     config = replace(config, level=1, nodes=two, witness=replace(config.witness, opened=config.voters_version))
     monkeypatch.setattr(access, "config", lambda: config)
-    assert any_node_may_fail(quorum_checks.config_with_access(access), now_ms=0).safe
+    assert tolerates_node_failure(quorum_checks.config_with_access(access), now_ms=0).safe
 
-    access.says["NODE2"] = {"trouble": "it is not mounted"}
+    access.replies["NODE2"] = {"trouble": "it is not mounted"}
 
-    (reason,) = servant(access).any_node_may_fail()["ok"]["because"]
+    (reason,) = handler(access).any_node_may_fail()["ok"]["because"]
     assert "NODE2 cannot use the witness" in reason
-    failed = [each.text for each in quorum_checks.findings_of(access, may_write=True) if each.level == "fail"]
+    failed = [each.text for each in quorum_checks.device_findings(access, may_write=True) if each.level == "fail"]
     assert failed == ["NODE2 cannot use the witness: it is not mounted."]

@@ -1,4 +1,4 @@
-"""A backup or an export can be applied whichever nodes remain, whatever its size and whatever the clocks showed."""
+"""Restoring backups and exports after nodes have left, at any size, and despite wrong clocks."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from clussvc.admin.client import CommandRefused, connect
 from clussvc.admin.server import AdminServer
-from clussvc.setup.backup import KEYS, Backup, packed
+from clussvc.setup.backup import KEYS, Backup, pack_backup
 from cluster_cli import documents
 from cluster_cli.history_time import locate
 from cluster_cli.main import execute
@@ -19,9 +19,9 @@ APPLICATION = '/type:"Generic Application" /priv CommandLine=/bin/true'
 
 
 class Cluster:
-    def __init__(self, folder, capsys):
-        self.access, self.folder, self.capsys = FakeAccess(), folder, capsys
-        self.socket = str(folder / "admin.sock")
+    def __init__(self, directory, capsys):
+        self.access, self.directory, self.capsys = FakeAccess(), directory, capsys
+        self.socket = str(directory / "admin.sock")
 
     def __call__(self, *lines, status=0):
         for line in lines:
@@ -31,13 +31,15 @@ class Cluster:
         return output
 
     def backup(self):
-        path = self.folder / "backup.zip"
-        path.write_bytes(packed(Backup(config=self.access.config(), index=1, at_ms=0, keys=dict.fromkeys(KEYS, b""))))
+        path = self.directory / "backup.zip"
+        path.write_bytes(
+            pack_backup(Backup(config=self.access.config(), index=1, at_ms=0, keys=dict.fromkeys(KEYS, b"")))
+        )
         return path
 
     def file(self, text):
-        (self.folder / "file.yaml").write_text(text)
-        return self.folder / "file.yaml"
+        (self.directory / "file.yaml").write_text(text)
+        return self.directory / "file.yaml"
 
     def resource(self, name):
         return self.access.config().resource_named(name)
@@ -101,9 +103,9 @@ def test_a_restore_follows_objects_whose_names_were_swapped_or_reused(cluster):
 
 
 def test_the_export_of_a_type_with_a_secret_is_applied_with_prune(cluster):
-    cluster('restype "Generic Script" /priv Password=hunter22', f"/export:{cluster.folder}/export.yaml")
+    cluster('restype "Generic Script" /priv Password=hunter22', f"/export:{cluster.directory}/export.yaml")
 
-    cluster(f"/apply:{cluster.folder}/export.yaml /prune /yes", status=3)
+    cluster(f"/apply:{cluster.directory}/export.yaml /prune /yes", status=3)
 
 
 @pytest.mark.parametrize("parameters", ["Password:hunter22", "{Password:hunter22}", "{Password: !hunter22 }"])
@@ -127,7 +129,7 @@ def test_a_configuration_larger_than_a_message_is_exported_and_restored(cluster)
     words = [f"{name}={value}" for name, value in values.items()]
     for start in range(0, len(words), 8):
         assert not execute(("group", "WEB", "/priv", *words[start : start + 8]), json=False, socket_path=cluster.socket)
-    backup, export = cluster.backup(), cluster.folder / "export.yaml"
+    backup, export = cluster.backup(), cluster.directory / "export.yaml"
     cluster(f"/export:{export}")
     assert export.stat().st_size > 4 << 20
 
@@ -143,10 +145,10 @@ def test_a_configuration_larger_than_a_message_is_exported_and_restored(cluster)
                 library.call("Configuration", "export", **keywords)
 
 
-def test_steps_are_cut_by_size(cluster):
+def test_steps_are_split_by_size(cluster):
     groups = {f"G{number}": {"Parameters": {"Text": "x" * 50_000}} for number in range(12)}
 
-    cluster(f"/apply:{cluster.file(documents.written({'groups': groups}))} /yes")
+    cluster(f"/apply:{cluster.file(documents.to_yaml({'groups': groups}))} /yes")
 
     assert all(map(cluster.group, groups))
 
@@ -161,8 +163,8 @@ def test_a_parallel_group_is_removed(cluster):
     assert not [each for each in cluster.access.config().groups.values() if each.name.startswith("PAR")]
 
 
-def test_a_failure_after_the_first_step_reports_how_far_it_came(cluster, monkeypatch):
-    path = cluster.file(documents.written({"groups": {f"G{number}": {} for number in range(501)}}))
+def test_a_failure_after_the_first_step_reports_the_completed_steps(cluster, monkeypatch):
+    path = cluster.file(documents.to_yaml({"groups": {f"G{number}": {} for number in range(501)}}))
     change = Session.change
 
     def with_a_rival(session, *args):
@@ -178,7 +180,7 @@ def test_a_failure_after_the_first_step_reports_how_far_it_came(cluster, monkeyp
     assert cluster.group("G499")
 
 
-def test_prune_leaves_sections_alone_that_the_file_does_not_have(cluster):
+def test_prune_ignores_sections_that_the_file_lacks(cluster):
     cluster("/priv MetricsPort=9343")
 
     cluster(f"/apply:{cluster.file('groups: {}')} /prune /yes")
@@ -187,7 +189,7 @@ def test_prune_leaves_sections_alone_that_the_file_does_not_have(cluster):
     assert cluster.group("WEB") is None
 
 
-def test_files_as_people_write_them(cluster):
+def test_hand_written_variants_are_accepted(cluster):
     cluster("res APP /removeowner:NODE2")
     text = """```yaml
 Groups:
@@ -222,12 +224,12 @@ Groups:
 )
 def test_a_syntax_error_names_its_cause(text, cause):
     with pytest.raises(ValueError, match=cause):
-        documents.understood(text)
+        documents.parse_yaml(text)
 
 
 def test_a_no_break_space_in_a_value_survives_the_export():
     document = {"cluster": {"Description": "Note:\u00a0x"}}
-    assert documents.understood(documents.written(document)) == document
+    assert documents.parse_yaml(documents.to_yaml(document)) == document
 
 
 @pytest.mark.parametrize(

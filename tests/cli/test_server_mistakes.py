@@ -1,14 +1,14 @@
-"""Mistakes in the properties of servers are refused when typed, and a list of events that is cut has a note."""
+"""Mistakes in the properties of servers are refused when typed, and a truncated event list has a note."""
 
 from pathlib import Path
 
 import pytest
 
 from clussvc.admin.server import AdminServer
-from clussvc.model.resource_type import complete_private
-from clussvc.resources.types.network_load_balancing import NetworkLoadBalancing
-from clussvc.resources.types.trial import ConfigCheck, run_check
-from laboratory.formation import typed
+from clussvc.model.resources.resource_type import complete_private
+from clussvc.resources.types.config_check import ConfigCheck, run_check
+from clussvc.resources.types.network.network_load_balancing import NetworkLoadBalancing
+from cluster_cli.lab.cluster import run_cli
 from tests.cli.fake_access import FakeAccess
 
 SCRIPTS = Path(__file__).parents[2] / "resource_scripts"
@@ -17,7 +17,7 @@ SCRIPTS = Path(__file__).parents[2] / "resource_scripts"
 @pytest.fixture
 def run(tmp_path):
     with AdminServer(FakeAccess(), str(tmp_path / "admin.sock")):
-        yield lambda *words: typed(tmp_path / "admin.sock", words)
+        yield lambda *words: run_cli(tmp_path / "admin.sock", words)
 
 
 def create(run, name, type_name, *values):
@@ -28,7 +28,7 @@ def create(run, name, type_name, *values):
     ("script", "typo", "meant"),
     [("redis", "ConfgFile", "ConfigFile"), ("redis", "Prot", "Port"), ("synced_folder", "Intervall", "Interval")],
 )
-def test_a_misspelt_property_of_a_ready_script(run, script, typo, meant):
+def test_a_misspelt_property_of_a_bundled_script_is_refused(run, script, typo, meant):
     path = f"ScriptFilepath={SCRIPTS / script}.py"
     assert (
         f"no property {typo}; use {meant}" in create(run, "A", "Generic Script", path, "Folder=/a", f"{typo}=1").stderr
@@ -36,7 +36,7 @@ def test_a_misspelt_property_of_a_ready_script(run, script, typo, meant):
     assert create(run, "A", "Generic Script", path, "Folder=/a", "Ticket=1", "Folder2=x").returncode == 0
 
 
-def test_a_dhcp_range_with_addresses_of_the_cluster(run):
+def test_a_dhcp_range_with_cluster_addresses_is_refused(run):
     create(run, "IP", "IP Address", "Address=10.77.0.50", "SubnetMask=24")
     scopes = "Scopes=10.77.0.0/24 10.77.0.40-10.77.0.60"
     assert "contains 10.77.0.50 (resource IP)" in create(run, "A", "DHCP Service", scopes).stderr
@@ -55,10 +55,10 @@ def test_a_dhcp_range_with_addresses_of_the_cluster(run):
         ("File Server", ("StateFolder=..",)),
     ],
 )
-def test_a_path_that_leaves_the_disk(run, type_name, values):
+def test_a_path_that_leaves_the_disk_is_refused(run, type_name, values):
     refused = create(run, "A", type_name, *values)
     assert refused.returncode
-    assert "leads out of the shared disk" in refused.stderr
+    assert "is outside the shared disk" in refused.stderr
     assert create(run, "B", "File Share", "ShareName=b", "Path=a/../..b").returncode == 0
 
 
@@ -79,7 +79,7 @@ def test_load_balancing_needs_the_interface_that_is_named_for_the_node(node, ref
     assert [each.partition(";")[0] for each in problems] == ["N1 has no network interface 'eht0'"] * refused
 
 
-def test_a_list_of_events_that_is_cut_has_a_note(run):
+def test_a_truncated_event_list_has_a_note(run):
     for name in "ABC":
         run("group", name, "/create")
     assert "up to the limit of 2" in run("events", "/limit:2").stderr

@@ -3,8 +3,8 @@
 import pytest
 
 from clussvc.admin.document import changes_to, document_of, with_secrets
-from clussvc.admin.ignored_values import ignored_values
-from clussvc.global_update.update import CreateResource, SetResourceProperties
+from clussvc.admin.restore.ignored_values import ignored_values
+from clussvc.global_update.updates import CreateResource, SetResourceProperties
 from clussvc.setup.recovery import without_stale_state
 from tests.cli.fake_access import FakeAccess
 
@@ -19,7 +19,7 @@ def cluster_with(type_name, private):
     return access
 
 
-def said_of(document):
+def parameters_of(document):
     return document["groups"]["Cluster Group"]["Resources"]["R"]["Parameters"]
 
 
@@ -38,10 +38,10 @@ def resource_sets(access, **values):
 def test_state_is_not_exported_applied_or_pruned(type_name, private, name):
     access = cluster_with(type_name, {**private, name: RAN})
     document = document_of(access.config())
-    assert said_of(document) == said_of(with_secrets(access.config())) == private
+    assert parameters_of(document) == parameters_of(with_secrets(access.config())) == private
     resource_sets(access, **{name: RAN_AGAIN})
     assert changes_to(access.config(), document, prune=True) == []
-    said_of(document)[name] = RAN  # As an export of 0.2.0 has it.
+    parameters_of(document)[name] = RAN  # An export of 0.2.0 contains the value.
     assert changes_to(access.config(), document, prune=True) == []
 
 
@@ -50,10 +50,10 @@ def test_a_learned_value_is_exported_and_an_older_file_does_not_remove_it():
     older = document_of(access.config())
     resource_sets(access, Signature="1234")
     assert changes_to(access.config(), older, prune=True) == []
-    assert said_of(document_of(access.config()))["Signature"] == "1234"
+    assert parameters_of(document_of(access.config()))["Signature"] == "1234"
 
 
-def test_a_file_does_not_renew_a_permission_to_initialize_that_was_used():
+def test_a_file_does_not_reenable_a_used_initialize_flag():
     access = cluster_with("PostgreSQL", {"Initialize": 1})
     first = document_of(access.config())
     resource_sets(access, Initialize=0)

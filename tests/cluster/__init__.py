@@ -1,1 +1,1 @@
-"""Real service processes on real (virtual) machines: one set of namespaces per node, joined by a bridge."""
+"""Cluster tests: real service processes on lab machines, with one set of namespaces per node, connected by a bridge."""

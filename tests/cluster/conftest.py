@@ -1,7 +1,7 @@
-"""One formed cluster for all modules that need no other one, put in order before each test.
+"""Shared cluster fixtures: one formed cluster for all modules that can use it, reset before each test.
 
-Forming one costs more than most tests. So they leave behind a whole cluster of these three nodes, whatever they did to
-it; who changes its quorum or its log has one alone.
+Forming a cluster costs more than most tests. Tests must therefore leave an intact cluster of the same three nodes. A
+module that changes the quorum or the log overrides ``formed`` with its own cluster.
 """
 
 from __future__ import annotations
@@ -9,30 +9,21 @@ from __future__ import annotations
 import os
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
 
-from laboratory.formation import Cluster
-from laboratory.lab import Lab, missing_programs
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import Lab, missing_programs
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Everything here makes namespaces; say why nothing is run where they cannot be made.
-
-    The tests that share a cluster come last, so that it does not run beside the others.
-    """
     mark_machines(items, Path(__file__).parent)
-    items.sort(key=_shares_the_cluster)
-
-
-def _shares_the_cluster(item: pytest.Item) -> bool:
-    return "formed" in getattr(item, "fixturenames", ()) and not hasattr(getattr(item, "module", None), "formed")
 
 
 def mark_machines(items: list[pytest.Item], here: Path) -> None:
-    """The tests in this folder need machines of their own."""
+    """Mark the tests below ``here`` as needing namespaces, and skip them where the lab cannot run."""
     missing = missing_programs()
     why = "network namespaces need root (or a user namespace)" if os.geteuid() else f"not found: {', '.join(missing)}"
     for item in items:
@@ -41,38 +32,77 @@ def mark_machines(items: list[pytest.Item], here: Path) -> None:
             item.add_marker(pytest.mark.skipif(os.geteuid() != 0 or bool(missing), reason=why))
 
 
-def short_folder() -> tempfile.TemporaryDirectory[str]:
-    """A folder on the disk whose path is short enough for sockets."""
+def short_directory() -> tempfile.TemporaryDirectory[str]:
+    """Create a temporary directory on disk whose path is short enough for Unix sockets."""
     return tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True)
 
 
 @pytest.fixture(scope="module")
-def folder() -> Iterator[Path]:
-    """For a lab of the module's own."""
-    with short_folder() as name:
+def directory() -> Iterator[Path]:
+    """Directory for a module's own lab."""
+    with short_directory() as name:
         yield Path(name)
 
 
 @contextmanager
-def three_nodes(folder: Path) -> Iterator[Cluster]:
-    """With the group of the web server on NODE1."""
-    with Lab(folder=folder) as lab:
+def three_nodes(directory: Path) -> Iterator[Cluster]:
+    """Form a three-node cluster with the web group on NODE1."""
+    with Lab(directory=directory) as lab:
         cluster = Cluster(lab)
         cluster.form("loopback")
         cluster.create_web_group(failback=True)
         yield cluster
 
 
+class SharedCluster:
+    """A cluster that is formed on first use and kept for the consecutive test files of one xdist group."""
+
+    def __init__(self) -> None:
+        self._stack = ExitStack()
+        self._cluster: Cluster | None = None
+
+    def get(self) -> Cluster:
+        if self._cluster is None:
+            directory = Path(self._stack.enter_context(short_directory()))
+            self._cluster = self._stack.enter_context(three_nodes(directory))
+        return self._cluster
+
+    def close(self) -> None:
+        self._cluster = None
+        self._stack.close()
+
+
+_SHARED = SharedCluster()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> Iterator[None]:
+    """Remove the shared cluster after the last test of its group, because even an idle one takes processor time."""
+    try:
+        return (yield)
+    finally:
+        if nextitem is None or nextitem.get_closest_marker("xdist_group") != item.get_closest_marker("xdist_group"):
+            _SHARED.close()
+
+
 @pytest.fixture(scope="session")
-def formed() -> Iterator[Cluster]:
-    """The one for all."""
-    with short_folder() as name, three_nodes(Path(name)) as made:
-        yield made
+def shared_cluster() -> Iterator[SharedCluster]:
+    """The holder of the shared cluster. ``tests/parallel.py`` groups the files that use this fixture."""
+    yield _SHARED
+    _SHARED.close()
+
+
+@pytest.fixture(scope="module")
+def formed(shared_cluster: SharedCluster) -> Cluster:
+    """The shared cluster. A module that needs its own overrides this fixture."""
+    return shared_cluster.get()
 
 
 @pytest.fixture
 def cluster(formed: Cluster) -> Iterator[Cluster]:
-    """All nodes up, the group online on NODE1; afterwards no two of its applications have run at once."""
-    formed.put_in_order()
+    """The cluster with all nodes up and the web group on NODE1. Teardown checks that its application never
+    ran twice.
+    """
+    formed.reset()
     yield formed
     formed.check_worker()

@@ -1,4 +1,4 @@
-"""Three nodes on three machines: forming, crashes, returns, planned moves."""
+"""Failover on three real nodes: forming, crashes, rejoining and planned moves."""
 
 from __future__ import annotations
 
@@ -8,63 +8,63 @@ from collections.abc import Iterator
 
 import pytest
 
-from laboratory.formation import GROUP, WEB_RESOURCES, Cluster
-from laboratory.lab import Probe, eventually
-from laboratory.probe import longest_gap
+from cluster_cli.lab.cluster import GROUP, WEB_RESOURCES, Cluster
+from cluster_cli.lab.lab import Probe, eventually
+from cluster_cli.lab.probe import longest_gap
 
 ALL_ONLINE = dict.fromkeys(WEB_RESOURCES, "Online")
 
 
 @pytest.fixture
 def probe(cluster: Cluster) -> Iterator[Probe]:
-    """A client that has been answered by NODE1 and asks on."""
+    """A running probe that has received responses from NODE1."""
     made = cluster.lab.probe()
-    begun_s = time.monotonic()
-    made.wait_answered(since_s=begun_s)
+    start_s = time.monotonic()
+    made.wait_answered(since_s=start_s)
     yield made
-    made.end()
+    made.stop()
 
 
 def test_tokens_form_a_cluster_of_three(cluster: Cluster) -> None:
-    """Every node knows all of it, and the group is where it was brought online."""
+    """Every node reports the whole cluster, and the group runs only where it was brought online."""
     for node in cluster.lab.nodes:
-        status = cluster.ask("cluster", on=node)
+        status = cluster.query("cluster", on=node)
         assert (3, 3, 2) == (status["nodes"], status["votes_held"], status["votes_needed"])
         assert ALL_ONLINE == cluster.resource_states(on=node)
-    assert cluster.traces(cluster.lab[1])
-    assert [] == cluster.traces(cluster.lab[2]) + cluster.traces(cluster.lab[3])
+    assert cluster.group_footprint(cluster.lab[1])
+    assert [] == cluster.group_footprint(cluster.lab[2]) + cluster.group_footprint(cluster.lab[3])
 
 
 def test_a_token_works_once(cluster: Cluster) -> None:
-    """Another machine that comes with a used token is refused, and nothing of it is written."""
-    other = cluster.lab[3].folder / "other"
-    done = cluster.lab[3].run(
+    """A join with a used token is refused, and writes nothing."""
+    other = cluster.lab[3].directory / "other"
+    completed = cluster.lab[3].run(
         *(sys.executable, "-m", "clussvc.service.main", "join", cluster.used_tokens[0], "--node", "NODE9"),
         *("--address", cluster.lab[3].address, "--config", str(other / "node.toml"), "--data", str(other / "data")),
         *("--socket", str(other / "admin.sock")),
     )
 
-    assert done.returncode == 1
-    assert "token" in done.stderr
+    assert completed.returncode == 1
+    assert "token" in completed.stderr
     assert not (other / "node.toml").exists()
     assert "NODE9" not in cluster.node_states(cluster.lab[1])
 
 
 def test_a_second_cluster_is_refused_on_a_member(cluster: Cluster) -> None:
-    """The message names the cluster that the machine is in."""
+    """The error names the cluster that the machine belongs to."""
     node = cluster.lab[2]
-    done = node.run(
+    completed = node.run(
         *(sys.executable, "-m", "clussvc.service.main", "create", "--cluster", "OTHER", "--node", node.name),
         *("--address", node.address, "--config", str(node.config), "--data", str(node.data)),
         *("--socket", str(node.socket)),
     )
 
-    assert done.returncode == 1
-    assert "DEMO" in done.stderr
+    assert completed.returncode == 1
+    assert "DEMO" in completed.stderr
 
 
 def test_the_owner_crashes_and_returns(cluster: Cluster, probe: Probe) -> None:
-    """The next preferred owner takes over; the old one rejoins, and the group fails back to it."""
+    """The next preferred owner takes over. The old owner rejoins, and the group fails back to it."""
     first, second, _ = cluster.lab.nodes
     fault_s = time.monotonic()
     first.crash()
@@ -84,11 +84,11 @@ def test_the_owner_crashes_and_returns(cluster: Cluster, probe: Probe) -> None:
     cluster.wait_all_up()
     cluster.wait_group(first.name, on=second)
     probe.wait_answered(since_s=return_s)
-    assert [] == cluster.traces(second)
+    assert [] == cluster.group_footprint(second)
 
 
 def test_the_coordinator_crashes(cluster: Cluster, probe: Probe) -> None:
-    """Another node leads; a group that was elsewhere never notices."""
+    """Another node becomes the coordinator, and a group on another node is not affected."""
     watcher = cluster.lab[1]
     eventually(lambda: cluster.coordinator(on=watcher), "there is a coordinator")
     leader = cluster.lab.named(cluster.coordinator(on=watcher) or "")
@@ -108,37 +108,37 @@ def test_the_coordinator_crashes(cluster: Cluster, probe: Probe) -> None:
 
 
 def test_a_planned_move(cluster: Cluster, probe: Probe) -> None:
-    """It ends on the node that was named, and nothing stays behind."""
+    """The group ends up on the named node and leaves nothing on the old one."""
     first, _, third = cluster.lab.nodes
     command_s = time.monotonic()
     shown = cluster.command("group", GROUP, f"/moveto:{third.name}", "/wait:60")
 
     assert third.name in shown and "Online" in shown
-    assert [] == cluster.traces(first)
+    assert [] == cluster.group_footprint(first)
     probe.wait_answered(since_s=command_s)
     assert probe.attempts()[-1].node == third.name
 
 
-def test_a_node_is_stopped_in_order(cluster: Cluster, probe: Probe) -> None:
-    """Its group is handed over before its service ends; nobody had to declare it down."""
+def test_a_node_is_stopped_cleanly(cluster: Cluster, probe: Probe) -> None:
+    """Its group is handed over before the service exits, without a heartbeat timeout."""
     first, second, _ = cluster.lab.nodes
     stop_s = time.monotonic()
     cluster.command("node", first.name, "/stop", "/wait:60", on=second)
-    first.wait_service_ended()
+    first.wait_service_exit()
 
     cluster.wait_group(second.name, on=second)
     assert cluster.node_states(second)[first.name] == "Down"
-    assert [] == cluster.traces(first)
+    assert [] == cluster.group_footprint(first)
     assert [] == first.monitors()
     probe.wait_answered(since_s=stop_s)
-    assert "heard nothing" not in cluster.command("events", "/limit:6", on=second)
+    assert "received no heartbeat" not in cluster.command("events", "/limit:6", on=second)
 
     first.start_service()
     cluster.wait_group(first.name, on=second)
 
 
-def test_a_paused_node_is_passed_over(cluster: Cluster) -> None:
-    """It keeps what it has and takes nothing more."""
+def test_failover_skips_a_paused_node(cluster: Cluster) -> None:
+    """A paused node takes no additional groups."""
     first, second, third = cluster.lab.nodes
     cluster.command("node", second.name, "/pause")
     try:
@@ -161,11 +161,11 @@ def test_a_paused_node_is_passed_over(cluster: Cluster) -> None:
     ],
 )
 def test_bad_input_changes_nothing(cluster: Cluster, words: tuple[str, ...], named: str) -> None:
-    """The message names what is wrong; the group runs on where it is."""
-    before = cluster.ask("group", GROUP, "/prop", on=cluster.lab[1])
-    done = cluster.lab[1].cluster(*words)
+    """The error names the bad value, and the configuration is unchanged."""
+    before = cluster.query("group", GROUP, "/prop", on=cluster.lab[1])
+    completed = cluster.lab[1].cluster(*words)
 
-    assert done.returncode != 0
-    assert named in done.stdout + done.stderr
-    assert before == cluster.ask("group", GROUP, "/prop", on=cluster.lab[1])
+    assert completed.returncode != 0
+    assert named in completed.stdout + completed.stderr
+    assert before == cluster.query("group", GROUP, "/prop", on=cluster.lab[1])
     assert set(WEB_RESOURCES) == set(cluster.resource_states(on=cluster.lab[1]))

@@ -1,4 +1,4 @@
-"""A pair of firewalls, load-balanced on both sides: the packets of either direction go through the same machine."""
+"""Firewall pair, load-balanced on both sides: both directions of a connection pass through the same machine."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from typing import Final
 
 import pytest
 
-from laboratory.farm import CLIENTS, MANY_ADDRESSES, ROUTE, SERVER, Farm
-from laboratory.formation import Cluster
-from laboratory.lab import NETWORK, OTHER_NETWORK, Lab, Node, environment, eventually
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import NETWORK, OTHER_NETWORK, Lab, Node, environment, eventually
+from tests.lab.nlb_farm import CLIENTS, MANY_ADDRESSES, ROUTE, SERVER, Farm
 
 OUTSIDE: Final = f"{NETWORK}.210"
 INSIDE: Final = f"{OTHER_NETWORK}.210"
@@ -31,7 +31,7 @@ table inet wall {
   }
 }
 """
-"""Lets connections in that begin outside, and of everything else only what belongs to one that this machine knows."""
+"""Stateful rules: accept new connections from outside, and otherwise only packets of known connections."""
 
 
 pytestmark = pytest.mark.skipif(
@@ -47,7 +47,7 @@ class Pair:
         self.lab = lab
         self.cluster = Cluster(lab)
         self.farm = Farm(self.cluster)
-        self._server = lab.hold("server")
+        self._server = lab.add_machine("server")
         lab.plug("ps", self._server, address=SERVER_ADDRESS, mac="02:77:00:00:01:ff", network=1)
         lab.holder_ip(self._server, f"route add {NETWORK}.0/24 via {INSIDE}", f"route add 10.79.0.0/16 via {INSIDE}")
         self._process = subprocess.Popen(
@@ -55,12 +55,12 @@ class Pair:
         )
 
     def close(self) -> None:
-        """End the server."""
+        """Stop the server."""
         self._process.kill()
         self._process.wait()
 
     def set_up(self) -> None:
-        """Form the cluster, make the walls and the two load-balanced sides."""
+        """Form the cluster, and configure the firewalls and the two load-balanced sides."""
         lab, cluster = self.lab, self.cluster
         cluster.form("loopback")
         lab.client_ip(
@@ -80,34 +80,34 @@ class Pair:
         cluster.command("group", "WALL", "/online", "/wait:60")
 
     def wall(self, node: Node) -> None:
-        """Have a machine route, through a firewall that remembers connections."""
-        done = node.run("sh", "-c", f"echo 1 > /proc/sys/net/ipv4/ip_forward && nft -f - <<'END'\n{RULES}\nEND")
-        assert done.returncode == 0, done.stderr
+        """Make a machine a router with a stateful firewall."""
+        completed = node.run("sh", "-c", f"echo 1 > /proc/sys/net/ipv4/ip_forward && nft -f - <<'END'\n{RULES}\nEND")
+        assert completed.returncode == 0, completed.stderr
 
     def passed(self, node: Node) -> int:
-        """How many new connections a wall has let in."""
+        """Return the number of new connections that a firewall has accepted."""
         shown = node.run("nft", "list", "chain", "inet", "wall", "forward").stdout
         line = next(line for line in shown.splitlines() if "ct state new" in line)
-        words = line.split()
-        return int(words[words.index("packets") + 1])
+        fields = line.split()
+        return int(fields[fields.index("packets") + 1])
 
     def answers(self, count: int = 100) -> Counter[str | None]:
-        """How many of so many clients had an answer of the server."""
-        words = (sys.executable, str(CLIENTS), "connect", SERVER_ADDRESS, "80", str(count), "0", "3000")
-        done = subprocess.run(
-            self.lab.enter_client(*words),
+        """Connect ``count`` clients, and count those that did and did not get a response."""
+        args = (sys.executable, str(CLIENTS), "connect", SERVER_ADDRESS, "80", str(count), "0", "3000")
+        completed = subprocess.run(
+            self.lab.enter_client(*args),
             capture_output=True,
             text=True,
             timeout=60,
             check=True,
         )
-        return Counter("answered" if answer else None for answer in json.loads(done.stdout))
+        return Counter("answered" if answer else None for answer in json.loads(completed.stdout))
 
 
 @pytest.fixture(scope="module")
-def pair(folder: Path) -> Iterator[Pair]:
-    """The pair, both sides online."""
-    with Lab(folder=folder, nodes=2, networks=2) as lab:
+def pair(directory: Path) -> Iterator[Pair]:
+    """The firewall pair with both sides online."""
+    with Lab(directory=directory, nodes=2, networks=2) as lab:
         made = Pair(lab)
         try:
             made.set_up()
@@ -116,38 +116,42 @@ def pair(folder: Path) -> Iterator[Pair]:
             made.close()
 
 
-def test_both_directions_go_through_one_wall(pair: Pair) -> None:
-    """Walls that know only what they saw begin let every connection through, and both of them have some."""
-    eventually(lambda: pair.answers() == {"answered": 100}, "all clients reach the server through the walls")
+def test_both_directions_pass_through_the_same_firewall(pair: Pair) -> None:
+    """Every connection succeeds although each firewall knows only its own, and both firewalls carry some."""
+    eventually(lambda: pair.answers() == {"answered": 100}, "all clients reach the server through the firewalls")
     assert all(pair.passed(node) > 10 for node in pair.lab.nodes)
 
 
-def test_a_wall_that_loses_one_side_leaves_both(pair: Pair) -> None:
-    """The cable of the inner side is pulled on one machine: the other takes all, on both sides."""
+def test_a_firewall_that_loses_one_side_leaves_both(pair: Pair) -> None:
+    """When the inner cable of one machine is unplugged, the other machine takes all traffic on both sides."""
     first, _ = pair.lab.nodes
     first.cut(1)
     try:
-        eventually(lambda: pair.answers(40) == {"answered": 40}, "the other wall takes all")
+        eventually(lambda: pair.answers(40) == {"answered": 40}, "the other firewall carries all traffic")
         before = pair.passed(first)
         assert pair.answers() == {"answered": 100}
         assert pair.passed(first) == before
     finally:
         first.heal(1)
     passed = pair.passed(first)
-    eventually(lambda: pair.answers() == {"answered": 100} and pair.passed(first) > passed, "both walls share again")
+    eventually(
+        lambda: pair.answers() == {"answered": 100} and pair.passed(first) > passed,
+        "both firewalls carry traffic again",
+    )
 
 
-def test_one_side_offline_takes_the_other_along(pair: Pair) -> None:
-    """A machine on which one member of the team is offline takes nothing on the other."""
-    (inner,) = pair.cluster.ask("res", "IN", on=pair.lab[1])
+def test_taking_one_side_offline_stops_the_other(pair: Pair) -> None:
+    """A machine on which one team member is offline takes no traffic for the other member."""
+    (inner,) = pair.cluster.query("res", "IN", on=pair.lab[1])
     instance = next(one["name"] for one in inner["instances"] if one["node"] == "NODE2")
     pair.cluster.command("res", instance, "/offline", "/wait:30")
-    eventually(lambda: pair.answers(40) == {"answered": 40}, "the other wall takes all")
+    eventually(lambda: pair.answers(40) == {"answered": 40}, "the other firewall carries all traffic")
     before = pair.passed(pair.lab[2])
     assert pair.answers() == {"answered": 100}
     assert pair.passed(pair.lab[2]) == before
-    assert "it takes nothing" in pair.farm.nlb_output("diagnose", "OUT", on=pair.lab[2])
+    assert "takes no traffic until all are" in pair.farm.nlb_output("diagnose", "OUT", on=pair.lab[2])
     pair.cluster.command("res", instance, "/online", "/wait:30")
     eventually(
-        lambda: pair.answers() == {"answered": 100} and pair.passed(pair.lab[2]) > before, "both walls share again"
+        lambda: pair.answers() == {"answered": 100} and pair.passed(pair.lab[2]) > before,
+        "both firewalls carry traffic again",
     )

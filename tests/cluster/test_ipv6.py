@@ -1,5 +1,6 @@
-"""A network of IPv6 carries everything that one of IPv4 carries: joining, heartbeats, the log, link state, ping targets
-and remote administration."""
+"""IPv6 networks: joining, heartbeats, the Raft log, link state, ping targets and remote administration work
+as on IPv4.
+"""
 
 from __future__ import annotations
 
@@ -10,22 +11,22 @@ from pathlib import Path
 import pytest
 
 from clussvc.admin.client import connect
-from laboratory.formation import Cluster
-from laboratory.lab import OTHER_NETWORK_6, Lab, Node, eventually
-from tests.cluster.test_multicast import MANY, rises
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import OTHER_NETWORK_6, Lab, Node, eventually
+from tests.cluster.nlb.test_multicast import MANY, heartbeat_increase
 
 HEART, PUBLIC = "Heart", "Public"
 SIX, FOUR = 1, 0
-"""The networks of the lab; the cluster has that of IPv6 as its first."""
+"""Indexes of the lab's networks. The IPv6 network is the cluster's first."""
 
 
 @pytest.fixture(scope="module")
-def formed(folder: Path) -> Iterator[Cluster]:
-    """Three nodes that were joined through IPv6, the first of their addresses."""
-    with Lab(folder=folder, networks=2, ipv6=True) as lab:
+def formed(directory: Path) -> Iterator[Cluster]:
+    """Three nodes that joined through their IPv6 addresses, which are listed first."""
+    with Lab(directory=directory, networks=2, ipv6=True) as lab:
         cluster = Cluster(lab)
         for node in lab.nodes[1:]:
-            # Whoever could only be reached by IPv4 would not get in.
+            # Block IPv4, so that the join must use IPv6.
             node.mute(FOUR)
         cluster.form("loopback")
         for node in lab.nodes[1:]:
@@ -37,7 +38,7 @@ def formed(folder: Path) -> Iterator[Cluster]:
 
 @pytest.fixture
 def cluster(formed: Cluster) -> Cluster:
-    """Both networks have both roles and work everywhere."""
+    """The cluster with both networks in both roles and up on every node."""
     for name in (HEART, PUBLIC):
         formed.command("net", name, "/prop", "Role=3")
     everything_works(formed)
@@ -45,14 +46,14 @@ def cluster(formed: Cluster) -> Cluster:
 
 
 def wait_states(cluster: Cluster, network: str, *expected: str, on: Node) -> None:
-    """The state of the network, and those of its interfaces by node."""
+    """Wait for the state of a network, followed by the state of its interface on each node."""
 
-    def look() -> tuple[str, ...]:
-        shown = cluster.ask("net", network, on=on) or [{"state": "no answer"}]
-        lines = cluster.ask("netint", f"/network:{network}", on=on) or ()
+    def states() -> tuple[str, ...]:
+        shown = cluster.query("net", network, on=on) or [{"state": "no answer"}]
+        lines = cluster.query("netint", f"/network:{network}", on=on) or ()
         return (shown[0]["state"], *(line["state"] for line in lines))
 
-    eventually(lambda: look() == expected, f"{network} is {expected}, and not {look()}")
+    eventually(lambda: states() == expected, f"{network} is {expected}, and not {states()}")
 
 
 def everything_works(cluster: Cluster) -> None:
@@ -62,25 +63,25 @@ def everything_works(cluster: Cluster) -> None:
 
 
 def heartbeats(node: Node) -> int:
-    """How many its service has accepted."""
+    """Return the number of heartbeats that the node has accepted."""
     with connect(socket_path=str(node.socket)) as client:
         counts = client.call("Cluster", "statistics")
     return int(counts["heartbeats_received"])
 
 
-def test_the_network_is_known(cluster: Cluster) -> None:
-    """Its subnet, and the adapters of the nodes on it."""
+def test_the_ipv6_network_is_discovered(cluster: Cluster) -> None:
+    """The cluster knows the subnet and each node's interface on it."""
     first = cluster.lab[1]
-    values = {line["name"]: line["value"] for line in cluster.ask("net", HEART, "/prop", on=first)}
+    values = {line["name"]: line["value"] for line in cluster.query("net", HEART, "/prop", on=first)}
     assert (values["Address"], values["AddressMask"]) == (f"{OTHER_NETWORK_6}:", "64")
-    lines = cluster.ask("netint", f"/network:{HEART}", on=first)
+    lines = cluster.query("netint", f"/network:{HEART}", on=first)
     assert [(line["address"], line["adapter"]) for line in lines] == [
         (f"{OTHER_NETWORK_6}:{10 + number}", "eth1") for number in (1, 2, 3)
     ]
 
 
-def test_heartbeats_and_the_log_by_ipv6_alone(cluster: Cluster) -> None:
-    """Nothing but clients is left to the other network, and then not even these: nobody misses anybody."""
+def test_heartbeats_and_the_raft_log_work_over_ipv6_only(cluster: Cluster) -> None:
+    """The IPv4 network is made client-only and then blocked. No node is declared down."""
     first, second, third = cluster.lab.nodes
     cluster.command("net", PUBLIC, "/prop", "Role=2")
     deaths = cluster.command("events", "/limit:200").count("went down")
@@ -90,49 +91,49 @@ def test_heartbeats_and_the_log_by_ipv6_alone(cluster: Cluster) -> None:
     for number in range(3):
         cluster.command("group", f"G{number}", "/create", on=third)
         cluster.command("group", f"G{number}", "/delete", on=first)
-    eventually(lambda: heartbeats(second) >= before + 30, "heartbeats come")
-    eventually(lambda: rises(second)[0] <= MANY // 3, "multicast replaces unicast")
+    eventually(lambda: heartbeats(second) >= before + 30, "heartbeats arrive")
+    eventually(lambda: heartbeat_increase(second)[0] <= MANY // 3, "multicast replaces unicast")
     assert cluster.node_states(second) == {"NODE1": "Up", "NODE2": "Up", "NODE3": "Up"}
     assert deaths == cluster.command("events", "/limit:200").count("went down")
     for node in cluster.lab.nodes:
         node.heal(FOUR)
 
 
-def test_its_loss_is_seen(cluster: Cluster) -> None:
-    """By what is not heard any more; and the node stays up by the other network."""
+def test_loss_of_the_ipv6_network_is_detected(cluster: Cluster) -> None:
+    """Missing heartbeats reveal the loss, and the node stays up through the other network."""
     first, second, _ = cluster.lab.nodes
     first.mute(SIX)
     wait_states(cluster, HEART, "Up", "Failed", "Up", "Up", on=second)
-    why = "NODE1 reaches nobody on Heart"
-    eventually(lambda: why in cluster.command("events", "/limit:50", on=second), f"the history says: {why}")
+    why = "NODE1 reaches no other node on Heart"
+    eventually(lambda: why in cluster.command("events", "/limit:50", on=second), f"the event history contains: {why}")
     assert cluster.node_states(second) == {"NODE1": "Up", "NODE2": "Up", "NODE3": "Up"}
     first.heal(SIX)
     everything_works(cluster)
 
 
 def test_ping_targets(cluster: Cluster) -> None:
-    """The third node is the router here, which its own kernel answers for."""
+    """The third node stands in for the router, and its kernel answers the pings."""
     first, second, third = cluster.lab.nodes
-    target = third.homes[SIX]
+    target = third.network_addresses[SIX]
     cluster.command("net", HEART, "/prop", "Role=2")
     cluster.command("net", HEART, "/priv", f"PingTargets={target}")
     first.mute(SIX)
     wait_states(cluster, HEART, "Up", "Failed", "Up", "Up", on=second)
-    why = f"no ping target answers ({target})"
-    eventually(lambda: why in cluster.command("events", "/limit:50", on=second), f"the history says: {why}")
+    why = f"no ping target replies ({target})"
+    eventually(lambda: why in cluster.command("events", "/limit:50", on=second), f"the event history contains: {why}")
     first.heal(SIX)
     everything_works(cluster)
     refused = first.cluster("net", HEART, "/priv", "PingTargets=10.77.0.1")
-    assert "no node has one of these on this network" in refused.stderr
+    assert "no node has such an address on this network" in refused.stderr
     cluster.command("net", HEART, "/priv:PingTargets", "/usedefault")
 
 
 def test_remote_administration(cluster: Cluster) -> None:
-    """An address of IPv6 stands in brackets."""
+    """An IPv6 address is written in brackets."""
     first, second, _ = cluster.lab.nodes
-    folder = cluster.lab.folder / "olga"
-    cluster.command("admincert", "olga", f"/folder:{folder}", "/role:read-only")
-    words = (sys.executable, "-m", "cluster_cli.main", f"[{first.homes[SIX]}]:3344", "node")
-    done = second.run("env", f"CLUSSVC_CERTS={folder}", *words)
-    assert done.returncode == 0, done.stderr
-    assert "NODE3" in done.stdout
+    directory = cluster.lab.directory / "olga"
+    cluster.command("admincert", "olga", f"/folder:{directory}", "/role:read-only")
+    args = (sys.executable, "-m", "cluster_cli.main", f"[{first.network_addresses[SIX]}]:3344", "node")
+    completed = second.run("env", f"CLUSSVC_CERTS={directory}", *args)
+    assert completed.returncode == 0, completed.stderr
+    assert "NODE3" in completed.stdout

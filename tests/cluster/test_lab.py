@@ -10,25 +10,27 @@ from pathlib import Path
 
 import pytest
 
-from laboratory.lab import environment, eventually
+from cluster_cli.lab.lab import environment, eventually
 
 
 def lab_in(*command):
     def lab(line, *, status=0):
-        done = subprocess.run([*command, *shlex.split(line)], capture_output=True, text=True, timeout=180, check=False)
-        assert status is None or done.returncode == status, f"{line}: {done.stdout}{done.stderr}"
-        return done.stdout + done.stderr
+        completed = subprocess.run(
+            [*command, *shlex.split(line)], capture_output=True, text=True, timeout=180, check=False
+        )
+        assert status is None or completed.returncode == status, f"{line}: {completed.stdout}{completed.stderr}"
+        return completed.stdout + completed.stderr
 
     return lab
 
 
 @pytest.fixture
-def lab(folder):
-    lab = lab_in(sys.executable, "-m", "laboratory.machines", "--dir", str(folder / "lab"))
+def lab(directory):
+    lab = lab_in(sys.executable, "-m", "cluster_cli.lab.main", "--dir", str(directory / "lab"))
     lab("up --nodes 2")
     yield lab
     lab("down")
-    assert not (folder / "lab").exists()
+    assert not (directory / "lab").exists()
 
 
 def test_the_quickstart_works_as_written(lab):
@@ -59,15 +61,15 @@ def test_the_quickstart_works_as_written(lab):
 def test_down_deletes_nothing_but_a_lab(tmp_path):
     (tmp_path / "mine").touch()
 
-    assert "there is no lab" in lab_in(sys.executable, "-m", "laboratory.machines", f"--dir={tmp_path}")(
+    assert "there is no lab" in lab_in(sys.executable, "-m", "cluster_cli.lab.main", f"--dir={tmp_path}")(
         "down", status=1
     )
     assert (tmp_path / "mine").exists()
 
 
-def test_the_kept_demo_has_machines_to_type_at():
-    words = [sys.executable, "-m", "clussvc.service.main", "demo", "--keep", "--profile", "loopback"]
-    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True, env=environment(PYTHONUNBUFFERED="1")) as demo:
+def test_the_kept_demo_accepts_lab_commands():
+    args = [sys.executable, "-m", "clussvc.service.main", "demo", "--keep", "--profile", "loopback"]
+    with subprocess.Popen(args, stdout=subprocess.PIPE, text=True, env=environment(PYTHONUNBUFFERED="1")) as demo:
         try:
             program = next(found[1] for line in demo.stdout if (found := re.search(r"alias lab=(\S+)", line)))
             lab = lab_in(program)

@@ -1,5 +1,6 @@
-"""Two networks: one may fail without harm, groups leave a node that has lost their clients, roles change, and the
-commands show it all."""
+"""Two networks: tolerating the loss of one, moving groups off a node without a client network, roles, and their
+display.
+"""
 
 from __future__ import annotations
 
@@ -8,16 +9,16 @@ from pathlib import Path
 
 import pytest
 
-from laboratory.formation import WORKER, Cluster
-from laboratory.lab import CLIENT_ADDRESS, Lab, Node, eventually
+from cluster_cli.lab.cluster import WORKER, Cluster
+from cluster_cli.lab.lab import CLIENT_ADDRESS, Lab, Node, eventually
 
 PUBLIC, HEART = "Public", "Heart"
 
 
 @pytest.fixture(scope="module")
-def formed(folder: Path) -> Iterator[Cluster]:
-    """Three nodes on two networks; the group of the web server, whose address is on the first, on NODE1."""
-    with Lab(folder=folder, networks=2) as lab:
+def formed(directory: Path) -> Iterator[Cluster]:
+    """Three nodes on two networks. The web group is on NODE1, with its address on the first network."""
+    with Lab(directory=directory, networks=2) as lab:
         cluster = Cluster(lab)
         cluster.form("loopback")
         cluster.create_web_group(failback=False)
@@ -28,7 +29,7 @@ def formed(folder: Path) -> Iterator[Cluster]:
 
 @pytest.fixture
 def cluster(cluster: Cluster) -> Cluster:
-    """Both networks have both roles and work everywhere."""
+    """The cluster with both networks in both roles and up on every node."""
     for name in (PUBLIC, HEART):
         cluster.command("net", name, "/prop", "Role=3")
     everything_works(cluster)
@@ -36,9 +37,9 @@ def cluster(cluster: Cluster) -> Cluster:
 
 
 def states(cluster: Cluster, network: str, *, on: Node) -> tuple[str, ...]:
-    """The state of the network, and those of its interfaces by node, as a node shows them."""
-    shown = cluster.ask("net", network, on=on) or [{"state": "no answer"}]
-    lines = cluster.ask("netint", f"/network:{network}", on=on) or ()
+    """Return the state of a network, followed by the state of its interface on each node, as seen from ``on``."""
+    shown = cluster.query("net", network, on=on) or [{"state": "no answer"}]
+    lines = cluster.query("netint", f"/network:{network}", on=on) or ()
     return (shown[0]["state"], *(line["state"] for line in lines))
 
 
@@ -67,7 +68,7 @@ def events(cluster: Cluster) -> str:
 
 @pytest.mark.parametrize(("network", "way"), [(0, "cut"), (1, "mute")])
 def test_nodes_survive_the_loss_of_one_network(cluster: Cluster, network: int, way: str) -> None:
-    """Nobody is declared down; and only the loss of the network with the clients moves their group."""
+    """No node is declared down, and the group moves only if the client network is lost."""
     first, second, _ = cluster.lab.nodes
     name = (PUBLIC, HEART)[network]
     deaths = events(cluster).count("went down")
@@ -78,7 +79,7 @@ def test_nodes_survive_the_loss_of_one_network(cluster: Cluster, network: int, w
     wait_states(cluster, name, "Up", "Failed", "Up", "Up")
     if network == 0:
         cluster.wait_group(second.name, on=second)
-        assert cluster.traces(first) == []
+        assert cluster.group_footprint(first) == []
     assert cluster.node_states(second) == {"NODE1": "Up", "NODE2": "Up", "NODE3": "Up"}
 
     first.heal(network)
@@ -90,7 +91,7 @@ def test_nodes_survive_the_loss_of_one_network(cluster: Cluster, network: int, w
 
 
 def test_addresses_that_are_flushed_for_a_moment_move_nothing(cluster: Cluster) -> None:
-    """The gap is longer than a lease, so the nodes also stop hearing each other on that network."""
+    """The gap is longer than a lease, so heartbeats on that network also stop."""
     first, second, _ = cluster.lab.nodes
     worker, losses = cluster.process(first, WORKER), events(cluster).count("has lost")
     restored = events(cluster).count("has been added again")
@@ -105,8 +106,8 @@ def test_addresses_that_are_flushed_for_a_moment_move_nothing(cluster: Cluster) 
     cluster.wait_group(first.name, on=second)
 
 
-def test_an_interface_that_does_not_exist_is_refused_when_typed(cluster: Cluster) -> None:
-    """A running address needs it on its node, an offline one on any possible owner."""
+def test_a_nonexistent_interface_is_refused_when_set(cluster: Cluster) -> None:
+    """An online address needs the interface on its owner, and an offline one on at least one possible owner."""
     first, second, _ = cluster.lab.nodes
     create = ("res", "Spare", "/create", "/group:WEB", "/type:IP Address", "/priv", "SubnetMask=24")
     create += ("Address=10.77.0.231",)
@@ -126,16 +127,19 @@ def test_an_interface_that_does_not_exist_is_refused_when_typed(cluster: Cluster
         cluster.lab.node_ip(second, "link delete only2")
 
 
-def test_the_history_says_why(cluster: Cluster) -> None:
-    """A network that is lost silently is no failure of any resource; the group moves all the same, and says why."""
+def test_the_event_history_explains_a_network_failover(cluster: Cluster) -> None:
+    """A silent loss of the network fails no resource. The group moves anyway, and the reason is recorded."""
     first, second, _ = cluster.lab.nodes
     first.mute(0)
     cluster.wait_group(second.name, on=second)
-    told = events(cluster)
-    assert f"NODE1 has lost {PUBLIC} (NODE1 reaches nobody on {PUBLIC}, where others reach each other)" in told
-    assert f"The interface of node NODE1 on network {PUBLIC} failed" in told
+    reported = events(cluster)
+    assert (
+        f"NODE1 has lost {PUBLIC} (NODE1 reaches no other node on {PUBLIC}, although the others reach each other)"
+        in reported
+    )
+    assert f"The interface of node NODE1 on network {PUBLIC} failed" in reported
     explained = cluster.command("explain", "WEB", on=second)
-    assert f"NODE1 can take it as the last resort: NODE1 has lost {PUBLIC}" in explained
+    assert f"NODE1 can take it as a last resort: NODE1 has lost {PUBLIC}" in explained
 
     first.heal(0)
     everything_works(cluster)
@@ -143,7 +147,7 @@ def test_the_history_says_why(cluster: Cluster) -> None:
 
 
 def test_a_network_that_is_cut_everywhere_moves_nothing(cluster: Cluster) -> None:
-    """Where the clients reach nobody, a move would gain nothing; the other network keeps the nodes together."""
+    """If clients can reach no node, a move gains nothing. The other network keeps the nodes connected."""
     first, second, _ = cluster.lab.nodes
     worker = cluster.process(first, WORKER)
     for node in cluster.lab.nodes:
@@ -157,23 +161,25 @@ def test_a_network_that_is_cut_everywhere_moves_nothing(cluster: Cluster) -> Non
     cluster.wait_group(first.name, on=second)
 
 
-def test_roles(cluster: Cluster) -> None:
-    """A network of clients alone carries no heartbeats: nobody misses them there. The last internal one stays."""
+def test_network_roles(cluster: Cluster) -> None:
+    """A client-only network carries no heartbeats, so none are missed there. The last internal network keeps
+    its role.
+    """
     first, second, _ = cluster.lab.nodes
     cluster.command("net", PUBLIC, "/prop", "Role=2")
     assert first.cluster("net", HEART, "/prop", "Role=0").returncode != 0
-    assert cluster.ask("cluster", "/listnetpri", on=first) == [HEART]
+    assert cluster.query("cluster", "/listnetpri", on=first) == [HEART]
     worker = cluster.process(first, WORKER)
     first.mute(0)
-    before = cluster.ask("net", PUBLIC, on=second)
+    before = cluster.query("net", PUBLIC, on=second)
     cluster.command("net", HEART, "/prop", "Description=seen by all")
-    assert cluster.ask("net", PUBLIC, on=second) == before
+    assert cluster.query("net", PUBLIC, on=second) == before
     assert cluster.process(first, WORKER) == worker
     first.heal(0)
 
 
 def test_ping_targets(cluster: Cluster) -> None:
-    """A router that answers no more is a network lost, though the link is up and nobody sends heartbeats there."""
+    """A network counts as lost when its router stops responding, even with the link up and no heartbeats on it."""
     first, second, _ = cluster.lab.nodes
     cluster.command("net", PUBLIC, "/prop", "Role=2")
     cluster.command("net", PUBLIC, "/priv", f"PingTargets={CLIENT_ADDRESS}")
@@ -181,22 +187,22 @@ def test_ping_targets(cluster: Cluster) -> None:
     first.mute(0)
     wait_states(cluster, PUBLIC, "Up", "Failed", "Up", "Up")
     cluster.wait_group(second.name, on=second)
-    assert f"no ping target answers ({CLIENT_ADDRESS})" in events(cluster)
+    assert f"no ping target replies ({CLIENT_ADDRESS})" in events(cluster)
     first.heal(0)
     wait_states(cluster, PUBLIC, "Up", "Up", "Up", "Up")
     cluster.command("net", PUBLIC, "/priv:PingTargets", "/usedefault")
 
 
-def test_screens(cluster: Cluster) -> None:
-    """What an administrator sees, as text."""
+def test_a_failed_interface_is_displayed(cluster: Cluster) -> None:
+    """The command output shows the failed interface, its cause and the network's properties."""
     first, second, _ = cluster.lab.nodes
     first.cut(1)
     wait_states(cluster, HEART, "Up", "Failed", "Up", "Up")
-    done = second.cluster("netint", "/network:Heart")
-    shown = done.stdout + done.stderr
+    completed = second.cluster("netint", "/network:Heart")
+    shown = completed.stdout + completed.stderr
     assert [line.split()[-1] for line in shown.splitlines() if line.startswith("NODE")] == ["Failed", "Up", "Up"]
     assert "Heart - NODE1 has failed: the link eth1 is down or has no carrier." in shown
-    properties = cluster.ask("net", HEART, "/prop", on=second)
+    properties = cluster.query("net", HEART, "/prop", on=second)
     values = {line["name"]: line["value"] for line in properties}
     assert (values["Address"], values["AddressMask"], values["Role"]) == ("10.78.0.0", "255.255.255.0", 3)
     first.heal(1)

@@ -1,0 +1,1 @@
+"""Documentation tests: links, example commands, reference tables, wording and the site build."""

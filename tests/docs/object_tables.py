@@ -1,28 +1,39 @@
-"""Writes the methods at the end of ``docs/programs.md`` from those served: ``python -m tests.docs.object_tables``."""
+"""Generator of the method tables in ``docs/reference/api.md``. Run ``python -m tests.docs.object_tables``."""
 
 from __future__ import annotations
 
 import inspect
 import re
+from collections.abc import Callable
 from pathlib import Path
 
-from clussvc.admin.objects import SERVANTS
+from clussvc.admin.handlers.registry import HANDLERS
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "programs.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/reference/api.md"
 HEAD = "## All methods\n"
+INTRODUCTION = """
+Optional arguments are in brackets. Each entry names the client function that invokes the method (`call` or `change`)
+and the lowest role that may use it.
+"""
+
+
+def description(method: Callable[..., object]) -> str:
+    """Return the docstring as one line of Markdown, without sentences that refer to private functions."""
+    text = re.sub(r":\w+:|`(?=`)|~", "", " ".join(method.__doc__.split()))
+    return " ".join(sentence for sentence in re.split(r"(?<=\.) ", text) if not re.search(r"[`.]_\w", sentence))
 
 
 def page() -> str:
-    """The whole page."""
-    parts = [PAGE.read_text().partition(HEAD)[0], HEAD]
-    for name, servant in SERVANTS.items():
-        parts.append(f"\n### {name}\n\n| method | by | needs | |\n|---|---|---|---|\n")
-        for method in (each for each in vars(servant).values() if hasattr(each, "_role")):
-            _, *taken = inspect.signature(method).parameters.values()
-            words = ", ".join(each.name if each.default is each.empty else f"[{each.name}]" for each in taken)
-            said = re.sub(r":\w+:|`(?=`)|~", "", " ".join(method.__doc__.split()))
+    """Return the page, with everything after ``HEAD`` generated anew."""
+    parts = [PAGE.read_text().partition(HEAD)[0], HEAD, INTRODUCTION]
+    for name, handler in HANDLERS.items():
+        parts.append(f"\n### {name}\n\n")
+        for method in (each for each in vars(handler).values() if hasattr(each, "_role")):
+            _, *parameters = inspect.signature(method).parameters.values()
+            arguments = ", ".join(each.name if each.default is each.empty else f"[{each.name}]" for each in parameters)
             how = "change" if method._changes else "call"
-            parts.append(f"| `{method.__name__}({words})` | {how} | {method._role.word} | {said} |\n")
+            signature = f"{method.__name__}({arguments})"
+            parts.append(f"- **`{signature}`** ({how}, {method._role.word}). {description(method)}\n")
     return "".join(parts)
 
 

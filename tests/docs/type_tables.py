@@ -1,41 +1,52 @@
-"""Writes ``docs/resource-types.md`` from what the types declare: ``python -m tests.docs.type_tables``."""
+"""Generator of ``docs/reference/resource-types.md``. Run ``python -m tests.docs.type_tables``."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-from clussvc.model.resource_type import stands_for
+from clussvc.model.aliases import aliases_of
+from clussvc.model.resources.resource_type import stands_for
 from clussvc.resources.types.catalogue import built_in_declarations
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "resource-types.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/reference/resource-types.md"
 HEAD = """\
 # Resource types
 
-What comes with the product, with the private properties of each (`cluster res NAME /priv NAME=VALUE`). **Bold** ones
-must be set before a resource comes online. `cluster restype` lists the types that a cluster knows;
-[writing resources](writing-resources.md) says how to add others.
+This page lists the built-in resource types and their private properties, which you set with
+`cluster res NAME /priv NAME=VALUE`. Properties in **bold** must be set before the resource can come online.
+`cluster restype` lists the types that a cluster knows. To add your own, see [writing resources](writing-resources.md).
 """
-KINDS = {"D": "number", "S": "text", "M": "list"}
+KINDS = {"D": "number", "S": "string", "M": "list"}
+
+
+def shown_default(value: object) -> str:
+    """Return a default value as it is typed in a command."""
+    if value in (None, "", ()):
+        return ""
+    return f"`{','.join(value) if isinstance(value, tuple) else value}`"
 
 
 def page() -> str:
-    """The whole page."""
+    """Return the whole page."""
     parts, known_types = [HEAD], built_in_declarations()
     for info in known_types:
-        parts.append(f"\n## {info.name}\n\n{info.description}\n")
+        name, *other_names = *aliases_of("type", info.name), info.name
+        parts.append(f"\n## {name}\n\n{info.description}\n")
+        if other_names:
+            parts.append(f"\nThe cluster stores and lists this type as `{info.name}`. Commands accept both names.\n")
         if info.required_dependencies:
             choices = (
                 [each.name for each in known_types if stands_for(each, one)] for one in info.required_dependencies
             )
-            parts.append(f"\nNeeds a dependency on: {', '.join(map(' or '.join, choices))}.\n")
-        parts.append("\n| property | | default | |\n|---|---|---|---|\n")
+            parts.append(f"\nRequired dependency: {', '.join(map(' or '.join, choices))}.\n")
+        parts.append("\n| Property | Kind | Default | Description |\n|---|---|---|---|\n")
         for known in info.private:
             name = f"**`{known.name}`**" if known.required else f"`{known.name}`"
-            default = "" if known.default in (None, "", ()) else f"`{known.default}`"
+            default = shown_default(known.default)
             kind = KINDS[known.kind] + (", secret" if known.secret else "")
             parts.append(f"| {name} | {kind} | {default} | {known.doc.replace('|', chr(92) + '|')} |\n")
         if info.extensible:
-            parts.append("\nIt may have any further property.\n")
+            parts.append("\nThis type also accepts other properties.\n")
     return "".join(parts)
 
 

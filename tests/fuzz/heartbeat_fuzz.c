@@ -1,12 +1,12 @@
 /*
- * Fuzzing the heartbeat core with sanitizers: any bytes, authentic or not, in any order, with any times.
+ * Fuzzer for the heartbeat core, for use with sanitizers: any bytes, signed or not, in any order and at any times.
  *
- * An input is a script. Each step is a byte that says what happens, two bytes of time that passes, and for a datagram a
- * byte of length and that many bytes, which are laid over a good heartbeat at a place of their choice; half of the
- * datagrams are signed again afterwards, so that the code behind the tag is reached. After every step the invariants of
- * heartbeat_core.h are looked at.
+ * An input is a script. Each step has one byte for the operation and two for the elapsed time. A datagram step adds a
+ * length byte and that many bytes, which overwrite part of a valid heartbeat at a chosen offset. Half of the datagrams
+ * are signed again, so that the code after the tag check is reached. The invariants of heartbeat_core.h are checked
+ * after every step.
  *
- * Built with -DSTANDALONE there is a main() that makes inputs itself, for compilers without libFuzzer; see script/fuzz.
+ * With -DSTANDALONE, a main() generates the inputs, for compilers without libFuzzer; see script/fuzz.
  */
 
 #include <stdio.h>
@@ -104,13 +104,13 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             uint8_t datagram[HB_DATAGRAM_BYTES_MAX + 300];
             struct hb_heard heard;
             uint8_t choice[2] = {place, detail};
-            /* A new heartbeat, or an earlier one once more. */
+            /* Use a new heartbeat, or replay an earlier one. */
             if (!(what & 128) || !kept)
                 kept = detail % 16 == 9 ? hb_compose_will(sender, place, last) : good(sender, last, choice);
             memcpy(datagram, last, kept);
             size_t whole = kept;
             if (what & 64)
-                length %= 4; /* Mostly whole. */
+                length %= 4; /* Usually corrupt only a few bytes. */
             size_t given = length < size ? length : size;
             size_t at = place * 4u % (HB_DATAGRAM_BYTES_MAX + 1);
             if (at > whole)
@@ -141,7 +141,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 }
 
 #ifdef STANDALONE
-/* Inputs of its own: xorshift64*, as good as needed to reach every branch. */
+/* Generates inputs with xorshift64*, which is random enough to reach every branch. */
 int
 main(int argc, char **argv)
 {

@@ -1,11 +1,11 @@
 /*
- * Fuzzing the packet filter with sanitizers: any table that can be built, any frames, in any order, with any times.
+ * Fuzzer for the packet filter, for use with sanitizers: any valid table and any frames, in any order and at any times.
  *
- * An input is a script. Its beginning chooses a table; then each step is a header that says which good frame is made, how
- * it is bent (bytes laid over it, a cut), and how much time passes. Frames lie in memory of just their size, so that a
- * byte read beyond one is noticed. After every step the decision is looked at.
+ * An input is a script whose start selects a table. Each step then selects a valid frame, a corruption (overwritten
+ * bytes, truncation) and the elapsed time. Frames are in exact-size buffers, so that a read past the end is detected.
+ * The decision is checked after every step.
  *
- * Built with -DSTANDALONE there is a main() that makes inputs itself, for compilers without libFuzzer; see script/fuzz.
+ * With -DSTANDALONE, a main() generates the inputs, for compilers without libFuzzer; see script/fuzz.
  */
 
 #include <stdio.h>
@@ -29,7 +29,7 @@ static struct nlb_table *table;
 static struct nlb_flows flows;
 static struct nlb_set sets[NLB_FLOW_TABLES][SETS];
 
-/* All that was ever put into sets, and what was last noted of it. */
+/* Every flow ever put into the sets, with its last recorded value. */
 static struct {
     uint32_t which;
     struct nlb_key key;
@@ -136,7 +136,7 @@ address(int v6, uint8_t last)
     return result;
 }
 
-/* A table out of sixteen bytes of choice; false if such a one is refused. */
+/* Builds a table from sixteen input bytes. Returns false if it is refused. */
 static bool
 choose_table(const uint8_t *choice)
 {
@@ -193,7 +193,7 @@ put(uint8_t *frame, size_t at, const void *data, size_t length)
     return at + length;
 }
 
-/* A good frame out of eight bytes of choice. */
+/* Builds a valid frame from eight input bytes. */
 static size_t
 make_frame(const uint8_t *choice, uint8_t frame[FRAME_BYTES_MAX])
 {
@@ -255,13 +255,13 @@ make_frame(const uint8_t *choice, uint8_t frame[FRAME_BYTES_MAX])
     } else if (protocol == 17) {
         put(frame, at, &source_port, 2);
         put(frame, at + 2, &port, 2);
-        frame[at + 8 + (choice[6] & 4)] = 1; /* Perhaps the first message of IKE. */
+        frame[at + 8 + (choice[6] & 4)] = 1; /* Possibly the first IKE message. */
         at += 8 + (choice[6] & 1 ? 28 : 0);
     } else if (protocol == 1 || protocol == 58) {
         static const uint8_t types[] = {8, 3, 128, 1, 135, 11, 0, 129};
         frame[at] = types[choice[6] & 7];
         at += 8;
-        if (choice[6] & 8) { /* What it quotes went from the server to the client. */
+        if (choice[6] & 8) { /* The quoted packet went from the server to the client. */
             frame[at] = v6 ? 0x60 : 0x45;
             frame[at + (v6 ? 6 : 9)] = protocols[choice[6] >> 4];
             put(frame, at + (v6 ? 8 : 12), (uint8_t *)&server + (v6 ? 0 : 12), v6 ? 16 : 4);
@@ -315,7 +315,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint8_t kept[8] = {0};
     while (size >= 12) {
         uint8_t frame[FRAME_BYTES_MAX];
-        if (data[8] & 0x60) { /* Mostly the next packet of what came before. */
+        if (data[8] & 0x60) { /* Usually continue the previous flow. */
             kept[4] = data[4];
             kept[6] = data[6];
         } else
@@ -355,7 +355,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 #define NLB_REASON_WORD(name, verdict, text) text,
 static const char *const names[] = {NLB_REASONS(NLB_REASON_WORD)};
 
-/* Inputs of its own: xorshift64*, as good as needed to reach every branch. */
+/* Generates inputs with xorshift64*, which is random enough to reach every branch. */
 int
 main(int argc, char **argv)
 {

@@ -1,10 +1,10 @@
 /*
- * Two processors at the same places of a set: what is read is never taken for a flow that nobody noted.
+ * Race test for the flow sets: with concurrent writers, a reader never finds a flow that was not recorded.
  *
- * Flows are made of ADDRESSES clients and PORTS ports, and only those are noted whose two numbers are both even or both
- * odd; all fall into one set. A mixture of the words of two of them may be the name of one of the others. Writers note and
- * forget, a reader asks for every one of the others and must never find it. How often a mixture was there to be seen is
- * counted, so that one knows that there was something to be wrong about.
+ * Flows combine ADDRESSES clients and PORTS ports, and all hash to one set. Only those whose two numbers are both even
+ * or both odd are recorded, so a torn mix of two recorded keys can equal an unrecorded one. Writers add and remove
+ * flows, while a reader looks up every unrecorded flow and must never find one. Torn keys are counted, to show that the
+ * race occurred.
  */
 
 #include <pthread.h>
@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "nlb_flows.h" /* For what the core asks of who includes it; it is not used. */
+#include "nlb_flows.h" /* Unused; it satisfies what the core requires of the including file. */
 #include "nlb_sets.h"
 #include "nlb_table.h"
 
@@ -72,7 +72,7 @@ int
 main(int argc, char **argv)
 {
     struct nlb_setup setup = {.buckets = 1, .self = 1, .open_sets = 1, .seed = {1, 2}, .default_cells = (const uint8_t *)"\1"};
-    /* Until so many mixtures were there, or for so many rounds. */
+    /* Run until this many torn keys were seen, or for this many rounds. */
     uint64_t wanted = argc > 1 ? strtoull(argv[1], NULL, 10) : 100, rounds = 100000000, mixtures = 0, wrong = 0;
     uint64_t spots[ADDRESSES * PORTS];
     if (nlb_table_build(&table, &setup) != NULL)
@@ -100,7 +100,7 @@ main(int argc, char **argv)
                 continue;
             named(at / PORTS, at % PORTS, &key, &name);
             for (unsigned way = 0; way < NLB_WAYS; way++) {
-                const volatile uint64_t *there = &set.names[way].high; /* And low behind it. */
+                const volatile uint64_t *there = &set.names[way].high; /* The low word follows it. */
                 mixtures += there[0] == name.high && there[1] == name.low;
             }
             wrong += nlb_set_find(&set, &name) != 0;

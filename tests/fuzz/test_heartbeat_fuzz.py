@@ -1,4 +1,4 @@
-"""The C core of heartbeats under sanitizers; ``script/fuzz`` does the same for as long as one likes."""
+"""Fuzz test of the C heartbeat core under sanitizers. ``script/fuzz`` runs it for longer."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ INPUTS = 20_000
 
 
 def test_the_core_survives_any_datagrams(tmp_path: Path) -> None:
-    """Bent, forged, authentic but senseless, replayed; every branch of what becomes of a datagram is taken."""
+    """The datagrams are corrupted, forged, signed but invalid, or replayed, and every outcome occurs."""
     program = tmp_path / "fuzz"
     built = subprocess.run(
         [

@@ -1,4 +1,4 @@
-"""The C core of the packet filter under sanitizers; ``script/fuzz`` does the same for as long as one likes."""
+"""Fuzz tests of the C packet filter under sanitizers. ``script/fuzz`` runs them for longer."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ MIXTURES = 200
 
 
 def test_the_filter_survives_any_frames(tmp_path: Path) -> None:
-    """Any table that can be built, frames good, bent and cut off, each in memory of its size; every reason is given."""
+    """Random tables get valid, corrupted and truncated frames in exact-size buffers, and every reason occurs."""
     program = tmp_path / "fuzz"
     built = subprocess.run(
         [
@@ -36,13 +36,15 @@ def test_the_filter_survives_any_frames(tmp_path: Path) -> None:
     assert all(int(count) for count in reasons.values()), reasons
 
 
-def test_processors_at_one_place_make_no_flow_that_was_never_noted(tmp_path: Path) -> None:
-    """Two threads write into one set while a third asks for names that only a mixture of two flows could have: such
-    mixtures are there, and none of them is taken for a flow."""
+def test_concurrent_writes_to_one_set_create_no_false_flow(tmp_path: Path) -> None:
+    """Two threads write to one set while a third looks up keys that only a mix of two flows could have.
+
+    Such torn entries do occur, and none is accepted as a flow.
+    """
     program = tmp_path / "race"
     subprocess.run(
         [
-            # Not -O2: the compiler would write both words of a name at once.
+            # Do not use -O2: the compiler would then write both machine words of a key in one instruction.
             *("gcc", "-g", "-O1", "-std=c11", "-pthread", f"-I{CORE}", f"-I{ROOT / 'clussvc/native'}"),
             *("-o", str(program), str(ROOT / "tests/fuzz/nlb_sets_race.c"), str(CORE / "nlb_table.c")),
         ],

@@ -1,3 +1,3 @@
-"""The filter in the kernel, for those who may load it."""
+"""Makes the fixture of the kernel filter available here."""
 
 from tests.adapters.nlb.conftest import kernel_filter as kernel_filter

@@ -1,10 +1,15 @@
-"""Described frames: what is sent as one line of text, and what becomes of it as another.
+"""A one-line text notation for frames and for the filter's decisions.
 
-A line reads ``SOURCE > TARGET PROTOCOL WORDS``, such as ``198.51.100.7:40000 > 192.0.2.10:80 TCP SYN``. Words are the
-flags of TCP, and ``name=value``: ``mac`` (cluster, own, all), ``fragment`` (where it begins, in bytes; ``+`` behind it:
-more follow), ``id``, ``headers`` (of IPv6), ``options`` (of IPv4, in words), ``ike`` (opens, goes on), ``icmp`` (type),
-``quote`` (a TCP port of the client whose connection the ICMP error quotes), ``cut`` (the frame ends there), ``hex``
-(bytes of the frame from an offset on: ``14:65``).
+A frame is written ``SOURCE > TARGET PROTOCOL WORDS``, such as ``198.51.100.7:40000 > 192.0.2.10:80 TCP SYN``. The words
+are TCP flags and these ``name=value`` options:
+
+- ``mac``: the destination MAC address (cluster, own or all).
+- ``fragment``: the offset in bytes, followed by ``+`` if more fragments follow. ``id``: the identification.
+- ``headers``: IPv6 extension headers. ``options``: the length of IPv4 options, in 32-bit words.
+- ``ike``: ``opens`` for the first IKE message, anything else for a later one.
+- ``icmp``: the type. ``quote``: the address and TCP port of the client whose connection an ICMP error quotes.
+- ``cut``: the length to which the frame is truncated.
+- ``hex``: bytes to overwrite from an offset on, as in ``14:65``.
 """
 
 from __future__ import annotations
@@ -12,7 +17,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from clussvc.nlb.filter_table import DEFAULT_RULE, Decision
+from clussvc.nlb.packets.filter_table import DEFAULT_RULE, FrameDecision
 from tests.packets.frames import ACK, CLUSTER_MAC, FIN, OWN_MAC, RST, SYN, Packet, ike, quoting
 
 _FLAGS = {"SYN": SYN, "ACK": ACK, "FIN": FIN, "RST": RST}
@@ -29,7 +34,7 @@ def _end(text: str) -> tuple[str, int]:
 
 
 def frame_of(line: str) -> bytes:
-    """The frame that a line describes."""
+    """Return the frame that a line describes."""
     if line.startswith("ethernet "):
         return bytes.fromhex(line.removeprefix("ethernet "))
     ends, _, rest = line.partition(" > ")
@@ -72,8 +77,8 @@ def frame_of(line: str) -> bytes:
     return bytes(frame[: int(options["cut"])] if "cut" in options else frame)
 
 
-def answer_of(decision: Decision) -> str:
-    """A decision in words."""
+def answer_of(decision: FrameDecision) -> str:
+    """Format a decision."""
     words = f"{decision.verdict.value} {decision.reason.value}"
     if decision.rule is not None:
         rule = "default rule" if decision.rule == DEFAULT_RULE else f"rule {decision.rule}"

@@ -1,4 +1,4 @@
-"""Ethernet frames of every kind that the packet filter knows, made from words."""
+"""Builders for every kind of Ethernet frame that the packet filter handles."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ FIN, SYN, RST, ACK = 1, 2, 4, 16
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Packet:
-    """One frame. Addresses are texts; both have the same family."""
+    """One frame. Both addresses are strings of the same family."""
 
     source: str = "198.51.100.7"
     target: str = "192.0.2.10"
@@ -26,28 +26,28 @@ class Packet:
     source_port: int = 40_000
     target_port: int = 80
     flags: int = SYN
-    """Of TCP."""
+    """The TCP flags."""
     body: bytes = b""
-    """Behind the transport header; of other protocols than TCP and UDP everything behind IP."""
+    """The bytes after the TCP or UDP header, or after the IP header for other protocols."""
     mac: bytes = CLUSTER_MAC
     fragment: int = 0
-    """Where the fragment begins, in units of eight bytes. A later one has only ``body``."""
+    """The fragment offset in units of eight bytes. A later fragment contains only ``body``."""
     more: bool = False
     identification: int = 1
     headers: tuple[int, ...] = ()
-    """Extension headers of IPv6 before the transport header (0, 43, 60, each of eight bytes)."""
+    """IPv6 extension headers (0, 43 or 60), each eight bytes long."""
     options: int = 0
-    """Options of IPv4, in units of four bytes."""
+    """The length of the IPv4 options, in units of four bytes."""
 
     def frame(self) -> bytes:
-        """The frame."""
+        """Return the encoded frame."""
         source, target = ip_address(self.source), ip_address(self.target)
         transport = self.body if self.fragment else self._transport()
         packet = self._ipv4(source, target, transport) if target.version == 4 else self._ipv6(source, target, transport)
         return self.mac + CLIENT_MAC + packet
 
     def but(self, **changes: object) -> Packet:
-        """Another one with these differences."""
+        """Return a copy with these changes."""
         return replace(self, **changes)  # type: ignore[arg-type]
 
     def _transport(self) -> bytes:
@@ -86,7 +86,7 @@ class Packet:
 
 
 def quoting(packet: Packet, *, source: str = "203.0.113.1", target: str = "192.0.2.10") -> Packet:
-    """An ICMP error about that packet, which the cluster sent."""
+    """Return an ICMP error that quotes a packet sent by the cluster."""
     inner = packet.frame()[14:]
     if ip_address(target).version == 4:
         return Packet(source=source, target=target, protocol=ICMP, body=b"\x03\x04" + bytes(6) + inner[:28])
@@ -94,5 +94,5 @@ def quoting(packet: Packet, *, source: str = "203.0.113.1", target: str = "192.0
 
 
 def ike(*, opens: bool) -> bytes:
-    """The beginning of an IKE message."""
+    """Return the start of an IKE message."""
     return b"initiate" + (bytes(8) if opens else b"response") + bytes(12)

@@ -1,4 +1,4 @@
-"""Frames and tables at random, from one seed: mostly sensible, often damaged."""
+"""Seeded random frames and tables. Most frames are well-formed, and many are damaged."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Any
 
 from clussvc.model.ids import HostId
-from clussvc.nlb.filter_table import FilterTable, FlowTimes, RuleBuckets
+from clussvc.nlb.config.port_rule import Affinity, FilteringMode, PortRule, Protocol, sort_rules
 from clussvc.nlb.mac import Address
-from clussvc.nlb.port_rule import Affinity, FilteringMode, PortRule, Protocol, sort_rules
+from clussvc.nlb.packets.filter_table import FilterTable, FlowTimes, RuleBuckets
 from tests.packets.frames import CLUSTER_MAC, OWN_MAC, Packet, ike, quoting
 
 VIPS = ("192.0.2.10", "192.0.2.20", "2001:db8::10", "2001:db8::20")
@@ -33,7 +33,7 @@ PROTOCOLS = (6, 6, 6, 6, 17, 17, 47, 50, 51, 1, 58, 132, 59)
 
 
 def random_rules(chance: random.Random) -> tuple[PortRule, ...]:
-    """Up to eight rules that do not overlap."""
+    """Return up to eight rules that do not overlap."""
     rules: list[PortRule] = []
     for _ in range(chance.randrange(9)):
         first = chance.choice(PORTS)
@@ -52,7 +52,7 @@ def random_rules(chance: random.Random) -> tuple[PortRule, ...]:
 
 
 def random_table(chance: random.Random) -> FilterTable:
-    """Any table that is valid. Owners are drawn by bucket, so every case occurs."""
+    """Return a valid table. Owners are drawn per bucket, so that every case occurs."""
     buckets = chance.choice((1, 7, 60, 60, 960, 1024))
     rules = random_rules(chance)
     hosts = chance.choice((1, 1, 2, 2, 4, 32))
@@ -94,7 +94,7 @@ def random_table(chance: random.Random) -> FilterTable:
 
 
 def random_packet(chance: random.Random) -> Packet:
-    """One packet, sound in itself."""
+    """Return a well-formed packet."""
     target = chance.choice(TARGETS)
     v4 = ip_address(target).version == 4
     source = chance.choice(CLIENTS_V4 if v4 else CLIENTS_V6)
@@ -133,7 +133,7 @@ def random_packet(chance: random.Random) -> Packet:
 
 
 def related(chance: random.Random, packet: Packet) -> Packet:
-    """The next packet of the same connection or datagram, or one that looks like it."""
+    """Return a later packet of the same connection or datagram, or one that resembles it."""
     match chance.randrange(5):
         case 0:
             return packet.but(fragment=chance.choice((1, 2, 185)), more=chance.random() < 0.5)
@@ -148,14 +148,14 @@ def related(chance: random.Random, packet: Packet) -> Packet:
 
 
 class Frames:
-    """A stream of frames that belong together more often than chance would have it."""
+    """A stream of frames, many of which belong to the same flows."""
 
     def __init__(self, chance: random.Random) -> None:
         self._chance = chance
         self._packets: list[Packet] = []
 
     def next(self) -> bytes:
-        """A frame; one of five is cut off, bent, or not IP at all."""
+        """Return the next frame. About one in five is truncated, corrupted or not IP."""
         chance = self._chance
         if self._packets and chance.random() < 0.5:
             packet = related(chance, chance.choice(self._packets[-20:]))

@@ -7,28 +7,27 @@ from typing import Any
 
 from clussvc.model.ids import HostId
 from clussvc.nlb.bucket_map import BucketMap, empty_map, next_map
-from clussvc.nlb.filter_table import FilterTable, RuleBuckets, all_to
-from clussvc.nlb.port_rule import FilteringMode, PortRule, parse_rules
+from clussvc.nlb.config.port_rule import FilteringMode, PortRule, parse_rules
+from clussvc.nlb.packets.filter_table import FilterTable, RuleBuckets, all_to
 from tests.packets.frames import CLUSTER_MAC, OWN_MAC
 
 SEED = bytes(range(16))
 
 
 def shared_by(hosts: int, buckets: int = 60) -> BucketMap:
-    """The map of so many equal hosts."""
+    """Return the map of this many equal hosts."""
     return next_map(empty_map(buckets), {HostId(host): 50 for host in range(1, hosts + 1)})
 
 
 def rules_of(*texts: str) -> tuple[PortRule, ...]:
-    """Port rules from their texts, in canonical order."""
+    """Parse port rules into canonical order."""
     rules, problems = parse_rules(texts)
     assert not problems, problems
     return rules
 
 
 def table(*texts: str, host: int = 1, hosts: int = 2, buckets: int = 60, **changes: Any) -> FilterTable:
-    """What ``host`` decides from in a cluster of so many equal hosts with these rules. Host 1 is the default host, and
-    takes what a single host takes."""
+    """Return the table of ``host`` among equal hosts. Host 1 is the default host and owns all Single rules."""
     rules = rules_of(*texts) if texts else (PortRule(),)
     shares = RuleBuckets(owners=shared_by(hosts, buckets))
     given: dict[str, Any] = {

@@ -1,9 +1,11 @@
-"""The described frames in ``described/``: the twin, the C core and the program in the kernel answer alike.
+"""Packet scenarios in ``described/``, on which the reference filter, the C core and the kernel program must agree.
 
-Each file says why, from what table the filter decides (``given``, as arguments of ``tests.packets.tables.table``), and
-what becomes of one frame after the other. In between, ``load`` brings another table (``owner``: all buckets of every
-rule to that host; ``dirty``, ``cut``: of all; other words as in ``given``), and ``wait_ms`` lets time pass, which the
-kernel's test run cannot: there the story ends.
+Each file gives its purpose (``why``), the table (``given``, as arguments of ``tests.packets.tables.table``), and the
+decision for each frame in turn. Two other steps can appear between frames:
+
+- ``load`` loads another table. ``owner`` gives all buckets to one host, ``dirty`` and ``cut`` apply to all rules, and
+  other keys are as in ``given``.
+- ``wait_ms`` advances the clock. The kernel test cannot do that, so it stops there.
 """
 
 from __future__ import annotations
@@ -17,16 +19,16 @@ import pytest
 import yaml
 
 from clussvc.nlb.filter.binding import NativeFilter, XdpFilter
-from clussvc.nlb.filter_table import FilterTable, Reason, RuleBuckets, Verdict
-from clussvc.nlb.ownership import Flows, decide
+from clussvc.nlb.packets.filter_table import FilterTable, FrameVerdict, Reason, RuleBuckets
+from clussvc.nlb.packets.reference_filter import Flows, decide
 from tests.packets.described import answer_of, frame_of
 from tests.packets.tables import table
 
-STORIES = sorted((Path(__file__).parent / "described").glob("*.yaml"))
+SCENARIOS = sorted((Path(__file__).parent / "described").glob("*.yaml"))
 
 
 def table_of(words: dict[str, Any]) -> FilterTable:
-    """The table that ``given`` and ``load`` describe."""
+    """Return the table that ``given`` and ``load`` describe."""
     words = dict(words)
     rules = words.pop("rules", [])
     owner, dirty, cut = words.pop("owner", None), words.pop("dirty", False), words.pop("cut", False)
@@ -44,16 +46,16 @@ def table_of(words: dict[str, Any]) -> FilterTable:
 
 
 def read(path: Path) -> tuple[dict[str, Any], list[dict[str, Any]]]:
-    """The story and its steps."""
-    story = yaml.safe_load(path.read_text())
-    assert set(story) == {"why", "given", "then"}, path
-    return story, story["then"]
+    """Return a scenario and its steps."""
+    scenario = yaml.safe_load(path.read_text())
+    assert set(scenario) == {"why", "given", "then"}, path
+    return scenario, scenario["then"]
 
 
-@pytest.mark.parametrize("path", STORIES, ids=[path.stem for path in STORIES])
-def test_the_twin_and_the_core_answer_as_described(path: Path, rewrite: bool) -> None:
-    story, steps = read(path)
-    given = story["given"]
+@pytest.mark.parametrize("path", SCENARIOS, ids=[path.stem for path in SCENARIOS])
+def test_reference_filter_and_core_decide_as_described(path: Path, rewrite: bool) -> None:
+    scenario, steps = read(path)
+    given = scenario["given"]
     now_ms = 0
     current = table_of(given)
     core, flows = NativeFilter(current), Flows()
@@ -77,7 +79,7 @@ def test_the_twin_and_the_core_answer_as_described(path: Path, rewrite: bool) ->
 
 
 def _write(path: Path, answers: list[str]) -> None:
-    """Put the answers behind the frames, and leave every other line as it is."""
+    """Rewrite the expected decisions, leaving all other lines unchanged."""
     lines, left = [], list(answers)
     for line in path.read_text().splitlines():
         if line.startswith('  - "'):
@@ -86,10 +88,10 @@ def _write(path: Path, answers: list[str]) -> None:
     path.write_text("\n".join(lines) + "\n")
 
 
-@pytest.mark.parametrize("path", STORIES, ids=[path.stem for path in STORIES])
-def test_the_kernel_answers_as_described(path: Path, kernel_filter: XdpFilter) -> None:
-    story, steps = read(path)
-    given = story["given"]
+@pytest.mark.parametrize("path", SCENARIOS, ids=[path.stem for path in SCENARIOS])
+def test_kernel_decides_as_described(path: Path, kernel_filter: XdpFilter) -> None:
+    scenario, steps = read(path)
+    given = scenario["given"]
     kernel_filter.load(table_of(given))
     counted = dict.fromkeys(Reason, 0)
     for step in steps:
@@ -102,5 +104,5 @@ def test_the_kernel_answers_as_described(path: Path, kernel_filter: XdpFilter) -
             through, _, _ = kernel_filter.test_run(frame_of(word))
             verdict, _, reason = value.partition(";")[0].partition(" ")
             counted[Reason(reason)] += 1
-            assert through is (Verdict(verdict) is not Verdict.DROP), word
+            assert through is (FrameVerdict(verdict) is not FrameVerdict.DROP), word
             assert counted == kernel_filter.counters(), word

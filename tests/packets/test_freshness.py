@@ -1,4 +1,4 @@
-"""The program in the repository is what its sources say."""
+"""The compiled filter in the repository (``program.h``) matches its sources."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ HEADER = FILTER / "program.h"
 
 
 def defined(name: str, text: str) -> str:
-    """A text that the header defines."""
+    """Return the value of a string macro in the header."""
     found = re.search(rf'#define {name} "([^"]*)"', text)
     assert found is not None
     return found[1]
 
 
 def test_the_program_was_made_from_these_sources() -> None:
-    """Without clang: by the digest of the sources. If it fails: script/build-filter."""
+    """Compares the digest of the sources, so it needs no clang. If it fails, run script/build-filter."""
     names = re.findall(r'"(nlb_[a-z]+\.[ch])"', (ROOT / "script/build-filter").read_text())
     included = {FILTER / "xdp.c", ROOT / "clussvc/native/siphash.h", *(FILTER / "core" / name for name in names)}
     reached = {FILTER / "xdp.c"}
@@ -39,7 +39,7 @@ def test_the_program_was_made_from_these_sources() -> None:
 
 
 def test_clang_makes_the_same_program(tmp_path: Path) -> None:
-    """With the same clang, byte for byte."""
+    """The same version of clang must reproduce the program byte for byte."""
     if shutil.which("clang") is None:
         pytest.skip("clang is not installed; script/setup-system --tests installs it")
     made = tmp_path / "program.h"

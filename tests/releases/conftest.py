@@ -1,14 +1,14 @@
-"""What the tests of whole machines need is needed here, too."""
+"""Lab fixtures and markers for the release tests, shared with the cluster tests."""
 
 from pathlib import Path
 
 import pytest
 
-from tests.cluster.conftest import folder, mark_machines
+from tests.cluster.conftest import directory, mark_machines
 
-__all__ = ["folder"]
+__all__ = ["directory"]
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Everything here makes namespaces."""
+    """Mark all tests in this directory as needing namespaces."""
     mark_machines(items, Path(__file__).parent)

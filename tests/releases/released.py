@@ -1,4 +1,4 @@
-"""Commits of the past as programs that run: built from the repository's own history, once for a clone."""
+"""Earlier releases as runnable programs, built from the repository's history once per clone."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from typing import NamedTuple
 
 import pytest
 
-from laboratory.lab import REPOSITORY
+from cluster_cli.lab.lab import REPOSITORY
 
 BUILT = REPOSITORY / ".venv" / "releases"
-"""Beside the programs of today, and as easily made anew."""
+"""Cache of the builds. It is inside the virtual environment, and is as easy to recreate."""
 
 
 class Release(NamedTuple):
@@ -31,20 +31,20 @@ _BUILD = "import setuptools; setuptools.setup()"
 
 
 def released(commit: str) -> Path:
-    """A folder from which the programs of that commit run, with the libraries of today's environment.
+    """Return a directory from which the programs of a commit run, with the current environment's libraries.
 
-    Skips the test where the history is not there, as in a shallow clone.
+    Skips the test if the commit is missing, as in a shallow clone.
     """
     known = subprocess.run(
         ["git", "cat-file", "-e", f"{commit}^{{commit}}"], cwd=REPOSITORY, capture_output=True, check=False
     )
     if known.returncode:
-        pytest.skip(f"this clone lacks the commit {commit}; 'git fetch --unshallow' brings it")
-    folder = BUILT / commit
+        pytest.skip(f"this clone does not have commit {commit}; run 'git fetch --unshallow'")
+    directory = BUILT / commit
     BUILT.mkdir(parents=True, exist_ok=True)
     with (BUILT / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not folder.exists():
+        if not directory.exists():
             half = BUILT / f"{commit}.half"
             shutil.rmtree(half, ignore_errors=True)
             half.mkdir()
@@ -53,5 +53,5 @@ def released(commit: str) -> Path:
             built = [sys.executable, "-c", _BUILD, "-q", "build_ext", "--inplace"]
             subprocess.run(built, cwd=half, check=True, capture_output=True)
             subprocess.run([sys.executable, "-m", "compileall", "-q", "clussvc", "cluster_cli"], cwd=half, check=True)
-            half.rename(folder)
-    return folder
+            half.rename(directory)
+    return directory

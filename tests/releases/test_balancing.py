@@ -1,19 +1,19 @@
-"""Load-balancing hosts of release 0.2.0 converge with today's during a rolling upgrade."""
+"""Load-balancing hosts of release 0.2.0 converge with current hosts during a rolling upgrade."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-from laboratory.farm import open_farm
-from laboratory.lab import Lab, eventually
+from cluster_cli.lab.lab import Lab, eventually
+from tests.lab.nlb_farm import open_farm
 from tests.releases.released import released
 
 HOSTS = ("NODE1", "NODE2", "NODE3")
 
 
-def test_hosts_of_both_releases_share_the_clients(folder: Path) -> None:
+def test_hosts_of_both_releases_share_the_clients(directory: Path) -> None:
     """The new host also takes over from old hosts that are stopped, although these cannot answer its claims."""
-    with Lab(folder=folder, nodes=3) as lab:
+    with Lab(directory=directory, nodes=3) as lab:
         for node in lab.nodes:
             node.release = released("9b6ec63")
         farm = open_farm(lab, "loopback", HOSTS)

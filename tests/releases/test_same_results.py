@@ -13,17 +13,18 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from clussvc import codec
-from clussvc.global_update import update as updates
-from clussvc.global_update.apply import apply
-from clussvc.global_update.apply_type import with_types
-from clussvc.global_update.forms import allowed, sayable
+from clussvc.global_update import updates
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.apply.resource_types import with_types
+from clussvc.global_update.format_versions import allowed_at_level, author_at_level
 from clussvc.model.errors import ClusterError
 from clussvc.model.properties import PROPERTIES
-from clussvc.resources.first_types import FIRST_TYPES
+from clussvc.resources.level0_types import LEVEL0_TYPES
 from clussvc.resources.types.catalogue import built_in_declarations
 from tests.releases.released import RELEASES, released
-from tests.unit.global_update import test_apply_laws as laws
+from tests.unit.global_update.apply import test_invariants as laws
 
+# These programs run in releases 0.1.0 and 0.2.0, and must use the module names of those releases.
 OLD_NODE = """
 import sys
 from clussvc import codec
@@ -79,11 +80,11 @@ def test_both_releases_reach_the_same_configuration(old_node, steps, base):
     level, old_apply = old_node
     config = replace(base, level=level, recent={})
     if level:
-        config = with_types(config, [each.declaration for each in FIRST_TYPES.values()])
+        config = with_types(config, [each.declaration for each in LEVEL0_TYPES.values()])
     for request, fit, drawn in steps:
         proposal = laws.proposal(request, laws.fitted(config, drawn) if fit else drawn)
-        proposal = replace(proposal, author=sayable(config, proposal.author))
-        if isinstance(proposal.update, updates.SetLevel) or not allowed(config, proposal.update):
+        proposal = replace(proposal, author=author_at_level(config, proposal.author))
+        if isinstance(proposal.update, updates.SetLevel) or not allowed_at_level(config, proposal.update):
             continue
         try:
             entry = codec.encode_proposal(proposal)

@@ -1,4 +1,4 @@
-"""Secrets that 0.2.0 wrote into its history and its log, and secrets that programs print, are shown to nobody."""
+"""Secrets that 0.2.0 wrote to its event history and service log, and secrets that scripts print, are never shown."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ import zipfile
 import pytest
 
 from clussvc.admin.client import CommandRefused, connect
-from laboratory.formation import Cluster
-from laboratory.lab import Lab, eventually
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import Lab, eventually
 from tests.releases.released import released
 
 SECOND = "9b6ec63"
@@ -24,10 +24,10 @@ terminate = looks_alive = is_alive = offline
 """
 
 
-def test_former_and_printed_secrets(folder, tmp_path):
-    script, received = folder / "talkative.py", folder / "hook.json"
+def test_stored_and_printed_secrets_are_redacted(directory, tmp_path):
+    script, received = directory / "talkative.py", directory / "hook.json"
     script.write_text(TALKATIVE)
-    with Lab(folder=folder / "lab", nodes=1) as lab:
+    with Lab(directory=directory / "lab", nodes=1) as lab:
         cluster, node = Cluster(lab), lab[1]
 
         def fail_once():
@@ -49,7 +49,7 @@ def test_former_and_printed_secrets(folder, tmp_path):
         assert "hunter-one" in cluster.command("events")
 
         node.stop_service()
-        node.wait_service_ended()
+        node.wait_service_exit()
         node.release = None
         node.start_service()
         cluster.wait_all_up()
@@ -64,9 +64,9 @@ def test_former_and_printed_secrets(folder, tmp_path):
         cluster.command("log", f"/support:{tmp_path}/all.zip")
         with zipfile.ZipFile(tmp_path / "all.zip") as archive:
             shown = [archive.read(name).decode() for name in archive.namelist()]
-        shown += [received.read_text(), node.log.read_text()[written_before:], str(cluster.ask("events", on=node))]
-        for words in ("events", "log", "explain /refusals", "explain APP /changes", "explain G /last"):
-            shown.append(cluster.command(*words.split()))
+        shown += [received.read_text(), node.log.read_text()[written_before:], str(cluster.query("events", on=node))]
+        for args in ("events", "log", "explain /refusals", "explain APP /changes", "explain G /last"):
+            shown.append(cluster.command(*args.split()))
     lines = "\n".join(shown).splitlines()
     assert [line for line in lines if "hunter" in line] == []
     assert any("trying *** and ***" in line for line in lines)

@@ -12,11 +12,11 @@ from contextlib import ExitStack
 import pytest
 
 from clussvc.model.levels import LEVEL_MAX
-from laboratory.commits import PROGRAMS, Load
-from laboratory.database import ADDRESS, FOLDER, Database
-from laboratory.lab import NETWORK, Lab, environment, eventually
+from cluster_cli.lab.lab import NETWORK, Lab, environment, eventually
+from tests.lab.commit_client import PROGRAMS, PgbenchLoad
+from tests.lab.replicated_database import ADDRESS, MOUNT_POINT, Database
 from tests.releases.released import RELEASES, released
-from tests.releases.test_rolling import in_step, replace_release
+from tests.releases.test_rolling_upgrade import configurations_match, replace_release
 
 pytestmark = pytest.mark.skipif(
     not ((PROGRAMS / "postgres").exists() and shutil.which("smbd") and os.path.exists("/dev/loop-control")),
@@ -41,7 +41,7 @@ for number in itertools.count():
 
 
 def make_file_server(cluster):
-    first, disk = cluster.lab[1], cluster.lab.folder / "files.img"
+    first, disk = cluster.lab[1], cluster.lab.directory / "files.img"
     subprocess.run(["mkfs.ext4", "-qF", str(disk), "64M"], check=True, capture_output=True)
     values = f"address={FILES}/24", f"disk={disk}", f"mount={POINT}"
     cluster.command("group", "FILES", "/create", "/node:NODE1", "/template:file-server", *values)
@@ -53,37 +53,37 @@ def make_file_server(cluster):
 
 
 def start_writer(lab, stack):
-    acknowledged = lab.folder / "files-acknowledged"
-    words = lab.enter_client(sys.executable, "-c", WRITER, "smbclient", f"//{FILES}/data", "-U", f"{USER}%secret")
+    acknowledged = lab.directory / "files-acknowledged"
+    args = lab.enter_client(sys.executable, "-c", WRITER, "smbclient", f"//{FILES}/data", "-U", f"{USER}%secret")
     with acknowledged.open("wb") as output:
-        writer = subprocess.Popen(words, stdout=output, env=environment(), start_new_session=True)
+        writer = subprocess.Popen(args, stdout=output, env=environment(), start_new_session=True)
     stack.callback(writer.wait)
     stack.callback(os.killpg, writer.pid, 9)
     return lambda: acknowledged.read_text().split("\n")[:-1]
 
 
-def test_upgrade_node_by_node_and_then_to_the_newest_level(folder):
-    with Lab(folder=folder) as lab:
+def test_upgrade_node_by_node_and_then_to_the_newest_level(directory):
+    with Lab(directory=directory) as lab:
         for node in lab.nodes:
             node.release = released(RELEASES[1].commit)
         database = Database(lab)
         cluster = database.cluster
         cluster.form("loopback")
         database.create()
-        database.wait_in_step(*lab.nodes)
+        database.wait_in_sync(*lab.nodes)
         make_file_server(cluster)
 
         with ExitStack() as clients:
             commits, files = database.client(), start_writer(lab, clients)
-            clients.callback(commits.end)
-            clients.callback(Load(lab, ADDRESS, rate_hz=20).end)
+            clients.callback(commits.stop)
+            clients.callback(PgbenchLoad(lab, ADDRESS, rate_hz=20).stop)
 
             def both_serve():
-                database.wait_in_step(*lab.nodes)
+                database.wait_in_sync(*lab.nodes)
                 commits.wait_for(20, since_s=time.monotonic())
                 before = len(files())
                 eventually(lambda: len(files()) > before + 1, "files are stored", timeout_s=60)
-                eventually(lambda: in_step(cluster), "all nodes have one configuration")
+                eventually(lambda: configurations_match(cluster), "all nodes have one configuration")
 
             both_serve()
             for node in lab.nodes:
@@ -97,11 +97,11 @@ def test_upgrade_node_by_node_and_then_to_the_newest_level(folder):
                             both_serve()
             assert f"level {LEVEL_MAX}" in cluster.command("/upgrade")
             both_serve()
-            database.move(database.leader)
+            database.move(database.primary)
             both_serve()
 
-        assert commits.lost(database.leader, FOLDER) == []
+        assert commits.lost(database.primary, MOUNT_POINT) == []
         owner = lab.named(cluster.group("FILES", on=lab[1]).node)
         stored = owner.run("sh", "-c", f"cd {POINT}/data && grep -r ''").stdout.split()
         assert {f"{number}:{number}" for number in files()} <= set(stored)
-        assert database.suffer("crash").lost == 0
+        assert database.run_fault("crash").lost == 0

@@ -1,13 +1,12 @@
-"""Convergence in scenarios: one behaviour in each file of ``convergence/``, with what hosts note and who takes what.
+"""NLB convergence scenarios. Each file in ``convergence/`` specifies one behaviour.
 
-A file says *why* it exists, what is *given*, and which *events* happen, one after the other; what the hosts note in the
-meantime follows in *plan*, with milliseconds since the first event, and *then* what each host says of itself and how
-many of the 60 buckets of each rule it takes. Run pytest with ``--rewrite`` to write the last two as observed, and
-review the difference as a change of the product.
+A file gives its purpose (*why*), the initial state (*given*) and a sequence of events. *plan* lists what the hosts log,
+with milliseconds since the first event. *then* gives each host's state and how many of each rule's 60 buckets it
+serves. Run pytest with ``--rewrite`` to regenerate these two parts, and review the difference as a change in behaviour.
 
 ```
 given:
-  hosts: [1, 2, 3]                       # they have converged when the first event happens
+  hosts: [1, 2, 3]                       # they have converged before the first event
   rules: [All 80 TCP Multiple Single Equal]
   other: [All 80 TCP Multiple Network]   # rules of hosts that 'start with other rules'
 event: [host 3 dies, 600 ms pass]        # see happen()
@@ -24,32 +23,33 @@ import pytest
 import yaml
 
 from clussvc.model.ids import HostId
-from clussvc.nlb.messages import (
+from clussvc.nlb.config.parameters import HostParameters, RuleNumber
+from clussvc.nlb.config.port_rule import parse_rules, parse_scope
+from clussvc.nlb.protocol.messages import (
     ConnectionsReported,
     Control,
     NodesUp,
     ParametersChanged,
     QuorumChanged,
     ResourcesOnline,
-    RuleControl,
+    RuleState,
 )
-from clussvc.nlb.parameters import HostParameters, RuleNumber
-from clussvc.nlb.port_rule import parse_rules, parse_scope
-from tests.unit.nlb.wire import Wire
+from tests.unit.nlb.protocol.wire import Wire
 
-FOLDER = Path(__file__).parent / "convergence"
-NAMES = sorted(path.stem for path in FOLDER.glob("*.yaml"))
+DIRECTORY = Path(__file__).parent / "convergence"
+NAMES = sorted(path.stem for path in DIRECTORY.glob("*.yaml"))
 FILE_KEYS = {"why", "given", "event", "plan", "then"}
+RULE_STATES = {"enable": RuleState.ENABLED, "disable": RuleState.DISABLED, "drain": RuleState.DRAINING}
 DUPLICATE = 100
-"""Added to the host id for the key of another machine with the same one."""
+"""Added to a host id to form the key of a second machine with the same id."""
 
 
-class Story:
-    """One file, told on a wire."""
+class Scenario:
+    """Runs one scenario on a simulated wire."""
 
-    def __init__(self, story: dict[str, Any]) -> None:
-        assert set(story) <= FILE_KEYS, set(story) - FILE_KEYS
-        given = story["given"]
+    def __init__(self, scenario: dict[str, Any]) -> None:
+        assert set(scenario) <= FILE_KEYS, set(scenario) - FILE_KEYS
+        given = scenario["given"]
         self.rules = self._rules(given["rules"])
         self.other = self._rules(given.get("other", given["rules"]))
         self.wire = Wire(*given["hosts"], rules=self.rules)
@@ -57,7 +57,7 @@ class Story:
         self.cut: set[int] = set()
         self.begin_ms = self.wire.now_ms
         self.notes_before = len(self.wire.notes)
-        self.wire.lost = lambda sender, receiver, said: (sender in self.cut) != (receiver in self.cut)
+        self.wire.lost = lambda sender, receiver, heartbeat: (sender in self.cut) != (receiver in self.cut)
 
     @staticmethod
     def _rules(texts: list[str]) -> tuple[Any, ...]:
@@ -66,7 +66,7 @@ class Story:
         return rules
 
     def happen(self, event: str) -> None:
-        """One event of a scenario."""
+        """Apply one event of a scenario."""
         wire = self.wire
         match event.split():
             case [number, "ms", "pass"]:
@@ -84,7 +84,7 @@ class Story:
             case ["host", number, ("enable" | "disable" | "drain") as what, port]:
                 scope = parse_scope(port)
                 assert scope is not None
-                wire.control_rules(int(number), RuleControl(what), scope)
+                wire.set_rules(int(number), RULE_STATES[what], scope)
             case ["host", number, "weighs", weight, "on", port]:
                 scope = parse_scope(port)
                 assert scope is not None
@@ -93,25 +93,25 @@ class Story:
                     host=HostId(int(number)),
                     weights=(RuleNumber(scope=scope, number=int(weight)),),
                 )
-                wire.tell(int(number), ParametersChanged(cluster=wire.cluster, host=own))
+                wire.send(int(number), ParametersChanged(cluster=wire.cluster, host=own))
             case ["host", number, "learns", "the", "other", "rules"]:
                 cluster = replace(wire.cluster, rules=self.other)
                 own = HostParameters(node=f"n{number}", host=HostId(int(number)))
-                wire.tell(int(number), ParametersChanged(cluster=cluster, host=own))
+                wire.send(int(number), ParametersChanged(cluster=cluster, host=own))
             case ["host", number, "loses", "quorum"]:
-                wire.tell(int(number), QuorumChanged(held=False))
+                wire.send(int(number), QuorumChanged(held=False))
             case ["host", number, "has", "quorum"]:
-                wire.tell(int(number), QuorumChanged(held=True))
+                wire.send(int(number), QuorumChanged(held=True))
             case ["host", number, "has", "connections", "in", *buckets]:
                 self._connections(int(number), [int(bucket) for bucket in buckets])
             case ["resource", name, "is", "online", "on", *numbers]:
                 for host in wire.hosts:
                     names = frozenset({name} if str(host) in numbers else ())
-                    wire.tell(host, ResourcesOnline(names=names))
+                    wire.send(host, ResourcesOnline(names=names))
             case ["the", "cluster", "declares", number, "down"]:
                 up = frozenset(HostId(other) for other in wire.hosts if other != int(number))
                 for other in sorted(up):
-                    wire.tell(other, NodesUp(hosts=up))
+                    wire.send(other, NodesUp(hosts=up))
             case ["hosts", *numbers, "are", "cut", "off"]:
                 self.cut = {int(number) for number in numbers}
             case ["the", "segment", "is", "whole"]:
@@ -120,21 +120,21 @@ class Story:
                 raise AssertionError(f"unknown event: {event}")
 
     def _connections(self, number: int, buckets: list[int]) -> None:
-        """Of the first rule."""
+        """Report open connections in these buckets of the first rule."""
         table = self.wire.tables[number]
         bits = sum(1 << bucket for bucket in buckets)
         report = ConnectionsReported(
             number=table.number, total=len(buckets), buckets=(bits, *(0 for _ in table.slots[1:]))
         )
-        self.wire.tell(number, report)
+        self.wire.send(number, report)
 
     def plan(self) -> list[str]:
-        """What the hosts noted."""
+        """Return what the hosts logged."""
         noted = list(zip(self.wire.noted_ms, self.wire.notes, strict=True))[self.notes_before :]
         return [f"{at_ms - self.begin_ms} ms, {_name(number)}: {note.message}" for at_ms, (number, note) in noted]
 
     def then(self) -> dict[str, str]:
-        """What each host says, and takes."""
+        """Return each host's state and bucket counts."""
         result = {}
         for number, machine in sorted(self.wire.hosts.items()):
             view = machine.view(self.wire.now_ms)
@@ -149,9 +149,8 @@ class Story:
             result[_name(number)] = "; ".join(words)
         return result
 
-    def laws(self) -> None:
-        """What holds at any time but while the segment is cut and at the moment when it is whole again: no two hosts
-        take one bucket."""
+    def check_invariants(self) -> None:
+        """Check that no two hosts serve the same bucket. This holds except during a partition and when it heals."""
         tables = [(number, table) for number, table in self.wire.tables.items() if table.active]
         for one, mine in tables:
             for other, theirs in tables:
@@ -166,30 +165,29 @@ def _name(number: int) -> str:
 
 
 def observe(words: dict[str, Any]) -> dict[str, Any]:
-    """Let it happen and tell what was seen."""
-    story = Story(words)
+    """Run a scenario, and return the observed results."""
+    scenario = Scenario(words)
     for event in words["event"]:
-        story.happen(event)
-        if not story.cut and event != "the segment is whole":
-            story.laws()
-    return {"plan": story.plan(), "then": story.then()}
+        scenario.happen(event)
+        if not scenario.cut and event != "the segment is whole":
+            scenario.check_invariants()
+    return {"plan": scenario.plan(), "then": scenario.then()}
 
 
 @pytest.mark.parametrize("name", NAMES)
 def test_scenario(name: str, rewrite: bool) -> None:
-    """One file."""
-    path = FOLDER / f"{name}.yaml"
+    path = DIRECTORY / f"{name}.yaml"
     text = path.read_text()
-    story = yaml.safe_load(text)
-    observed = observe(story)
+    scenario = yaml.safe_load(text)
+    observed = observe(scenario)
     if rewrite:
         path.write_text(text.split("\nplan:")[0].rstrip("\n") + "\n" + written(observed))
         return
-    assert {key: story[key] for key in observed} == observed
+    assert {key: scenario[key] for key in observed} == observed
 
 
 def written(observed: dict[str, Any]) -> str:
-    """The observed parts in the form of the files: one sentence in a line."""
+    """Format the observed results as in the files, with one sentence per line."""
     lines = ["plan:" if observed["plan"] else "plan: []"]
     lines += [f"  - {yaml.safe_dump(one, width=1000).splitlines()[0]}" for one in observed["plan"]]
     lines.append("then:")
@@ -200,5 +198,5 @@ def written(observed: dict[str, Any]) -> str:
 
 
 def test_there_are_scenarios() -> None:
-    """A wrong path would make all of them pass."""
+    """With a wrong path, no scenario would run and nothing would fail."""
     assert len(NAMES) >= 20

@@ -1,21 +1,21 @@
-"""The planner's scenarios: one behaviour in each file of ``planner/``, with the reasons that administrators read.
+"""Planner scenarios. Each file in ``planner/`` specifies one behaviour, with the reasons that administrators see.
 
-A file says *why* it exists, what is *given*, and optionally which events happen then; the planner's *plan* follows
-with the reason of every line in *because*, and *then* who owns the groups when everything has been carried out. Run
-pytest with ``--rewrite`` to write these three parts as observed, and review the difference as a change of the product.
+A file gives its purpose (*why*), the initial state (*given*) and optionally some events. *plan* lists the planner's
+decisions, *because* the reason for each, and *then* the owners once everything has been carried out. Run pytest with
+``--rewrite`` to regenerate these three parts, and review the difference as a change in behaviour.
 
 ```
 given:
   nodes: {NODE1: up, NODE2: paused, NODE3: down}     # also: joining, stopping, paused down; numbered in this order
   groups:
     SQL: {owner: NODE1, preferred: [NODE1, NODE3], resources: {APP: {possible: [NODE1]}}}
-    WEB: {parallel: 2, at: [NODE1, null], resources: {SITE: {}}}     # WEB#1 is on NODE1, WEB#2 nowhere
+    WEB: {parallel: 2, at: [NODE1, null], resources: {SITE: {}}}     # WEB#1 is on NODE1, WEB#2 has no owner
+    MAIN: {resources: {LEAD: {promotes: SITE, scores: {NODE1: 5}}}}  # a Leadership; {agent: NAME} is an OCF Agent
   networks: {PUBLIC: {}, HEART: {role: 1}}           # a resource on one: {ADDRESS: {network: PUBLIC}}
-    MAIN: {resources: {LEAD: {promotes: SITE, scores: {NODE1: 5}}}}  # a Leadership; SITE: {agent: NAME} is of OCF
-trials: {NODE1: [4, 2]}                            # up for 4 s, lost twice lately; nothing is known of the others
-level: 1                                           # the functional level; 0 if it is not said
-now: "22:30"                                         # UTC; 12:00 if it is not said
-event: [NODE1 dies, NODE3 returns]                   # see happen(); 'it is decided' carries out one plan
+trials: {NODE1: [4, 2]}      # uptime of 4 s and two recent failures; other nodes count as stable
+level: 1                     # the functional level; default 0
+now: "22:30"                 # UTC; default 12:00
+event: [NODE1 dies, NODE3 returns]     # see happen(); 'it is decided' carries out one plan
 ```
 """
 
@@ -29,10 +29,10 @@ from typing import Any
 import pytest
 import yaml
 
-from clussvc.global_update.apply import apply
+from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.instances import with_instances
-from clussvc.global_update.outcome import with_groups, with_resources
-from clussvc.global_update.update import (
+from clussvc.global_update.result import with_groups, with_resources
+from clussvc.global_update.updates import (
     AssignGroup,
     CreateGroup,
     DenyFailover,
@@ -55,18 +55,18 @@ from clussvc.global_update.update import (
     StopNode,
     Update,
 )
-from clussvc.groups.planner import Plan, plan
-from clussvc.membership.connectivity import told_of
+from clussvc.groups.planning.planner import Plan, plan
+from clussvc.membership.connectivity import reported_interface
 from clussvc.model.config import FAILOVER_TYPE, PARALLEL_TYPE, Config, Group, Network, Node, Resource, default_network
-from clussvc.model.copies import Standing
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.resource_type import RegisteredType
+from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.states import MoveCause, ResourceState
-from clussvc.model.view import Trial
+from clussvc.model.view import NodeUptime
 from clussvc.resources.types.catalogue import built_in_declarations
 
-FOLDER = Path(__file__).parent / "planner"
-NAMES = sorted(path.stem for path in FOLDER.glob("*.yaml"))
+DIRECTORY = Path(__file__).parent / "planner"
+NAMES = sorted(path.stem for path in DIRECTORY.glob("*.yaml"))
 DAY_MS = 1_767_225_600_000
 """2026-01-01 00:00 UTC."""
 HOUR_MS = 3_600_000
@@ -81,14 +81,14 @@ FILE_KEYS = {"why", "given", "now", "utc_offset_min", "event", "trials", "level"
 
 
 class World:
-    """A configuration made from a file; changed only by ``apply``."""
+    """A configuration built from a scenario file, and changed only by ``apply``."""
 
-    def __init__(self, story: dict[str, Any]) -> None:
-        assert set(story) <= FILE_KEYS, set(story) - FILE_KEYS
-        hours, minutes = map(int, str(story.get("now", "12:00")).split(":"))
+    def __init__(self, scenario: dict[str, Any]) -> None:
+        assert set(scenario) <= FILE_KEYS, set(scenario) - FILE_KEYS
+        hours, minutes = map(int, str(scenario.get("now", "12:00")).split(":"))
         self.now_ms = DAY_MS + hours * HOUR_MS + minutes * 60_000
-        self._trials = story.get("trials", {})
-        given = story["given"]
+        self._trials = scenario.get("trials", {})
+        given = scenario["given"]
         self._count = 0
         networks = [
             network_of(place, name, words) for place, (name, words) in enumerate(given.get("networks", {}).items())
@@ -100,8 +100,8 @@ class World:
         self.config = Config(
             cluster=ClusterId("c"),
             name="C",
-            level=story.get("level", 0),
-            utc_offset_min=story.get("utc_offset_min", 0),
+            level=scenario.get("level", 0),
+            utc_offset_min=scenario.get("utc_offset_min", 0),
             next_node_id=len(nodes) + 1,
             nodes={node.id: node for node in nodes},
             networks={network.id: network for network in networks},
@@ -122,7 +122,7 @@ class World:
             self._place_instances(GroupId(name), (words or {}).get("at", []))
 
     def _place_instances(self, group: GroupId, owners: list[str | None]) -> None:
-        """The instances of a parallel group on these nodes, in the order of their numbers, all online."""
+        """Place the instances of a parallel group online on these nodes, in order of instance number."""
         for instance, owner in zip(self.config.instances_of(group), owners, strict=False):
             if owner is not None:
                 placed = replace(instance, owner=self.node(owner), epoch=1, released=False, released_because="")
@@ -182,16 +182,16 @@ class World:
             state=ResourceState(words.get("state", "Online" if owned else "Offline")),
         )
         if "promotes" in words:
-            scores = tuple(Standing(node=node, fitness=score) for node, score in words.get("scores", {}).items())
+            scores = tuple(ReplicaStatus(node=node, fitness=score) for node, score in words.get("scores", {}).items())
             return replace(resource, type="Leadership", private={"Of": words["promotes"]}, standings=scores)
         return replace(resource, type="OCF Agent", private={"Agent": words["agent"]}) if "agent" in words else resource
 
     def plan(self) -> Plan:
-        """What the planner decides now."""
+        """Return the planner's current decisions."""
         trials = {
-            self.node(name): Trial(up_ms=up_s * 1_000, losses=lost) for name, (up_s, lost) in self._trials.items()
+            self.node(name): NodeUptime(up_ms=up_s * 1_000, losses=lost) for name, (up_s, lost) in self._trials.items()
         }
-        return plan(self.config, now_ms=self.now_ms, trials=trials)
+        return plan(self.config, now_ms=self.now_ms, uptimes=trials)
 
     def do(self, update: Update) -> None:
         self._count += 1
@@ -209,7 +209,7 @@ class World:
             self.do(update)
 
     def settle(self) -> None:
-        """Owners and planner take turns until nothing is left to do."""
+        """Alternate planner and owners until nothing is left to do."""
         for _ in range(ROUNDS_MAX):
             moving = [group for group in self.config.groups.values() if group.move is not None and not group.released]
             for group in moving:
@@ -227,7 +227,7 @@ def network_of(place: int, name: str, words: dict[str, Any]) -> Network:
 
 
 def node_of(number: NodeId, name: str, words: str, *, networks: int) -> Node:
-    """``words`` are up, down, joining, paused, stopping, or two of them."""
+    """Build a node. ``words`` are one or two of up, down, joining, paused and stopping."""
     states = set(words.split())
     assert states <= {"up", "down", "joining", "paused", "stopping"}, words
     return Node(
@@ -247,7 +247,7 @@ def node_of(number: NodeId, name: str, words: str, *, networks: int) -> Node:
 
 
 def happen(world: World, event: str) -> None:
-    """One event of a scenario."""
+    """Apply one event of a scenario."""
     config = world.config
     match event.split():
         case ["it", "is", "decided"]:
@@ -274,13 +274,15 @@ def happen(world: World, event: str) -> None:
         case [name, "is", "being", "stopped"]:
             world.do(StopNode(node=world.node(name)))
         case [name, "loses", network]:
-            tell(world, name, network, trouble="the link eth1 is down")
+            report_interface(world, name, network, trouble="the link eth1 is down")
         case [name, "regains", network]:
-            tell(world, name, network)
+            report_interface(world, name, network)
         case [name, "misses", "everybody", "on", network]:
-            tell(world, name, network, misses=tuple(each.name for each in config.nodes.values() if each.name != name))
+            report_interface(
+                world, name, network, misses=tuple(each.name for each in config.nodes.values() if each.name != name)
+            )
         case [name, "misses", other, "on", network]:
-            tell(world, name, network, misses=(other,))
+            report_interface(world, name, network, misses=(other,))
         case [name, "moves"]:
             world.do(MoveGroup(group=GroupId(name), to=None, cause=MoveCause.ADMIN, because="ada moved it"))
         case [name, "moves", "to", node]:
@@ -308,12 +310,12 @@ def happen(world: World, event: str) -> None:
             raise AssertionError(f"unknown event: {event}")
 
 
-def tell(world: World, name: str, network: str, *, trouble: str = "", misses: tuple[str, ...] = ()) -> None:
-    """A node tells of its interface on one network; of the others it repeats what it told before."""
+def report_interface(world: World, name: str, network: str, *, trouble: str = "", misses: tuple[str, ...] = ()) -> None:
+    """Report a node's interface on one network, and repeat its previous reports for the others."""
     node = world.config.nodes[world.node(name)]
     known = world.config.network_named(network)
     assert known is not None, network
-    interfaces = [told_of(node, place) for place in range(len(node.addresses))]
+    interfaces = [reported_interface(node, place) for place in range(len(node.addresses))]
     silent = tuple(world.node(each) for each in misses)
     interfaces[known.position] = replace(interfaces[known.position], trouble=trouble, silent=silent)
     world.do(ReportInterfaces(node=node.id, incarnation=node.incarnation, interfaces=tuple(interfaces)))
@@ -333,7 +335,7 @@ def down(world: World, name: str, *, stopped: bool) -> None:
 
 
 def told(config: Config, planned: Plan) -> Iterator[tuple[str, str]]:
-    """The plan as lines with their reasons."""
+    """Yield each line of the plan with its reason."""
     for update in planned.updates:
         if isinstance(update, OnlineResource):
             yield f"bring {config.resources[update.resource].name} online again", "its group was kept offline"
@@ -357,10 +359,10 @@ def told(config: Config, planned: Plan) -> Iterator[tuple[str, str]]:
         yield f"look again at {hours:02}:{minutes:02}{seconds}", "a group waits for that moment"
 
 
-def observe(story: dict[str, Any]) -> dict[str, Any]:
-    """Let it happen and tell what was seen; the laws that hold in every scenario are checked on the way."""
-    world = World(story)
-    for event in story.get("event", []):
+def observe(scenario: dict[str, Any]) -> dict[str, Any]:
+    """Run a scenario, check the invariants that hold in every scenario, and return the observed results."""
+    world = World(scenario)
+    for event in scenario.get("event", []):
         happen(world, event)
     planned = world.plan()
     lines = list(told(world.config, planned))
@@ -381,19 +383,18 @@ def observe(story: dict[str, Any]) -> dict[str, Any]:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_scenario(name: str, rewrite: bool) -> None:
-    """One file."""
-    path = FOLDER / f"{name}.yaml"
+    path = DIRECTORY / f"{name}.yaml"
     text = path.read_text()
-    story = yaml.safe_load(text)
-    observed = observe(story)
+    scenario = yaml.safe_load(text)
+    observed = observe(scenario)
     if rewrite:
         path.write_text(text.split("\nplan:")[0].rstrip("\n") + "\n" + written(observed))
         return
-    assert {key: story[key] for key in observed} == observed
+    assert {key: scenario[key] for key in observed} == observed
 
 
 def written(observed: dict[str, Any]) -> str:
-    """The observed parts in the form of the files: one sentence in a line."""
+    """Format the observed results as in the files, with one sentence per line."""
     lines = []
     for key in ("plan", "because"):
         lines.append(f"{key}:" if observed[key] else f"{key}: []")
@@ -403,5 +404,5 @@ def written(observed: dict[str, Any]) -> str:
 
 
 def test_there_are_scenarios() -> None:
-    """A wrong path would make all of them pass."""
+    """With a wrong path, no scenario would run and nothing would fail."""
     assert len(NAMES) >= 70

@@ -1,1 +1,1 @@
-"""A whole cluster of real NodeCores on a virtual clock."""
+"""Deterministic simulation of whole clusters: real NodeCores on a virtual clock."""

@@ -1,26 +1,26 @@
-"""Make a failing story short: leave out steps as long as the same rule is still broken."""
+"""Shrinking: remove steps from a failing scenario as long as it still violates the same rule."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
-from tests.simulation.story import Ending, tell
+from tests.simulation.run import RunResult, run_scenario
 
 ATTEMPTS_MAX = 150
 
 
-def shrink(ending: Ending) -> Ending:
-    """A story with fewer steps that breaks the same rule; the same story if none is found."""
-    best = ending
+def shrink(result: RunResult) -> RunResult:
+    """Return a result with fewer steps that violates the same rule, or the given result if none is found."""
+    best = result
     attempts = 0
-    size = max(1, len(best.plot.steps) // 2)
+    size = max(1, len(best.scenario.steps) // 2)
     while size >= 1 and attempts < ATTEMPTS_MAX:
         start = 0
-        while start < len(best.plot.steps) and attempts < ATTEMPTS_MAX:
-            steps = best.plot.steps[:start] + best.plot.steps[start + size :]
+        while start < len(best.scenario.steps) and attempts < ATTEMPTS_MAX:
+            steps = best.scenario.steps[:start] + best.scenario.steps[start + size :]
             attempts += 1
-            shorter = tell(replace(best.plot, steps=steps))
-            if shorter.rule == ending.rule:
+            shorter = run_scenario(replace(best.scenario, steps=steps))
+            if shorter.rule == result.rule:
                 best = shorter
             else:
                 start += size

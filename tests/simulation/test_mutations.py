@@ -1,54 +1,54 @@
-"""Some mutations of each rule, each told first with the seed that shows it; ``script/soak --mutations`` tries all.
+"""A sample of mutations for each rule, each with a seed known to detect it. ``script/soak --mutations`` runs all.
 
-Each story is told with the product as it is as well: a mutation whose story fails anyway would prove nothing.
+Each scenario also runs without the mutation, because a scenario that fails anyway would prove nothing.
 """
 
 from __future__ import annotations
 
 import pytest
 
-from tests.simulation.mutations import MUTATIONS, hunt, named
-from tests.simulation.story import tell
+from tests.simulation.mutations.catalog import MUTATIONS, detect, mutation_named
+from tests.simulation.run import run_scenario
 
-TRIED = {
+KNOWN_SEEDS = {
     "lease from reception": 1,
-    "lease that comes back": 1,
+    "expired lease resumed": 1,
     "no deadman": 2,
-    "no fence": 1,
-    "will before the end": 1,
-    "fenced without a device": 1,
-    "one device for its level": 1,
+    "no self-fencing": 1,
+    "last will before termination": 1,
+    "fenced when ordered": 1,
+    "one power feed is enough": 1,
     "down after the lease": 1,
-    "judged by the newest profile": 1,
+    "silence of the newest profile": 1,
     "start without provider": 1,
-    "start on what a dead monitor ran": 1,
+    "provider in a dead monitor": 1,
     "requests not remembered": 1,
     "snapshot without requests": 4,
-    "done when proposed": 1,
+    "acknowledged when proposed": 1,
     "vote forgotten": 1,
-    "snapshot moves the commit": 1,
+    "snapshot chunk commits": 1,
     "two instances on a node": 1,
-    "failures without pauses": 1,
-    "half a hold is waited for": 3,
-    "restored disk not noticed": 1,
-    "a copy is taken over": 3,
-    "a rival owner is followed": 1,
-    "a stand-in that is never asked": 11,
-    "heard is fit": 1,
-    "assigned though owned": 1,
-    "given up, still in step": 1,
-    "any copy may lead": 1,
+    "no backoff": 1,
+    "takeover after half a lease": 3,
+    "restored disk not detected": 1,
+    "cloned disk taken over": 3,
+    "rival owner followed": 1,
+    "virtual voter confirms all": 11,
+    "unhealthy node stays": 1,
+    "assigned while owned": 1,
+    "dropped but still promotable": 1,
+    "any replica promotable": 1,
 }
-"""The seeds that show them. Whatever changes what a seed draws may change them; then the hunt finds another one."""
+"""The seed that detects each mutation. If scenario generation changes, ``detect`` searches for another."""
 
 
-@pytest.mark.parametrize(("name", "seed"), TRIED.items(), ids=TRIED)
-def test_a_mutation_is_caught_and_its_story_ends_well_without_it(name: str, seed: int) -> None:
-    caught = hunt(name, first=seed)
+@pytest.mark.parametrize(("name", "seed"), KNOWN_SEEDS.items(), ids=KNOWN_SEEDS)
+def test_mutation_is_detected_and_its_scenario_passes_without_it(name: str, seed: int) -> None:
+    caught = detect(name, first=seed)
 
-    assert caught.seed, "the referee saw nothing"
-    assert tell(named(name).plot(caught.seed)).rule == ""
+    assert caught.seed, "the mutation was not detected"
+    assert run_scenario(mutation_named(name).scenario(caught.seed)).rule == ""
 
 
-def test_something_of_every_rule_is_tried() -> None:
-    assert {named(name).breaks for name in TRIED} == {mutation.breaks for mutation in MUTATIONS}
+def test_sample_covers_every_rule() -> None:
+    assert {mutation_named(name).breaks for name in KNOWN_SEEDS} == {mutation.breaks for mutation in MUTATIONS}

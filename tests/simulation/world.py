@@ -1,10 +1,9 @@
-"""A whole cluster in one thread: real NodeCores, a virtual clock, and simulated machines, network, disks and monitors.
+"""Simulated world: a whole cluster in one thread, with real NodeCores on a virtual clock.
 
-Everything random comes from one seed, and nothing else comes from outside, so a story can be told again exactly. The
-log is the real library behind our guard and journal (``log="raft"``), the ordered-log model (``log="ordered"``), or the
-log of a quorum disk, with persistent reservations (``log="disk-reservations"``) or without (``log="disk-leases"``).
-
-After every event the referee looks whether a promise was broken; see :mod:`tests.simulation.referee`.
+Machines, network, disks and monitors are simulated. All randomness comes from one seed and there is no other input, so
+every run is reproducible. The log is PySyncObj with our guard and journal (``log="raft"``), the ordered-log model
+(``log="ordered"``), or a quorum disk with persistent reservations (``log="disk-reservations"``) or without them
+(``log="disk-leases"``). The invariants are checked after every event; see :mod:`tests.simulation.checker`.
 """
 
 from __future__ import annotations
@@ -21,102 +20,102 @@ from functools import partial
 from pathlib import Path
 from typing import Self
 
-from clussvc.actions import (
+from clussvc.consensus.raft.api import RaftSettings
+from clussvc.core.actions import (
     Action,
     AddLogMember,
-    ChangeLog,
     CommandMonitor,
-    ContestQuorum,
     FenceNode,
     FenceSelf,
     ForgetLeader,
-    GiveQuorumBack,
-    LeaveWill,
-    Note,
+    LogRecord,
     PeerAddress,
     PingNetworks,
+    PrepareLastWill,
     Propose,
+    ReleaseQuorumDisk,
     RemoveLogMember,
     Reply,
+    SeekQuorumDisk,
+    SendQuorumChange,
     SetPeers,
     StartMonitor,
     StopMonitor,
     StopService,
-    TellNews,
-    UseDecision,
+    SwitchLog,
     UseQuorum,
     UseTiming,
-    Vouch,
+    UseWitnessDecision,
     WatchWitness,
 )
-from clussvc.events import (
+from clussvc.core.events import (
     CommandArrived,
     Committed,
     ConfigInstalled,
     Event,
-    FenceEnded,
-    HeartbeatsHeard,
-    InterfacesSeen,
-    MonitorSaid,
-    QuorumNews,
+    FenceFinished,
+    HeartbeatsReceived,
+    InterfacesChanged,
+    MonitorReported,
+    QuorumChangeReceived,
     StopRequested,
     Tick,
 )
-from clussvc.global_update.raft.replicator import RaftSettings
-from clussvc.global_update.update import (
+from clussvc.core.node import NodeCore
+from clussvc.global_update.updates import (
     AddDependency,
     AddJoinToken,
     AdmitNode,
+    CreateCluster,
     CreateGroup,
     CreateResource,
-    FoundCluster,
     OnlineGroup,
     Proposal,
     SetWitness,
     Update,
 )
-from clussvc.groups.estate import Estate
-from clussvc.membership.connectivity import LinkSeen
+from clussvc.groups.owner.restart_state import RestartState
+from clussvc.membership.connectivity import LinkStatus
 from clussvc.membership.fencing import FenceOrder
-from clussvc.membership.peer_memory import PeerMemory
-from clussvc.membership.witness_watch import AskWitness
+from clussvc.membership.heartbeat_sender import SendHeartbeats
+from clussvc.membership.peer_progress import PeerProgress
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.levels import LEVEL_MAX
-from clussvc.model.monitoring import LeaseExtended, MonitorDied, MonitorReport, MonitorStarted
+from clussvc.model.monitor_messages import LeaseExtended, MonitorDied, MonitorReport, MonitorStarted
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Report
 from clussvc.model.settings import LAN, Timing
-from clussvc.model.states import Ailment, NodePhase, ResourceState
-from clussvc.node import NodeCore
-from tests.simulation.abilities import Watchers
-from tests.simulation.beacon import Beacon
-from tests.simulation.disk import Disk
-from tests.simulation.disk_quorum_log import simulated_quorum
-from tests.simulation.log import LogModel
-from tests.simulation.machine import Machine
-from tests.simulation.monitors import Behaviour, MonitorEnvironment, SimMonitor
-from tests.simulation.network import Network
-from tests.simulation.ordered_log import OrderedLog
-from tests.simulation.referee import Referee
-from tests.simulation.scheduler import WALL_START_MS, MachineClock, Scheduler
-from tests.simulation.shared_witness import SharedWitness
-from tests.simulation.switching_log import SwitchingLog
-from tests.simulation.words import in_words
+from clussvc.model.states import HealthFault, NodePhase, ResourceState
+from clussvc.quorum.witness import QueryWitness
+from tests.simulation.checker import InvariantChecker
+from tests.simulation.components.health import HealthWatchers
+from tests.simulation.components.heartbeats import SimHeartbeats
+from tests.simulation.components.local_disk import Disk
+from tests.simulation.components.machine import Machine
+from tests.simulation.components.monitors import Behaviour, MonitorEnvironment, SimMonitor
+from tests.simulation.components.network import Network
+from tests.simulation.components.scheduler import WALL_START_MS, MachineClock, Scheduler
+from tests.simulation.components.witness import SharedWitness
+from tests.simulation.logs.base import LogModel
+from tests.simulation.logs.disk import simulated_quorum
+from tests.simulation.logs.model import OrderedLog
+from tests.simulation.logs.switching import SwitchingLog
+from tests.simulation.trace_format import format_event
 
 SECRET_SHA256 = "0" * 64
-LOOK_MS = 50
-"""How often the referee looks for what time alone can break."""
-WATCH_MS = 250
-"""How often interfaces are looked at, as in the service."""
-WORDS_KEPT = 400
-EVERY_MOMENT = (Tick, HeartbeatsHeard, Vouch)
-"""What happens all the time is part of the trace, but nobody wants to read it."""
+CHECK_INTERVAL_MS = 50
+"""The interval of the checker's time-based checks."""
+INTERFACE_POLL_MS = 250
+"""The polling interval for network interfaces, as in the service."""
+TRACE_EVENTS_KEPT = 400
+FREQUENT_EVENTS = (Tick, HeartbeatsReceived, SendHeartbeats)
+"""Events that are included in the trace hash but not in the readable trace."""
 
 
 def new_resource(group_name: str, name: str, group: GroupId, *, separate: bool = False) -> CreateResource:
-    """The update that makes a simulated resource, with a monitor of its own or without."""
+    """Return the update that creates a simulated resource, optionally with its own monitor."""
     return CreateResource(
         resource=ResourceId(f"{group_name}-{name}"),
         name=f"{group_name} {name}",
@@ -127,24 +126,24 @@ def new_resource(group_name: str, name: str, group: GroupId, *, separate: bool =
     )
 
 
-def _memory_folder() -> str | None:
-    """Where files cost least; the default of the system if there is no such place."""
+def _memory_directory() -> str | None:
+    """Return a directory in memory for temporary files, or None for the system's default."""
     return "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Agent:
-    """How a fence device behaves."""
+class FenceAgent:
+    """The behaviour of a fence device."""
 
     works: bool = True
-    """It says that it has switched the node off."""
-    lies: bool = False
-    """It has not."""
+    """Whether the device reports that it has powered the node off."""
+    false_success: bool = False
+    """Whether that report is false."""
     takes_ms: float = 200.0
 
 
 class World:
-    """The simulated cluster. Everything random comes from ``seed``."""
+    """The simulated cluster. All randomness comes from ``seed``."""
 
     def __init__(
         self,
@@ -161,18 +160,18 @@ class World:
     ) -> None:
         self.random = random.Random(seed)
         self.level = LEVEL_MAX if newest or seed % 3 else 0
-        """Every third story is told in a cluster that an older release has founded."""
+        """The functional level. Every third seed uses level 0, as in a cluster created by an older release."""
         self.scheduler = Scheduler()
         self.quorum = simulated_quorum(log)
         self.timing = self.quorum.timing_of(timing.profile)
         self.fencing = fencing
-        """Whether a node that fences itself really goes off (and is switched on again)."""
+        """Whether a node that self-fences is really powered off (and on again)."""
         self.restarts = restarts
-        """Whether something starts a service anew that has ended by itself, as the system's service manager does."""
+        """Whether a service that exits on its own is restarted, as systemd does."""
         self.keep_running = False
-        """Whether somebody starts also those services again that were stopped in order."""
+        """Whether services that were stopped cleanly are restarted too."""
         self.cleans_evicted = True
-        """Whether somebody removes the data of a machine that was evicted."""
+        """Whether the data of an evicted machine are removed."""
         self.network = Network(
             self.scheduler,
             self.random,
@@ -186,27 +185,27 @@ class World:
         self.monitor_start_ms = 20.0
         self.replies: dict[RequestId, Report | None] = {}
         self.fenced: list[tuple[NodeId, str]] = []
-        self.agents: dict[str, Agent] = {}
-        """How fence devices behave, by their names; the others work."""
+        self.agents: dict[str, FenceAgent] = {}
+        """The behaviour of fence devices by name. Devices that are not listed work."""
         self._requests = itertools.count(1)
         self._on_reply: dict[RequestId, Callable[[Report | None], None]] = {}
         self._joiners = itertools.count(1)
         self._hash = hashlib.blake2b(digest_size=16)
-        self._told: deque[tuple[int, NodeId | None, object]] = deque(maxlen=WORDS_KEPT)
+        self._trace: deque[tuple[int, NodeId | None, object]] = deque(maxlen=TRACE_EVENTS_KEPT)
         self.events = 0
         # Only the real logs have files (snapshots); they are removed by :meth:`close`.
-        self._folder = (
-            tempfile.TemporaryDirectory(prefix="clussvc-simulation-", dir=_memory_folder())
+        self._directory = (
+            tempfile.TemporaryDirectory(prefix="clussvc-simulation-", dir=_memory_directory())
             if log != "ordered"
             else None
         )
         self.nodes: dict[NodeId, Machine] = {}
         for n in range(1, nodes + 1):
             self._add_machine(NodeId(n))
-        self.watchers = Watchers(self)
+        self.watchers = HealthWatchers(self)
         self.witness = SharedWitness(self)
-        self.referee = Referee(self.nodes.values, lambda: self.scheduler.now_us, lambda: self.timing)
-        self.referee.witness = self.witness.decisions
+        self.checker = InvariantChecker(self.nodes.values, lambda: self.scheduler.now_us, lambda: self.timing)
+        self.checker.witness = self.witness.decisions
         self.log: LogModel
         if log != "ordered":
             settings = RaftSettings(
@@ -217,11 +216,11 @@ class World:
             self.log = SwitchingLog(self, self.quorum, settings)
         else:
             self.log = OrderedLog(self)
-            self._found_directly(self.log)
-        self.scheduler.later(LOOK_MS, self._look)
+            self._create_cluster_directly(self.log)
+        self.scheduler.later(CHECK_INTERVAL_MS, self._check)
         self.watchers.start()
         if networks > 1:
-            self.scheduler.later(WATCH_MS, self._watch_all_interfaces)
+            self.scheduler.later(INTERFACE_POLL_MS, self._watch_all_interfaces)
 
     def __enter__(self) -> Self:
         return self
@@ -230,13 +229,13 @@ class World:
         self.close()
 
     def close(self) -> None:
-        """Forget the files of the story."""
+        """Close the logs and remove the temporary files."""
         for machine in self.nodes.values():
             self.log.stop(machine)
-        if self._folder is not None:
-            self._folder.cleanup()
+        if self._directory is not None:
+            self._directory.cleanup()
 
-    # --- building ---------------------------------------------------------------------------------------------------
+    # --- setup --------------------------------------------------------------------------------------------------------
 
     def _add_machine(self, node: NodeId) -> Machine:
         machine = self.nodes[node] = Machine(
@@ -244,30 +243,30 @@ class World:
             addresses=tuple(f"10.{2 * net}.{node // 250}.{node % 250}" for net in range(self.network.networks)),
             clock=MachineClock(self.scheduler, offset_ms=self.random.randrange(1_000, 9_000_000)),
             disk=Disk(
-                Path(self._folder.name if self._folder else ".") / f"n{node}",
+                Path(self._directory.name if self._directory else ".") / f"n{node}",
                 self.random,
                 lambda: self.scheduler.now_us,
             ),
         )
         return machine
 
-    def _found_directly(self, log: OrderedLog) -> None:
-        for number, update in enumerate(self._founding()):
+    def _create_cluster_directly(self, log: OrderedLog) -> None:
+        for number, update in enumerate(self._setup_updates()):
             proposal = Proposal(
                 request=RequestId(f"setup-{number}"), proposer=NodeId(1), at_ms=WALL_START_MS, update=update
             )
             refusal = log.append(proposal)
             assert refusal is None, refusal
 
-    def _founding(self) -> Iterable[Update]:
-        yield self._found_cluster()
+    def _setup_updates(self) -> Iterable[Update]:
+        yield self._create_cluster()
         for machine in list(self.nodes.values())[1:]:
             token = f"t{machine.id}"
             yield self.token(token)
             yield self.admission(token, machine.name, machine.addresses)
 
-    def _found_cluster(self) -> FoundCluster:
-        return FoundCluster(
+    def _create_cluster(self) -> CreateCluster:
+        return CreateCluster(
             name="SIM",
             timing_profile=self.timing.profile,
             node_name="n1",
@@ -282,14 +281,14 @@ class World:
 
     @staticmethod
     def token(token: str) -> AddJoinToken:
-        """The update that makes a token to join with."""
+        """Return the update that creates a join token."""
         return AddJoinToken(
             token=token, secret_sha256=SECRET_SHA256, expires_ms=WALL_START_MS + 10**10, at_ms=WALL_START_MS
         )
 
     @staticmethod
     def admission(token: str, name: str, addresses: tuple[str, ...]) -> AdmitNode:
-        """The update that admits a machine as a new node."""
+        """Return the update that admits a machine as a new node."""
         return AdmitNode(
             token=token,
             secret_sha256=SECRET_SHA256,
@@ -301,25 +300,25 @@ class World:
         )
 
     def form(self, *, limit_ms: int = 60_000) -> None:
-        """Start all machines and have all of them be members with a vote, by the commands an administrator gives."""
+        """Start all machines and make them voting members, with the commands that an administrator would use."""
         if not isinstance(self.log, OrderedLog):
             self._start(self.nodes[NodeId(1)])
             self.run_until(lambda: "n1" in self.members(), limit_ms=limit_ms)
-            for update in list(self._founding())[1:]:
+            for update in list(self._setup_updates())[1:]:
                 assert self.do(update, on="n1") is None
         self.start()
         self.settle(limit_ms=limit_ms)
         self.run_until(lambda: self.config.voters == frozenset(self.nodes), limit_ms=limit_ms)
 
     def choose_witness(self, *, limit_ms: int = 20_000) -> None:
-        """Give the cluster a witness, and wait until it may decide, if the votes are an even number."""
+        """Configure a witness. With an even number of voters, wait until it may decide."""
         assert self.do(SetWitness(path="/witness", token="0" * 16)) is None
         if len(self.config.voters) % 2 == 0:
             self.run_until(lambda: self.config.witness_open, limit_ms=limit_ms, what="an open witness")
 
     @property
     def entries(self) -> list[tuple[Proposal, Config | None, Report | None]]:
-        """Every entry that was committed, with the configuration after it."""
+        """Every committed entry, with the configuration after it."""
         return self.log.entries
 
     @property
@@ -331,58 +330,58 @@ class World:
 
     @property
     def leader(self) -> NodeId | None:
-        """Who leads the log."""
+        """The leader of the log, if there is one."""
         return self.log.leader()
 
     # --- time -------------------------------------------------------------------------------------------------------
 
     @property
     def now_ms(self) -> int:
-        """Milliseconds since the world began."""
+        """Milliseconds since the start of the simulation."""
         return self.scheduler.now_ms
 
     @staticmethod
     def clock_of(machine: Machine) -> int:
-        """What the machine's own clock shows."""
+        """Return the machine's own time in milliseconds."""
         return machine.clock.now_ms
 
     def run_for(self, ms: int) -> None:
-        """Let the world go on for a while."""
+        """Advance the simulation by this many milliseconds."""
         end_us = self.scheduler.now_us + ms * 1000
         while self.scheduler.step(until_us=end_us):
             self.events += 1
 
-    def run_until(self, condition: Callable[[], bool], *, limit_ms: int = 60_000, what: str = "it") -> None:
-        """Let the world go on until something holds; fails after ``limit_ms`` of cluster time."""
+    def run_until(self, condition: Callable[[], bool], *, limit_ms: int = 60_000, what: str = "the condition") -> None:
+        """Advance the simulation until the condition holds. Fail after ``limit_ms`` of simulated time."""
         end_us = self.scheduler.now_us + limit_ms * 1000
         while not condition():
             if not self.scheduler.step(until_us=end_us):
                 raise AssertionError(f"{what} was not reached within {limit_ms} ms; {self.describe()}")
             self.events += 1
 
-    def _look(self) -> None:
+    def _check(self) -> None:
         for machine in list(self.nodes.values()):
             if machine.unwatched:
-                machine.excused_until_us = self.scheduler.now_us + self._noticing_us()
+                machine.excused_until_us = self.scheduler.now_us + self._resume_grace_us()
             if self.cleans_evicted and not machine.wiped and self.log.entries and machine.id in self.config.evicted:
                 self._wipe(machine)
-        self.referee.look()
-        self.scheduler.later(LOOK_MS, self._look)
+        self.checker.check()
+        self.scheduler.later(CHECK_INTERVAL_MS, self._check)
 
-    def _noticing_us(self) -> int:
-        """How long monitors that stood still may take to notice and to terminate everything."""
+    def _resume_grace_us(self) -> int:
+        """Return how long monitors may take to terminate everything after they were frozen."""
         return (self.timing.release_budget_ms + 50) * 1000
 
     def _wipe(self, machine: Machine) -> None:
-        """An evicted machine removes its data."""
+        """Remove the data of an evicted machine."""
         self.crash(machine.name)
-        self.tell(machine.id, "it was evicted, and its data are removed")
+        self.trace(machine.id, "it was evicted, and its data are removed")
         machine.wiped = True
         machine.stored = []
         self.log.erase(machine)
 
     def join_new_machine(self, run: Callable[..., None]) -> None:
-        """A new machine asks to join; ``run`` is who gives the commands for it."""
+        """Join a new machine to the cluster. ``run`` executes the administrator script for that."""
         name = f"joiner-{next(self._joiners)}"
         addresses = tuple(f"10.{2 * net + 1}.0.{len(self.nodes)}" for net in range(self.network.networks))
 
@@ -401,42 +400,42 @@ class World:
 
     # --- the trace --------------------------------------------------------------------------------------------------
 
-    def tell(self, node: NodeId | None, what: object) -> None:
-        """Add something to the trace; it is put into words only when somebody wants to read it."""
-        if type(what) not in EVERY_MOMENT:
-            self._told.append((self.scheduler.now_us, node, what))
+    def trace(self, node: NodeId | None, what: object) -> None:
+        """Add an event to the trace. It is formatted only on demand."""
+        if type(what) not in FREQUENT_EVENTS:
+            self._trace.append((self.scheduler.now_us, node, what))
         self._hash.update(b"%d %d %s\n" % (self.scheduler.now_us, node or 0, type(what).__name__.encode()))
 
     @property
     def trace_hash(self) -> str:
-        """A fingerprint of everything that has happened; equal for equal seeds."""
+        """A hash of all events so far. Equal seeds give equal hashes."""
         return self._hash.hexdigest()
 
-    def last_words(self, count: int = 60) -> list[str]:
-        """The newest events in words."""
+    def recent_trace(self, count: int = 60) -> list[str]:
+        """Return the newest events as readable lines."""
         lines = [
             f"{now_us / 1000:>12.3f} ms  {f'n{node}' if node else '':<4} {text}"
-            for now_us, node, what in self._told
-            if (text := in_words(what))
+            for now_us, node, what in self._trace
+            if (text := format_event(what))
         ]
         return lines[-count:]
 
     # --- services ---------------------------------------------------------------------------------------------------
 
     def start(self, *names: str) -> None:
-        """Start the service on these machines (on all that are not wiped if none is named)."""
+        """Start the service on these machines, or on all that are not wiped if none is named."""
         for machine in self._select(names):
             if not machine.alive and not machine.wiped and not machine.suspended:
                 self._start(machine)
 
-    def _start(self, machine: Machine, estate: Estate | None = None, sent: int = 0) -> None:
-        machine.boots += estate is None
+    def _start(self, machine: Machine, restart_state: RestartState | None = None, sent: int = 0) -> None:
+        machine.boots += restart_state is None
         machine.inbox.clear()
         machine.frozen = False
         machine.stalled_until_us = -1
         machine.seen = machine.internal = None
-        machine.memory_of_peers = PeerMemory()
-        self.tell(machine.id, f"the service starts, boot {machine.boots}")
+        machine.peer_progress = PeerProgress()
+        self.trace(machine.id, f"the service starts, boot {machine.boots}")
         quorum = self._quorum_at_start(machine)
         index, config = machine.stored[-1] if machine.stored else (0, None)
         machine.core = NodeCore(
@@ -449,29 +448,29 @@ class World:
             now_ms=machine.clock.now_ms,
             quorum=config.quorum if config else quorum,
             leftovers=tuple(machine.monitors),
-            found=(RequestId("found"), self._found_cluster())
+            found=(RequestId("found"), self._create_cluster())
             if not isinstance(self.log, OrderedLog) and machine.id == 1 and config is None
             else None,
-            abilities=self.watchers.at_start(machine),
+            probe=self.watchers.at_start(machine),
         )
-        if estate is not None:
-            machine.core.resume(estate)
-        machine.beacon = self._make_beacon(machine, sent)
+        if restart_state is not None:
+            machine.core.resume(restart_state)
+        machine.heartbeats = self._make_heartbeats(machine, sent)
         known = self.log.entries[-1][1] if self.log.entries else None
         members = frozenset(known.nodes if known is not None else ()) | {machine.id}
         try:
             self.log.boot(machine, members=members, joining=machine.id != 1)
         except (ClusterError, OSError) as error:
-            self.tell(machine.id, f"the log cannot be opened: {error}")
+            self.trace(machine.id, f"the log cannot be opened: {error}")
             self.service_died(machine, machine.generation, str(error))
             return
         for other in self.nodes.values():
             if other is not machine and other.alive:
                 self.network.connect_soon(machine.id, other.id)
-        self._give(machine, Tick())
+        self._dispatch(machine, Tick())
 
     def _quorum_at_start(self, machine: Machine) -> Quorum:
-        """In whose log the machine takes part; what its database has of another generation does not count."""
+        """Return the quorum whose log the machine uses, and discard a database of another generation."""
         if not isinstance(self.log, SwitchingLog):
             return self.quorum
         quorum = self.log.quorum_of(machine)
@@ -489,9 +488,9 @@ class World:
         }
 
     def service_died(self, machine: Machine, generation: int, why: str) -> None:
-        """The service process has ended by itself."""
+        """Handle a service process that has exited on its own."""
         if machine.generation == generation and machine.alive:
-            self.tell(machine.id, f"the service ends: {why}")
+            self.trace(machine.id, f"the service exits: {why}")
             if machine.disk.writes_left is not None and machine.disk.writes_left < 0:
                 self.crash(machine.name)
             else:
@@ -499,7 +498,7 @@ class World:
             self.start_later(machine)
 
     def start_later(self, machine: Machine) -> None:
-        """Its service is started again after a while, if somebody does that here."""
+        """Restart the machine's service after a delay, if ``restarts`` is set."""
         generation = machine.generation
 
         def again() -> None:
@@ -511,10 +510,10 @@ class World:
 
     def _end_service(self, machine: Machine, *, silently: bool = False, noticed: bool | None = None) -> None:
         assert machine.core is not None
-        machine.read = machine.core.config
+        machine.last_config = machine.core.config
         machine.core = None
-        if machine.beacon is not None:
-            machine.beacon.end()
+        if machine.heartbeats is not None:
+            machine.heartbeats.end()
         machine.generation += 1
         machine.frozen = False
         machine.inbox.clear()
@@ -529,99 +528,101 @@ class World:
                 if when < 0.5 if noticed is None else noticed:
                     monitor.end_with_service()
                 else:
-                    # It gets no time for a while; its deadman may come first.
+                    # The monitor is not scheduled for a while, so its deadman may fire first.
                     self.scheduler.later(2_000 * (when - 0.5), monitor.end_with_service)
 
     def crash(self, *names: str) -> None:
-        """Power off: everything on the machine ends at once, and what was not synced is lost."""
+        """Power off machines. Everything on them stops at once, and unsynced data may be lost."""
         for machine in self._select(names):
-            self.tell(machine.id, "the power goes off")
+            self.trace(machine.id, "the power goes off")
             machine.suspended = False
             machine.power += 1
             machine.monitors = {}
             machine.occupied.clear()
-            machine.will = None
+            machine.last_will = None
             if machine.alive:
                 self._end_service(machine, silently=True)
             machine.disk.lose_power()
 
     def crash_service(self, name: str, *, noticed: bool | None = None) -> None:
-        """Only the service process dies; its monitors notice at once, or when they get time, as ``noticed`` says or
-        chance does."""
+        """Kill only the service process.
+
+        ``noticed`` says whether its monitors react at once or after a delay. None chooses at random.
+        """
         machine = self.node(name)
         if machine.alive and not machine.suspended:
-            self.tell(machine.id, "the service is killed")
+            self.trace(machine.id, "the service is killed")
             self._end_service(machine, noticed=noticed)
 
     def freeze(self, name: str) -> None:
-        """Stop the service process; its monitors go on."""
+        """Freeze the service process. Its monitors keep running."""
         machine = self.node(name)
         if machine.awake:
-            self.tell(machine.id, "the service is stopped by a signal")
+            self.trace(machine.id, "the service is frozen")
             machine.frozen = True
             self.log.network_changed()
 
     def thaw(self, name: str) -> None:
-        """Let the service process go on; it finds a full inbox and a later time."""
+        """Thaw the service process, which then handles its queued events."""
         machine = self.node(name)
         if machine.frozen:
-            self.tell(machine.id, "the service goes on")
+            self.trace(machine.id, "the service is thawed")
             machine.frozen = False
-            self._goes_on(machine)
+            self._resume_service(machine)
 
     def stall(self, machine: Machine, for_ms: int) -> None:
-        """The core gets no time for so long from now on, also if that is sooner over than an earlier stall."""
+        """Stall the core for this long from now. This replaces an earlier stall, even a longer one."""
         before_us, machine.stalled_until_us = machine.stalled_until_us, self.scheduler.now_us + for_ms * 1000
         if machine.draining and machine.stalled_until_us < before_us:
             machine.draining = False
             self._drain_soon(machine)
 
-    def _goes_on(self, machine: Machine) -> None:
+    def _resume_service(self, machine: Machine) -> None:
         self.log.thawed(machine)
-        if machine.beacon is not None:
-            machine.beacon.goes_on()
+        if machine.heartbeats is not None:
+            machine.heartbeats.resume()
         self._drain_soon(machine)
 
     def suspend(self, name: str) -> None:
-        """The whole machine stands still; its clocks run on, as those of a virtual machine that is paused."""
+        """Suspend the whole machine. Its clocks keep running, like those of a paused virtual machine."""
         machine = self.node(name)
         if not machine.suspended:
-            self.tell(machine.id, "the machine stands still")
+            self.trace(machine.id, "the machine is suspended")
             machine.suspended = True
             for monitor in machine.monitors.values():
                 monitor.freeze()
             self.log.network_changed()
 
     def resume(self, name: str) -> None:
-        """The machine goes on."""
+        """Resume a suspended machine."""
         machine = self.node(name)
         if not machine.suspended:
             return
-        self.tell(machine.id, "the machine goes on")
+        self.trace(machine.id, "the machine resumes")
         machine.suspended = False
-        # What ran goes on running until the monitors' timers have fired and done their work; nobody can prevent that.
-        machine.excused_until_us = self.scheduler.now_us + self._noticing_us()
+        # Resources unavoidably keep running until the monitors' timers have fired and terminated them.
+        machine.excused_until_us = self.scheduler.now_us + self._resume_grace_us()
         for monitor in machine.monitors.values():
             monitor.thaw()
         if machine.alive and not machine.frozen:
-            self._goes_on(machine)
+            self._resume_service(machine)
 
     def stop_processes(self, name: str) -> None:
-        """Service and monitors are stopped by signals; what they started runs on."""
+        """Freeze the service and its monitors. Their resources keep running."""
         machine = self.node(name)
         self.freeze(name)
         for monitor in machine.monitors.values():
             monitor.freeze()
 
     def continue_processes(self, name: str) -> None:
-        """They go on."""
+        """Thaw the service and its monitors."""
         for monitor in self.node(name).monitors.values():
             if monitor.frozen:
                 monitor.thaw()
         self.thaw(name)
 
     def node(self, name: str) -> Machine:
-        """The machine of that name (n1, n2, ...)."""
+        """Return the machine with this name (n1, n2, ...)."""
         return self.nodes[NodeId(int(name.removeprefix("n")))]
 
     def _select(self, names: Iterable[str]) -> list[Machine]:
@@ -631,13 +632,13 @@ class World:
     # --- events -----------------------------------------------------------------------------------------------------
 
     def post(self, machine: Machine, event: Event) -> None:
-        """Put an event into the inbox of a service; its core takes it in a moment later."""
+        """Queue an event for a service. Its core handles the event a moment later."""
         if machine.alive:
             machine.inbox.append(event)
             self._drain_soon(machine)
 
     def post_later(self, machine: Machine, delay_ms: float, event: Event) -> None:
-        """The same after a delay, if the process then still is this one."""
+        """Queue an event after a delay, unless the service process has exited by then."""
         generation = machine.generation
 
         def arrive() -> None:
@@ -667,8 +668,8 @@ class World:
         wait_ms = max(0.0, (machine.stalled_until_us - self.scheduler.now_us) / 1000)
         self.scheduler.later(wait_ms + 0.02 + 0.2 * self.random.random(), drain)
 
-    def _give(self, machine: Machine, event: Event) -> None:
-        """Have the core handle this now, after what waits already."""
+    def _dispatch(self, machine: Machine, event: Event) -> None:
+        """Make the core handle an event now, or queue it if the core is busy or has earlier events."""
         if not machine.alive:
             return
         if not machine.awake or machine.inbox or machine.stalled_until_us > self.scheduler.now_us:
@@ -680,26 +681,26 @@ class World:
     def _handle(self, machine: Machine, event: Event) -> None:
         core = machine.core
         assert core is not None
-        # As in the service: what was heard meanwhile comes before everything.
-        heard = machine.beacon.take() if machine.beacon is not None else ()
+        # As in the service, received heartbeats are handled before any other event.
+        heard = machine.heartbeats.take() if machine.heartbeats is not None else ()
         for each in heard:
-            applied = machine.memory_of_peers.hear(each.heartbeat, each.received_ms)
+            applied = machine.peer_progress.record(each.heartbeat, each.received_ms)
             if applied and isinstance(self.log, SwitchingLog):
                 self.log.remind(machine, each.heartbeat.sender, applied)
         if heard:
-            self._turn(machine, core, HeartbeatsHeard(heard=heard))
+            self._turn(machine, core, HeartbeatsReceived(heartbeats=heard))
             if isinstance(event, Tick):
                 return
         if machine.core is core:
             self._turn(machine, core, event)
 
     def _turn(self, machine: Machine, core: NodeCore, event: Event) -> None:
-        self.tell(machine.id, event)
+        self.trace(machine.id, event)
         before = core.index
         actions = core.handle(event, now_ms=machine.clock.now_ms, wall_ms=machine.clock.wall_ms)
-        if isinstance(event, Committed | ConfigInstalled | QuorumNews) and core.index > before:
+        if isinstance(event, Committed | ConfigInstalled | QuorumChangeReceived) and core.index > before:
             machine.stored = [*machine.stored[-5:], (event.index, event.config)]
-            self.referee.has_read(machine)
+            self.checker.config_applied(machine)
             if event.config.timing is not self.timing:
                 self.timing = event.config.timing
         for action in actions:
@@ -715,7 +716,7 @@ class World:
         wait_ms = machine.clock.until_ms(core.deadline_ms) + 0.001
         due_us = self.scheduler.now_us + int(wait_ms * 1000)
         if machine.tick_of == generation and machine.tick_us <= due_us:
-            # The one that comes earlier looks again.
+            # The earlier tick will schedule the next one.
             return
         machine.tick_us, machine.tick_of = due_us, generation
 
@@ -726,62 +727,62 @@ class World:
             if machine.awake and core.deadline_ms > machine.clock.now_ms:
                 self._schedule_tick(machine)
             else:
-                self._give(machine, Tick())
+                self._dispatch(machine, Tick())
 
         self.scheduler.later(wait_ms, tick)
 
     # --- actions ----------------------------------------------------------------------------------------------------
 
     def _perform(self, machine: Machine, action: Action) -> None:
-        if not isinstance(action, Vouch) and not (
+        if not isinstance(action, SendHeartbeats) and not (
             isinstance(action, CommandMonitor) and isinstance(action.command, LeaseExtended)
         ):
-            self.tell(machine.id, action)
+            self.trace(machine.id, action)
         match action:
-            case Vouch():
-                assert machine.beacon is not None
-                if action.phase is NodePhase.ASKING and action.ailment is not Ailment.NONE and not action.attempt:
-                    self.referee.says_it_let_go(machine, action.incarnation)
+            case SendHeartbeats():
+                assert machine.heartbeats is not None
+                if action.phase is NodePhase.ASKING and action.fault is not HealthFault.NONE and not action.attempt:
+                    self.checker.withdrawal_announced(machine, action.incarnation)
                 if action.phase is NodePhase.ASKING and action.attempt:
-                    self.referee.asks(machine, machine.boots, action.attempt)
-                machine.beacon.vouch(action)
+                    self.checker.admission_requested(machine, machine.boots, action.attempt)
+                machine.heartbeats.set_payload(action)
             case Propose():
                 if not machine.forked:
-                    self.referee.proposes(machine, action.proposal)
+                    self.checker.proposes(machine, action.proposal)
                 self.log.propose(machine, action)
-            case LeaveWill():
-                assert machine.beacon is not None
-                machine.will = action.incarnation, machine.beacon.compose_will(action.incarnation)
+            case PrepareLastWill():
+                assert machine.heartbeats is not None
+                machine.last_will = action.incarnation, machine.heartbeats.compose_will(action.incarnation)
             case UseTiming():
                 self.log.set_timing(machine, action.timing)
             case UseQuorum():
                 pass
-            case ChangeLog():
+            case SwitchLog():
                 self._change_log(machine, action)
-            case TellNews():
+            case SendQuorumChange():
                 if isinstance(self.log, SwitchingLog):
-                    self.log.tell_news(machine, action)
-            case ContestQuorum():
+                    self.log.send_quorum_change(machine, action)
+            case SeekQuorumDisk():
                 self.log.contest(machine, action)
-            case GiveQuorumBack():
+            case ReleaseQuorumDisk():
                 self.log.give_back(machine)
             case ForgetLeader():
                 self.log.forget_leader(machine, action.node)
             case CommandMonitor():
                 monitor = machine.monitors.get(action.monitor)
                 if monitor is not None:
-                    monitor.obey(action.command)
+                    monitor.handle_command(action.command)
             case StartMonitor():
                 self._start_monitor(machine, action.monitor)
             case Reply():
                 if not machine.forked:
-                    self.referee.replied(action.request, action.refusal)
+                    self.checker.replied(action.request, action.refusal)
                 self.replies[action.request] = action.refusal
                 then = self._on_reply.pop(action.request, None)
                 if then is not None:
                     then(action.refusal)
             case FenceSelf():
-                self._fence(machine, action.why)
+                self._fence(machine, action.reason)
             case FenceNode():
                 self._run_agent(machine, action.order)
             case StopService():
@@ -794,27 +795,27 @@ class World:
                 assert stopped is None or not stopped.running, "a monitor was stopped that still runs something"
             case AddLogMember() | RemoveLogMember():
                 self.log.change_members(machine, action)
-            case AskWitness():
+            case QueryWitness():
                 self.witness.ask(machine, action)
-            case UseDecision():
+            case UseWitnessDecision():
                 self.log.use_decision(machine, action.decision)
             case WatchWitness():
                 pass
             case SetPeers():
-                assert machine.beacon is not None
-                machine.beacon.set_peers(tuple(action.peers))
+                assert machine.heartbeats is not None
+                machine.heartbeats.set_peers(tuple(action.peers))
                 machine.internal = action.internal
             case PingNetworks():
                 pass
-            case Note():
+            case LogRecord():
                 pass
 
-    def _change_log(self, machine: Machine, action: ChangeLog) -> None:
+    def _change_log(self, machine: Machine, action: SwitchLog) -> None:
         assert isinstance(self.log, SwitchingLog)
         try:
             self.log.change(machine, action)
         except (ClusterError, OSError) as error:
-            self.service_died(machine, machine.generation, f"the new log cannot be begun: {error}")
+            self.service_died(machine, machine.generation, f"the new log cannot be created: {error}")
 
     def _fence(self, machine: Machine, why: str) -> None:
         self.fenced.append((machine.id, why))
@@ -830,30 +831,30 @@ class World:
         self.scheduler.later(5, off)
 
     def _run_agent(self, machine: Machine, order: FenceOrder) -> None:
-        """The agents of one level, which run on this machine and reach their devices by a way of their own.
+        """Run the fence agents of one level on this machine. They reach their devices outside the simulated network.
 
-        Devices with the same Order are redundant power feeds: the victim runs on unless all of them are off.
+        Devices with the same Order are redundant power feeds: the target keeps running unless all of them are off.
         """
         generation, first = machine.generation, order.devices[0]
-        kinds = {device.name: self.agents.get(device.name, Agent()) for device in order.devices}
+        kinds = {device.name: self.agents.get(device.name, FenceAgent()) for device in order.devices}
         devices = machine.core.config.fence_devices_of(first.node)
         feeds = {device.name for device in devices if device.order == first.order}
         works = all(kind.works for kind in kinds.values())
 
         def end() -> None:
             victim = self.nodes[first.node]
-            if feeds <= {name for name, kind in kinds.items() if kind.works and not kind.lies}:
+            if feeds <= {name for name, kind in kinds.items() if kind.works and not kind.false_success}:
                 self.crash(victim.name)
                 self.start_later(victim)
             if machine.generation == generation:
                 detail = "" if works else "the device does not answer"
-                self._give(machine, FenceEnded(ticket=order.ticket, off=works, detail=detail))
+                self._dispatch(machine, FenceFinished(ticket=order.ticket, off=works, detail=detail))
 
         self.scheduler.later(max(kind.takes_ms for kind in kinds.values()), end)
 
     # --- the network ------------------------------------------------------------------------------------------------
 
-    def _make_beacon(self, machine: Machine, sent: int = 0) -> Beacon:
+    def _make_heartbeats(self, machine: Machine, sent: int = 0) -> SimHeartbeats:
         boot = machine.boots
 
         def send(data: bytes) -> None:
@@ -867,10 +868,10 @@ class World:
                             self.network.datagram(machine.id, node, arrives, network)
 
         def arrive(other: Machine, sent_us: int, data: bytes, network: int) -> None:
-            if other.alive and other.beacon is not None:
-                other.beacon.arrive(data, machine.id, boot, sent_us, network)
+            if other.alive and other.heartbeats is not None:
+                other.heartbeats.arrive(data, machine.id, boot, sent_us, network)
 
-        return Beacon(
+        return SimHeartbeats(
             sent=sent,
             node=machine.id,
             boot=boot,
@@ -878,8 +879,8 @@ class World:
             scheduler=self.scheduler,
             awake=lambda: machine.awake,
             send=send,
-            news=lambda: self._give(machine, Tick()),
-            heard=lambda sender, sent_boot, sent_us: self.referee.heartbeat_received(
+            wake_core=lambda: self._dispatch(machine, Tick()),
+            heard=lambda sender, sent_boot, sent_us: self.checker.heartbeat_received(
                 sender, machine.id, sent_boot, sent_us
             ),
         )
@@ -892,7 +893,7 @@ class World:
         self.log.link_changed(node, other, up)
 
     def partition(self, *sides: set[str]) -> None:
-        """Cut everything between these sides, and mend everything else."""
+        """Cut all links between these sides, and heal all other links."""
         groups = [{self.node(name).id for name in side} for side in sides]
         self.network.cut = {
             pair
@@ -904,13 +905,15 @@ class World:
         self.network_changed()
 
     def cut_one_way(self, sender: str, receiver: str) -> None:
-        """Nothing passes in this direction any more."""
+        """Cut one direction of a link."""
         self.network.cut.add((self.node(sender).id, self.node(receiver).id))
         self.network_changed()
 
     def close_port(self, name: str, *, to: bool = True, by: bool = False) -> None:
-        """A firewall drops streams between this machine and all others, in one direction or in both; heartbeats pass.
-        ``to``: the others cannot connect to it; ``by``: it cannot connect to them."""
+        """Block streams, but not heartbeats, between this machine and all others.
+
+        ``to`` blocks connections to the machine, and ``by`` blocks connections from it.
+        """
         machine = self.node(name)
         others = [other for other in self.nodes if other != machine.id]
         self.close_ports(
@@ -918,21 +921,21 @@ class World:
         )
 
     def close_ports(self, pairs: set[tuple[NodeId, NodeId]]) -> None:
-        """Streams pass no more from the first to the second of each pair."""
-        self.tell(None, f"closed for streams are {sorted(pairs)}")
+        """Block streams from the first to the second node of each pair."""
+        self.trace(None, f"streams are blocked: {sorted(pairs)}")
         self.network.close_ports(pairs)
         self.log.network_changed()
 
     def open_ports(self, pairs: set[tuple[NodeId, NodeId]] | None = None) -> None:
-        """These firewalls drop streams no more, or none does."""
+        """Unblock streams for these pairs, or for all."""
         pairs = set(self.network.closed) if pairs is None else pairs & self.network.closed
         if pairs:
-            self.tell(None, f"open for streams again are {sorted(pairs)}")
+            self.trace(None, f"streams are unblocked: {sorted(pairs)}")
             self.network.open_ports(pairs)
             self.log.network_changed()
 
     def cut_network(self, network: int, *names: str) -> None:
-        """On this network nothing passes from these machines or to them any more; they do not see it."""
+        """Cut these machines off on one network, without taking their links down."""
         for machine in self._select(names):
             for other in self.nodes:
                 if other != machine.id:
@@ -940,34 +943,34 @@ class World:
         self.network_changed()
 
     def pull_cable(self, network: int, name: str) -> None:
-        """The machine sees that its link to this network goes down."""
+        """Take the machine's link to this network down."""
         self.node(name).links_down.add(network)
         self.cut_network(network, name)
         self._watch_interfaces(self.node(name))
 
     def _watch_all_interfaces(self) -> None:
-        """The watchers of the services look a few times in a second, where there is more than one network."""
+        """Poll the interfaces of all machines a few times a second. Used only with more than one network."""
         for machine in self.nodes.values():
             self._watch_interfaces(machine)
-        self.scheduler.later(WATCH_MS, self._watch_all_interfaces)
+        self.scheduler.later(INTERFACE_POLL_MS, self._watch_all_interfaces)
 
     def _watch_interfaces(self, machine: Machine) -> None:
-        if not machine.awake or machine.beacon is None:
+        if not machine.awake or machine.heartbeats is None:
             return
         links = {
-            place: LinkSeen(
-                prefix=24, adapter=f"eth{place}", trouble="the link is down" if place in machine.links_down else ""
+            place: LinkStatus(
+                prefix=24, adapter=f"eth{place}", problem="the link is down" if place in machine.links_down else ""
             )
             for place in range(self.network.networks)
         }
-        heard = machine.beacon.heard_on(self.network.networks, self.timing.lease_ms)
-        seen = InterfacesSeen(links=links, heard=heard)
+        heard = machine.heartbeats.heard_on(self.network.networks, self.timing.lease_ms)
+        seen = InterfacesChanged(links=links, reachable=heard)
         if seen != machine.seen:
             machine.seen = seen
-            self._give(machine, seen)
+            self._dispatch(machine, seen)
 
     def heal(self) -> None:
-        """Mend every link."""
+        """Heal all links."""
         self.network.cut.clear()
         self.network.cut_on.clear()
         for machine in self.nodes.values():
@@ -975,9 +978,9 @@ class World:
         self.network_changed()
 
     def network_changed(self) -> None:
-        """Links were cut or mended."""
+        """React to links that were cut or healed."""
         cut = [*sorted(self.network.cut), *sorted(self.network.cut_on)]
-        self.tell(None, f"cut are {cut}" if cut else "all links work")
+        self.trace(None, f"cut links: {cut}" if cut else "all links work")
         self.network.links_changed()
         self.log.network_changed()
 
@@ -992,9 +995,9 @@ class World:
             rng=self.random,
             behaviour=self.behaviour,
             starting=lambda monitor, resource, epoch: (
-                None if machine.forked else self.referee.starts(machine, resource, epoch)
+                None if machine.forked else self.checker.starts(machine, resource, epoch)
             ),
-            report=lambda monitor, report: self._monitor_says(machine, generation, monitor, report),
+            report=lambda monitor, report: self._monitor_reported(machine, generation, monitor, report),
             fence=lambda why: self._fence(machine, why),
             budget_ms=lambda: self.timing.release_budget_ms,
             emptied=lambda monitor: self._monitor_emptied(machine, power, monitor),
@@ -1008,60 +1011,60 @@ class World:
             if machine.power != power or fresh.dead:
                 return
             if machine.generation == generation:
-                self.post(machine, MonitorSaid(monitor=name, report=MonitorStarted(pid=1)))
+                self.post(machine, MonitorReported(monitor=name, report=MonitorStarted(pid=1)))
                 fresh.begin()
             else:
-                fresh.end_with_service()  # The first thing that it finds is the closed connection.
+                fresh.end_with_service()  # The monitor starts and finds its connection already closed.
 
         self.scheduler.later(self.monitor_start_ms, ready)
 
-    def _monitor_says(self, machine: Machine, generation: int, name: str, report: MonitorReport) -> None:
-        """What it says to a service that is gone is lost."""
+    def _monitor_reported(self, machine: Machine, generation: int, name: str, report: MonitorReport) -> None:
+        """Deliver a monitor's report. It is lost if the service has exited."""
         if machine.alive and machine.generation == generation:
-            self.post(machine, MonitorSaid(monitor=name, report=report))
+            self.post(machine, MonitorReported(monitor=name, report=report))
 
     def _monitor_emptied(self, machine: Machine, power: int, name: str) -> None:
-        """A monitor whose service is gone holds nothing any more; the last one sends the will."""
+        """Handle a dead service's monitor that runs nothing any more. The last such monitor sends the last will."""
         if machine.power != power:
             return
         machine.occupied.discard(name)
         if not machine.occupied:
-            self.send_will(machine)
+            self.send_last_will(machine)
 
-    def send_will(self, machine: Machine) -> None:
-        """On behalf of a service that is dead."""
-        if machine.alive or machine.will is None:
+    def send_last_will(self, machine: Machine) -> None:
+        """Send the last will of a dead service."""
+        if machine.alive or machine.last_will is None:
             return
-        (incarnation, data), boot, power = machine.will, machine.boots, machine.power
-        self.tell(machine.id, f"the last monitor sends the will of incarnation {incarnation}")
-        self.referee.will_sent(machine, incarnation)
+        (incarnation, data), boot, power = machine.last_will, machine.boots, machine.power
+        self.trace(machine.id, f"the last monitor sends the last will of incarnation {incarnation}")
+        self.checker.last_will_sent(machine, incarnation)
 
         def send() -> None:
             for other in self.nodes.values():
                 if other is not machine and machine.power == power and not machine.suspended:
                     self.network.datagram(
-                        machine.id, other.id, partial(self._will_arrives, other, machine.id, boot, data)
+                        machine.id, other.id, partial(self._last_will_arrives, other, machine.id, boot, data)
                     )
 
         for pause_ms in (0, 10, 50):
             self.scheduler.later(pause_ms, send)
 
-    def _will_arrives(self, other: Machine, sender: NodeId, boot: int, data: bytes) -> None:
-        if other.alive and other.beacon is not None:
-            other.beacon.arrive(data, sender, boot, None)
+    def _last_will_arrives(self, other: Machine, sender: NodeId, boot: int, data: bytes) -> None:
+        if other.alive and other.heartbeats is not None:
+            other.heartbeats.arrive(data, sender, boot, None)
 
     def kill_monitor(self, node_name: str, monitor: str = "", *, leaving: bool = True) -> None:
-        """A monitor process dies; ``leaving``: what it started runs on until its successor has cleaned up."""
+        """Kill a monitor process. With ``leaving``, its resources run until its successor has cleaned up."""
         machine = self.node(node_name)
         old = machine.monitors.get(monitor)
         if old is None or old.dead or machine.suspended:
             return
-        self.tell(machine.id, f"the monitor {monitor or '(default)'} is killed")
+        self.trace(machine.id, f"the monitor {monitor or '(default)'} is killed")
         old.kill(leaving=leaving and machine.alive)
-        self.post_later(machine, 0.5, MonitorSaid(monitor=monitor, report=MonitorDied(why="it was killed")))
+        self.post_later(machine, 0.5, MonitorReported(monitor=monitor, report=MonitorDied(why="it was killed")))
 
     def fail_resource(self, name: str) -> None:
-        """The running resource dies by itself."""
+        """Make a running resource fail."""
         resource = self.resource(name)
         for machine in self.nodes.values():
             for monitor in machine.monitors.values():
@@ -1070,7 +1073,7 @@ class World:
     # --- administrators ---------------------------------------------------------------------------------------------
 
     def new_request(self) -> RequestId:
-        """A name for a request that nobody has used."""
+        """Return a new request id."""
         return RequestId(f"admin-{next(self._requests)}")
 
     def command(
@@ -1081,27 +1084,27 @@ class World:
         request: RequestId | None = None,
         then: Callable[[Report | None], None] | None = None,
     ) -> RequestId:
-        """Give a command on a node (the leader if none is named); its outcome lands in ``replies``."""
+        """Send a command to a node (by default the leader). Its outcome is stored in ``replies``."""
         request = request or self.new_request()
         if then is not None:
             self._on_reply[request] = then
         machine = self.node(on) if on else self.nodes[self.leader or NodeId(1)]
-        self.referee.asked(request)
-        self._give(machine, CommandArrived(request=request, update=update))
+        self.checker.command_sent(request)
+        self._dispatch(machine, CommandArrived(request=request, update=update))
         return request
 
     def do(self, update: Update, *, on: str | None = None) -> Report | None:
-        """Give a command and wait for its outcome."""
+        """Send a command and wait for its outcome."""
         request = self.command(update, on=on)
         self.run_until(lambda: request in self.replies)
         return self.replies[request]
 
     def stop_service(self, name: str) -> None:
-        """Ask a node's service to stop in order."""
-        self._give(self.node(name), StopRequested())
+        """Request a clean stop of a node's service."""
+        self._dispatch(self.node(name), StopRequested())
 
     def make_group(self, name: str, resources: dict[str, list[str]], *, on: str | None = None) -> GroupId:
-        """A group of Generic Applications with these dependencies, online."""
+        """Create a group of Generic Applications with these dependencies, and request it online."""
         group = GroupId(f"g-{name}")
         where = self.node(on).id if on else None
         assert self.do(CreateGroup(group=group, name=name, on=where)) is None
@@ -1117,15 +1120,15 @@ class World:
         return group
 
     def resource(self, name: str) -> ResourceId:
-        """The identifier of a resource by its name."""
+        """Return the id of the resource with this name."""
         found = self.config.resource_named(name)
         assert found is not None, name
         return found.id
 
-    # --- looking ----------------------------------------------------------------------------------------------------
+    # --- queries ------------------------------------------------------------------------------------------------------
 
     def members(self) -> set[str]:
-        """The nodes that are members and alive."""
+        """Return the names of the nodes that are alive and members."""
         return {
             machine.name
             for machine in self.nodes.values()
@@ -1133,19 +1136,19 @@ class World:
         }
 
     def settle(self, *, limit_ms: int = 60_000) -> None:
-        """Wait until all living nodes are members."""
+        """Wait until all live nodes are members."""
         self.run_until(
             lambda: self.members() == {machine.name for machine in self.nodes.values() if machine.alive},
             limit_ms=limit_ms,
         )
 
     def running_on(self, group: GroupId) -> set[str]:
-        """The nodes on which anything of the group may run."""
+        """Return the nodes on which any resource of the group may be running."""
         resources = {r.id for r in self.config.resources_of(group)}
         return {machine.name for machine in self.nodes.values() if resources & machine.running.keys()}
 
     def online_on(self, group: GroupId) -> str | None:
-        """The node on which every wanted resource of the group runs and nothing is under way; None if there is none."""
+        """Return the node on which all wanted resources of the group are online with no transition pending, or None."""
         wanted = {r.id for r in self.config.resources_of(group) if r.persistent_state}
         for machine in self.nodes.values():
             settled = wanted <= machine.running.keys() and not wanted & machine.busy
@@ -1154,12 +1157,12 @@ class World:
         return None
 
     def describe(self) -> str:
-        """The world in words, for failures."""
+        """Return a description of the current state, for failure messages."""
         lines = [f"at {self.now_ms} ms, leader {self.leader}"]
         for machine in self.nodes.values():
             phase = machine.core.phase.value if machine.core else "off"
             index = machine.core.index if machine.core else 0
-            still = " (stands still)" if machine.frozen or machine.suspended else ""
+            still = " (frozen)" if machine.frozen or machine.suspended else ""
             gone = " (evicted)" if machine.wiped else ""
             lines.append(f"  {machine.name}: {phase}{still}{gone}, applied {index}, runs {sorted(machine.running)}")
         if self.log.entries:
@@ -1172,4 +1175,4 @@ class World:
                     f"  {group.name}: owner {group.owner} epoch {group.epoch} released {group.released}"
                     f" move {group.move} halted {group.halted}; {', '.join(states)}"
                 )
-        return "\n".join([*lines, *self.last_words(24)])
+        return "\n".join([*lines, *self.recent_trace(24)])

@@ -1,1 +1,1 @@
-"""On a real systemd: what Generic Service does with units, and what the unit of the product does."""
+"""Tests with a real systemd: the Generic Service type, and the product's own unit file."""

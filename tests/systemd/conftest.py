@@ -1,4 +1,4 @@
-"""One machine with a real systemd for all tests of a file."""
+"""Fixture that boots one systemd machine per test module."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.systemd.machine import Machine, missing
 
 @pytest.fixture(scope="module")
 def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
-    """A machine that has booted."""
+    """A booted machine."""
     if why := missing():
         pytest.skip(why)
     with Machine(tmp_path_factory.mktemp("machine")) as made:

@@ -1,4 +1,4 @@
-"""A machine that a real systemd runs as process 1, for tests; see :mod:`tests.systemd.keeper`."""
+"""Test machine with a real systemd as PID 1. See :mod:`tests.systemd.supervisor`."""
 
 from __future__ import annotations
 
@@ -13,20 +13,20 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from types import TracebackType
 
-from laboratory.lab import REPOSITORY, eventually
+from cluster_cli.lab.lab import REPOSITORY, eventually
 
-KEEPER = Path(__file__).with_name("keeper.py")
+SUPERVISOR = Path(__file__).with_name("supervisor.py")
 PROGRAMS = ("systemd-nspawn", "unshare", "nsenter", "ip", "mount")
 MEMORY = Path("/sys/fs/cgroup/memory")
-LITTLE = 64 << 20
-GREEDY = Path(__file__).with_name("greedy.py")
+MEMORY_LIMIT_BYTES = 64 << 20
+MEMORY_HOG = Path(__file__).with_name("memory_hog.py")
 UNITS = "/run/systemd/system"
-BOOT_LIMIT_S = 60.0
-COMMAND_LIMIT_S = 60.0
+BOOT_TIMEOUT_S = 60.0
+COMMAND_TIMEOUT_S = 60.0
 
 
 def cgroup_root() -> Path | None:
-    """Where this machine has mounted the second version of control groups."""
+    """Return the host's cgroup v2 mount point."""
     for line in Path("/proc/self/mountinfo").read_text().splitlines():
         before, _, after = line.partition(" - ")
         if after.startswith("cgroup2 "):
@@ -35,15 +35,15 @@ def cgroup_root() -> Path | None:
 
 
 def missing() -> str:
-    """Why no such machine can run here; empty: it can."""
+    """Return why a systemd machine cannot run on this host, or an empty string if it can."""
     if os.geteuid() != 0:
-        return "a machine with systemd needs root"
+        return "a systemd machine needs root"
     if absent := [program for program in PROGRAMS if shutil.which(program) is None]:
         return (
             f"not installed: {', '.join(absent)} (script/setup-system --tests installs the package systemd-container)"
         )
     if cgroup_root() is None:
-        return "no control groups of version 2 are mounted here"
+        return "cgroup v2 is not mounted"
     return ""
 
 
@@ -54,29 +54,29 @@ def _removed(group: Path) -> bool:
 
 
 class Machine:
-    """Boots when entered; nothing of it is left afterwards."""
+    """A systemd machine. It boots on entering a ``with`` block, and is removed completely on leaving it."""
 
-    def __init__(self, folder: Path) -> None:
-        """``folder`` is seen on the machine under the same path."""
+    def __init__(self, directory: Path) -> None:
+        """``directory`` is visible on the machine under the same path."""
         root = cgroup_root()
         assert root is not None
-        self.folder = folder
+        self.directory = directory
         self.name = f"clussvc-test-{os.getpid()}-{time.monotonic_ns()}"
         self.cgroup = root / self.name
-        self._log = folder / "machine.log"
-        self._keeper: subprocess.Popen[bytes] | None = None
+        self._log = directory / "machine.log"
+        self._supervisor: subprocess.Popen[bytes] | None = None
         self.pid = 0
-        """Of systemd, as it is seen from outside."""
+        """Process id of systemd on the host."""
 
     def __enter__(self) -> Machine:
-        folders = [str(self.folder), str(REPOSITORY)]
-        self._keeper = subprocess.Popen(
-            [sys.executable, str(KEEPER), self.name, str(self.cgroup), str(self._log), *folders],
+        directories = [str(self.directory), str(REPOSITORY)]
+        self._supervisor = subprocess.Popen(
+            [sys.executable, str(SUPERVISOR), self.name, str(self.cgroup), str(self._log), *directories],
             stdin=subprocess.PIPE,
             start_new_session=True,
         )
         try:
-            eventually(self._booted, "systemd has booted", timeout_s=BOOT_LIMIT_S)
+            eventually(self._booted, "systemd has booted", timeout_s=BOOT_TIMEOUT_S)
         except BaseException:
             self.__exit__(None, None, None)
             raise
@@ -85,83 +85,87 @@ class Machine:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        assert self._keeper is not None and self._keeper.stdin is not None
-        self._keeper.stdin.close()
-        self._keeper.wait(60)
-        assert not self.cgroup.exists(), "processes of the machine are left"
+        assert self._supervisor is not None and self._supervisor.stdin is not None
+        self._supervisor.stdin.close()
+        self._supervisor.wait(60)
+        assert not self.cgroup.exists(), "processes of the machine remain"
 
     def _booted(self) -> bool:
-        assert self._keeper is not None
-        assert self._keeper.poll() is None, f"the machine ended: {self._log.read_text(errors='replace')}"
+        assert self._supervisor is not None
+        assert self._supervisor.poll() is None, f"the machine ended: {self._log.read_text(errors='replace')}"
         scopes = self.cgroup / "payload" / "init.scope" / "cgroup.procs"
         if not scopes.exists() or not (pids := scopes.read_text().split()):
             return False
         self.pid = int(pids[0])
         return self.run("systemctl", "is-system-running").stdout.strip() in ("running", "degraded")
 
-    def entrance(self) -> tuple[str, ...]:
-        """The words that make a command run on the machine."""
+    def enter_command(self) -> tuple[str, ...]:
+        """Return the command prefix that runs a command on the machine."""
         return ("nsenter", f"--target={self.pid}", "--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup")
 
     def run(self, *words: str, check: bool = False) -> subprocess.CompletedProcess[str]:
-        """Run a command there to its end."""
+        """Run a command on the machine and wait for it."""
         return subprocess.run(
-            [*self.entrance(), *words],
-            check=check, capture_output=True, text=True, timeout=COMMAND_LIMIT_S, env={**os.environ, "LC_ALL": "C"},
+            [*self.enter_command(), *words],
+            check=check, capture_output=True, text=True, timeout=COMMAND_TIMEOUT_S, env={**os.environ, "LC_ALL": "C"},
         )  # fmt: skip
 
     def show(self, unit: str, *names: str) -> dict[str, str]:
-        """Properties of a unit."""
+        """Return these properties of a unit."""
         lines = self.run("systemctl", "show", f"--property={','.join(names)}", "--", unit, check=True).stdout
         return dict(line.split("=", 1) for line in lines.splitlines())
 
     def write(self, path: str, text: str, *, mode: int = 0o644) -> None:
-        """Write a file there."""
+        """Write a file on the machine."""
         target = Path(f"/proc/{self.pid}/root{path}")
         target.parent.mkdir(parents=True, exist_ok=True)
         target.write_text(text)
         target.chmod(mode)
 
     def install(self, units: dict[str, str]) -> None:
-        """Make units known, each by its name and the text of its file."""
+        """Install units, given as a mapping from name to unit file text."""
         for name, text in units.items():
             self.write(f"{UNITS}/{name}", text)
         self.run("systemctl", "daemon-reload", check=True)
 
     def processes(self, unit: str) -> list[int]:
-        """The processes of a service, by their numbers outside."""
-        folder = self.cgroup / "payload" / "system.slice" / f"{unit}.service"
-        return [int(pid) for group, _, _ in os.walk(folder) for pid in unless_gone(Path(group, "cgroup.procs")).split()]
+        """Return the host process ids of a service."""
+        directory = self.cgroup / "payload" / "system.slice" / f"{unit}.service"
+        return [
+            int(pid)
+            for group, _, _ in os.walk(directory)
+            for pid in read_if_exists(Path(group, "cgroup.procs")).split()
+        ]
 
     @contextlib.contextmanager
-    def little_memory(self, pid: int) -> Iterator[None]:
-        """Meanwhile the kernel ends this process, by its number outside, when it takes more than ``LITTLE`` bytes.
+    def limit_memory(self, pid: int) -> Iterator[None]:
+        """Within the block, have the kernel kill the process (by host id) if it exceeds ``MEMORY_LIMIT_BYTES``.
 
-        Needs the first version of control groups: the machine has the second one, where memory may not be limited.
+        Needs cgroup v1, because the machine uses v2, where the memory controller may be unavailable.
         """
         group = MEMORY / self.name
         group.mkdir()
         try:
-            (group / "memory.limit_in_bytes").write_text(str(LITTLE))
+            (group / "memory.limit_in_bytes").write_text(str(MEMORY_LIMIT_BYTES))
             (group / "cgroup.procs").write_text(str(pid))
             yield
-            assert "oom_kill 0" not in (group / "memory.oom_control").read_text(), "the kernel killed nobody"
+            assert "oom_kill 0" not in (group / "memory.oom_control").read_text(), "the kernel killed no process"
         finally:
             for left in (group / "cgroup.procs").read_text().split():
                 (MEMORY / "cgroup.procs").write_text(left)
             eventually(lambda: _removed(group), f"{group} is empty")
 
     def ended(self) -> bool:
-        """Whether the machine has been switched off."""
-        return self._keeper is not None and self._keeper.poll() is not None
+        """Return whether the machine has powered off."""
+        return self._supervisor is not None and self._supervisor.poll() is not None
 
     def journal(self, *words: str) -> Sequence[str]:
-        """Lines of the journal."""
+        """Return lines of the machine's journal."""
         return self.run("journalctl", "--no-pager", "--output=cat", *words).stdout.splitlines()
 
 
-def unless_gone(path: Path) -> str:
-    """What the kernel says of a process or a control group; nothing of one that has ended just now."""
+def read_if_exists(path: Path) -> str:
+    """Read a file of a process or a control group. Return an empty string if that has just disappeared."""
     try:
         return path.read_text()
     except OSError as error:

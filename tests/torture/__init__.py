@@ -1,1 +1,1 @@
-"""Torture: a real cluster under real faults, whose promises are checked from recorded histories."""
+"""Torture test (Jepsen-style): a real cluster under real faults, checked against recorded histories."""

@@ -1,7 +1,7 @@
-"""Was anything lost that was acknowledged? Is anything there twice, or there though the client was told that it is not?
+"""Append checker: finds list entries that were lost, duplicated, or stored although the client was told otherwise.
 
-Clients append entries, each unique, to lists; at the end the lists are read. An acknowledged entry must be in them
-once, one of unknown outcome at most once, and one that was refused or failed must not be there at all.
+Clients append unique entries to lists, which are read at the end. An acknowledged entry must appear exactly once, an
+entry with an unknown outcome at most once, and a refused or failed entry not at all.
 """
 
 from __future__ import annotations
@@ -14,37 +14,37 @@ from tests.torture.history import Kind, Operation, Outcome
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Appended:
-    """What became of the entries; each list names the entries concerned."""
+class AppendVerdict:
+    """The result of the append check. Each tuple lists the affected entries."""
 
     acknowledged: int
     lost: tuple[str, ...]
-    """Acknowledged and not there."""
+    """Entries that were acknowledged but are missing."""
     twice: tuple[str, ...]
-    """There more than once."""
-    ghosts: tuple[str, ...]
-    """There, though the client was told that nothing was done, or nobody sent them."""
+    """Entries that appear more than once."""
+    phantoms: tuple[str, ...]
+    """Entries that appear although they were refused, failed, or were never sent."""
 
     @property
     def good(self) -> bool:
-        """Whether every promise was kept."""
-        return not (self.lost or self.twice or self.ghosts)
+        """Whether no invariant was violated."""
+        return not (self.lost or self.twice or self.phantoms)
 
 
 def entries_of(value: str | None) -> list[str]:
-    """The entries of a list, as clients write them: with blanks between."""
+    """Split a list's value into its space-separated entries."""
     return (value or "").split()
 
 
-def check_appends(operations: Iterable[Operation], final: Mapping[str, str | None]) -> Appended:
-    """The verdict on all appends, given what each list holds at the end."""
+def check_appends(operations: Iterable[Operation], final: Mapping[str, str | None]) -> AppendVerdict:
+    """Check all appends against the final contents of the lists."""
     there = Counter(entry for value in final.values() for entry in entries_of(value))
     appends = [one for one in operations if one.kind is Kind.APPEND]
     acknowledged = [one.entry for one in appends if one.outcome is Outcome.ACKNOWLEDGED]
     possible = {one.entry for one in appends if one.outcome in (Outcome.ACKNOWLEDGED, Outcome.UNKNOWN)}
-    return Appended(
+    return AppendVerdict(
         acknowledged=len(acknowledged),
         lost=tuple(entry for entry in acknowledged if not there[entry]),
         twice=tuple(entry for entry, count in there.items() if count > 1),
-        ghosts=tuple(entry for entry in there if entry not in possible),
+        phantoms=tuple(entry for entry in there if entry not in possible),
     )

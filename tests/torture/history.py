@@ -1,8 +1,8 @@
-"""What clients did and what they were told: one operation each, in memory and as lines of JSON.
+"""Operation history: what each client did and its outcome, in memory and as JSON lines.
 
-All times are nanoseconds of one monotonic clock, that of the machine whose kernel everything shares. An operation took
-effect, if at all, at one moment between its beginning and its end; one whose outcome nobody knows has no end and may
-take effect at any later time, or never.
+All times are nanoseconds of the host's monotonic clock, which all lab machines share. An operation takes effect, if at
+all, at one moment between its start and its end. An operation with an unknown outcome has no end: it may take effect at
+any later time, or never.
 """
 
 from __future__ import annotations
@@ -17,58 +17,58 @@ from typing import Any
 
 @unique
 class Kind(Enum):
-    """What a client can do with a register."""
+    """The kinds of operations."""
 
     READ = "read"
-    """Read it, freshly: with everything that anybody was told of before."""
+    """A consistent read, which reflects every change that was acknowledged before it."""
     WRITE = "write"
-    """Set it, whatever it holds."""
+    """An unconditional write."""
     SWAP = "compare-and-set"
-    """Set it, if it holds what is expected."""
+    """A write that succeeds only if the register holds the expected value."""
     APPEND = "append"
     """A compare-and-set that adds an entry to the end of a list."""
     MOVE = "move a group"
-    """An administrator's command beside the registers; it is counted and not checked."""
+    """An administrator's command. It is counted but not checked."""
 
 
 @unique
 class Outcome(Enum):
-    """What the client was told."""
+    """The outcome as the client saw it."""
 
     ACKNOWLEDGED = "acknowledged"
     DIFFERENT = "refused"
-    """The register did not hold what was expected. Of a move: the cluster said no."""
+    """The register did not hold the expected value, or the cluster refused the move."""
     FAILED = "failed"
-    """Certainly nothing was done: no node could be reached, or none that held quorum."""
+    """The operation certainly had no effect: no node was reachable, or none had quorum."""
     UNKNOWN = "unknown"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Operation:
-    """One operation on one register. ``value`` None: the register does not exist."""
+    """One operation on one register. A ``value`` of None means that the register does not exist."""
 
     number: int
-    """Unique in the history."""
+    """A number that is unique in the history."""
     client: int
     kind: Kind
     key: str
     outcome: Outcome
     begun_ns: int
     ended_ns: int
-    """Of an unknown outcome: when the client gave up; the operation itself has no end."""
+    """For an unknown outcome, the time at which the client gave up. The operation itself has no end."""
     value: str | None = None
-    """What was read, or was to be written; written values are unique in the history."""
+    """The value that was read or was to be written. Written values are unique in the history."""
     expected: str | None = None
     entry: str = ""
-    """Of an append: what was added."""
+    """For an append, the added entry."""
     attempts: int = 1
-    """How often it was sent, all under one request id."""
+    """The number of attempts, all with the same request id."""
     told: str = ""
-    """The last code that was not an acknowledgement."""
+    """The last error or refusal code received."""
 
 
 def write_history(path: Path, operations: Iterable[Operation]) -> None:
-    """One line for each operation."""
+    """Write one JSON line for each operation."""
     with path.open("w") as lines:
         for operation in operations:
             plain = asdict(operation) | {"kind": operation.kind.value, "outcome": operation.outcome.value}
@@ -76,7 +76,7 @@ def write_history(path: Path, operations: Iterable[Operation]) -> None:
 
 
 def read_history(path: Path) -> Iterator[Operation]:
-    """The inverse of write_history, to check a history again."""
+    """Read a history that write_history wrote, to check it again."""
     with path.open() as lines:
         for line in lines:
             plain: dict[str, Any] = json.loads(line)

@@ -1,16 +1,15 @@
-"""Was a resource ever online twice? Judged by the lines that its instances wrote into one file.
+"""Overlap checker: detects a resource that was online twice (split brain), from the lines that its instances wrote.
 
-A kill -9 leaves no last line, so an instance is known to have been online from its first line to its last one, and two
-instances of one resource overlap when a line of one stands between two lines of the other. The order of the file
-counts, not the times in it.
+All instances write to one file. SIGKILL leaves no final line, so an instance is known to have been online from its
+first line to its last. Two instances of a resource overlap if a line of one lies between two lines of the other. The
+order in the file counts, not the timestamps.
 
-**Machines that were stopped.** When a whole machine stands still (a virtual machine that is paused) its resources stand
-still with it. The others take over meanwhile, as they must. When the machine goes on, everything on it does at the same
-moment, and a resource may write a line before the deadman of its monitor has ended it: no cluster can prevent that
-without a fence that the paused machine cannot pass, and none is set up here. So lines that an instance writes within
-WAKING_NS after a pause of its machine that the harness made itself are counted apart and judged not to overlap. What an
-instance writes later than that is judged like any other line, and so is everything on machines that were not stopped,
-however slow they are. When the service alone was stopped, its monitors run, and there is no excuse at all.
+**Paused machines.** When a whole machine is paused, like a virtual machine, its resources are paused too, and the other
+nodes take over as they must. When the machine resumes, all its processes resume together, so a resource may write a
+line before its monitor's deadman has terminated it. No cluster can prevent that without fencing, and none is configured
+here. Lines that an instance writes within RESUME_GRACE_NS after a pause made by the harness are therefore counted
+separately and are not overlaps. Later lines are checked normally, as are all lines from machines that were not paused,
+however slow they are. If only the service was frozen, its monitors still run, and there is no grace period.
 """
 
 from __future__ import annotations
@@ -20,13 +19,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-WAKING_NS: Final = 2_000_000_000
-"""How long after its machine's pause an instance may still write; several times the release budget of ``lan``."""
+RESUME_GRACE_NS: Final = 2_000_000_000
+"""How long an instance may still write after its machine resumes. It is several release budgets of ``lan``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pause:
-    """A time in which a whole machine stood still, in CLOCK_BOOTTIME nanoseconds."""
+    """An interval in which a whole machine was paused, in CLOCK_BOOTTIME nanoseconds."""
 
     node: str
     from_ns: int
@@ -35,7 +34,7 @@ class Pause:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Line:
-    """One line of a witness."""
+    """One line that a recorder wrote."""
 
     name: str
     node: str
@@ -46,91 +45,93 @@ class Line:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Overlap:
-    """Two instances of one resource that were online at once; places are numbers of lines in the file."""
+    """Two instances of one resource that were online at the same time. ``at_line`` is a line number in the file."""
 
     name: str
     first: str
     second: str
     at_line: int
     for_ms: int
-    """Between the first line of the later one and the last line of the one that ended first."""
+    """The time from the first line of the later instance to the last line of the one that ended first."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Witnessed:
-    """What the file says."""
+class OverlapVerdict:
+    """The result of the overlap check."""
 
     lines: int
     instances: int
-    waking: int
-    """Lines that were written just after a pause of the machine and while another instance may have been online."""
+    after_resume: int
+    """The number of lines written just after a machine resumed, while another instance may have been online."""
     overlaps: tuple[Overlap, ...]
 
 
 @dataclass(slots=True)
-class _Life:
-    """What was seen of one instance so far."""
+class _Instance:
+    """The first and last lines seen so far of one instance."""
 
     instance: str
-    first_place: int
+    first_line: int
     first_ns: int
-    last_place: int
+    last_line: int
     last_ns: int
 
 
 def read_lines(path: Path) -> list[Line]:
-    """All lines of the file. Raises ValueError for a line that no witness writes."""
+    """Read all lines of the file. Raises ValueError for a malformed line."""
     lines = []
     for number, text in enumerate(path.read_text().splitlines(), 1) if path.exists() else ():
-        words = text.split()
-        if len(words) != 5:
+        fields = text.split()
+        if len(fields) != 5:
             raise ValueError(f"{path}, line {number}: {text!r} was not written in one piece")
-        name, node, instance, word, at_ns = words
+        name, node, instance, word, at_ns = fields
         lines.append(Line(name=name, node=node, instance=instance, word=word, at_ns=int(at_ns)))
     return lines
 
 
-def check_overlaps(lines: Sequence[Line], pauses: Iterable[Pause] = ()) -> Witnessed:
-    """The verdict on all resources of the file."""
+def check_overlaps(lines: Sequence[Line], pauses: Iterable[Pause] = ()) -> OverlapVerdict:
+    """Check all resources in the file for overlaps."""
     by_node: dict[str, list[Pause]] = {}
     for pause in pauses:
         by_node.setdefault(pause.node, []).append(pause)
-    lives: dict[str, dict[str, _Life]] = {}
-    waking = 0
-    for place, line in enumerate(lines, 1):
-        known = lives.setdefault(line.name, {})
-        life = known.get(line.instance)
-        if life is None:
-            known[line.instance] = _Life(line.instance, place, line.at_ns, place, line.at_ns)
-        elif any(pause.from_ns >= life.first_ns and _wakes(pause, line) for pause in by_node.get(line.node, ())):
-            waking += 1
+    instances_seen: dict[str, dict[str, _Instance]] = {}
+    after_resume = 0
+    for position, line in enumerate(lines, 1):
+        known = instances_seen.setdefault(line.name, {})
+        seen = known.get(line.instance)
+        if seen is None:
+            known[line.instance] = _Instance(line.instance, position, line.at_ns, position, line.at_ns)
+        elif any(
+            pause.from_ns >= seen.first_ns and _in_resume_grace(pause, line) for pause in by_node.get(line.node, ())
+        ):
+            after_resume += 1
         else:
-            life.last_place, life.last_ns = place, line.at_ns
-    found = [overlap for name, known in lives.items() for overlap in _overlaps_of(name, list(known.values()))]
-    count = sum(map(len, lives.values()))
-    return Witnessed(lines=len(lines), instances=count, waking=waking, overlaps=tuple(found))
+            seen.last_line, seen.last_ns = position, line.at_ns
+    found = [overlap for name, known in instances_seen.items() for overlap in _overlaps_of(name, list(known.values()))]
+    count = sum(map(len, instances_seen.values()))
+    return OverlapVerdict(lines=len(lines), instances=count, after_resume=after_resume, overlaps=tuple(found))
 
 
-def _wakes(pause: Pause, line: Line) -> bool:
-    return pause.from_ns <= line.at_ns <= pause.to_ns + WAKING_NS
+def _in_resume_grace(pause: Pause, line: Line) -> bool:
+    return pause.from_ns <= line.at_ns <= pause.to_ns + RESUME_GRACE_NS
 
 
-def _overlaps_of(name: str, lives: list[_Life]) -> list[Overlap]:
-    """In order of their first lines, each against the longest one before it."""
+def _overlaps_of(name: str, instances_seen: list[_Instance]) -> list[Overlap]:
+    """Compare each instance, in order of first line, with the earlier instance that ends last."""
     found = []
-    longest: _Life | None = None
-    for life in sorted(lives, key=lambda each: each.first_place):
-        if longest is not None and life.first_place < longest.last_place:
-            until_ns = min(life.last_ns, longest.last_ns)
+    longest: _Instance | None = None
+    for seen in sorted(instances_seen, key=lambda each: each.first_line):
+        if longest is not None and seen.first_line < longest.last_line:
+            until_ns = min(seen.last_ns, longest.last_ns)
             found.append(
                 Overlap(
                     name=name,
                     first=longest.instance,
-                    second=life.instance,
-                    at_line=life.first_place,
-                    for_ms=max(0, until_ns - life.first_ns) // 1_000_000,
+                    second=seen.instance,
+                    at_line=seen.first_line,
+                    for_ms=max(0, until_ns - seen.first_ns) // 1_000_000,
                 )
             )
-        if longest is None or life.last_place > longest.last_place:
-            longest = life
+        if longest is None or seen.last_line > longest.last_line:
+            longest = seen
     return found

@@ -1,4 +1,4 @@
-"""One run: form the cluster, let clients work and the nemesis rage, heal, wait, and judge."""
+"""One torture run: form the cluster, run clients under faults, heal, wait for recovery, and check the histories."""
 
 from __future__ import annotations
 
@@ -16,35 +16,35 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Final
 
-from laboratory.formation import STEP_LIMIT_S, Cluster
-from laboratory.lab import Lab, Node, eventually
-from tests.torture import witness
+from cluster_cli.lab.cluster import STEP_TIMEOUT_S, Cluster
+from cluster_cli.lab.lab import Lab, Node, eventually
+from tests.torture import recorder
 from tests.torture.appends import check_appends
-from tests.torture.clients import Administrator, Asker, Client
+from tests.torture.clients import Administrator, Client, ClientThread
 from tests.torture.faults import RECOVERY_LIMIT_S, Nemesis
 from tests.torture.history import Kind, Operation, write_history
-from tests.torture.machines import Keeper, SmallDisk
+from tests.torture.machines import SmallDisk, Supervisor
 from tests.torture.observer import Observer
 from tests.torture.overlaps import check_overlaps, read_lines
 from tests.torture.registers import Verdict, check_register
 from tests.torture.result import Result
 
 GROUPS: Final = 12
-"""Groups of registers and lists: enough that few clients meet in one, so that its history can be checked."""
-WITNESSES_PER_NODE: Final = 1
+"""The number of groups for registers and lists. Few clients then share a group, which keeps its history checkable."""
+RECORDERS_PER_NODE: Final = 1
 SMALL_DISKS: Final = 2
-"""Machines with a file system of their own in memory, which can be filled. The others keep a real disk's fsync."""
+"""The number of machines with a tmpfs that can be filled. The others keep the fsync of a real disk."""
 TICK_S: Final = 0.05
-TELL_EVERY_S: Final = 15.0
-AGREE_LIMIT_S: Final = 30.0
+PROGRESS_INTERVAL_S: Final = 15.0
+AGREEMENT_TIMEOUT_S: Final = 30.0
 DEFECT: Final = re.compile(r"admin\.(?:defect|connection-defect)|Traceback \(most recent call last\)")
-"""In the output of a service: a defect that somebody caught."""
+"""The pattern of a caught defect in a service's output."""
 SHOWN_MAX: Final = 5
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
-    """What was asked for."""
+    """The options of a run."""
 
     seconds: float
     nodes: int
@@ -56,71 +56,71 @@ class Plan:
 
 
 class Run:
-    """The parts of one run, in the thread that owns the lab."""
+    """The phases of one run. They execute in the thread that owns the lab."""
 
-    def __init__(self, plan: Plan, lab: Lab, disks: dict[str, SmallDisk], say: Callable[[str], None]) -> None:
+    def __init__(self, plan: Plan, lab: Lab, disks: dict[str, SmallDisk], log: Callable[[str], None]) -> None:
         self._plan = plan
         self._lab = lab
-        self._say = say
-        self._chance = random.Random(plan.seed)
+        self._log = log
+        self._rng = random.Random(plan.seed)
         self._sockets = {node.name: str(node.socket) for node in lab.nodes}
         self._observer = Observer(self._sockets)
-        self._keeper = Keeper(lab, disks, random.Random(self._chance.random()))
+        self._supervisor = Supervisor(lab, disks, random.Random(self._rng.random()))
         self._data = [f"DATA{number}" for number in range(1, GROUPS + 1)]
-        self._witnesses = [f"WITNESS{number}" for number in range(1, WITNESSES_PER_NODE * plan.nodes + 1)]
-        self.witness_file = lab.folder / "witness.txt"
-        self.history_file = lab.folder / "history.jsonl"
+        self._recorders = [f"RECORDER{number}" for number in range(1, RECORDERS_PER_NODE * plan.nodes + 1)]
+        self.recorder_file = lab.directory / "recorder.txt"
+        self.history_file = lab.directory / "history.jsonl"
         self._findings: list[str] = []
         self._stop = threading.Event()
-        self._askers: list[Asker] = []
+        self._clients: list[ClientThread] = []
 
-    def whole(self) -> Result:
-        """Everything, in order."""
+    def execute(self) -> Result:
+        """Run all phases and return the result."""
         self._form()
         nemesis = Nemesis(
-            self._keeper,
+            self._supervisor,
             kinds=self._plan.kinds,
-            chance=random.Random(self._chance.random()),
-            recovered=lambda: self._observer.missing(self._witnesses),
-            say=self._say,
+            rng=random.Random(self._rng.random()),
+            recovered=lambda: self._observer.missing(self._recorders),
+            log=self._log,
         )
         begun_s = time.monotonic()
-        self._make_askers()
+        self._start_clients()
         try:
-            self._rage(nemesis, begun_s)
+            self._inject_faults(nemesis, begun_s)
         finally:
             self._stop.set()
             seconds = time.monotonic() - begun_s
             nemesis.stop()
-        self._come_to_rest(nemesis)
+        self._recover(nemesis)
         final = self._final_lists()
         self._observer.close()
-        return self._judge(nemesis, seconds, final)
+        return self._check(nemesis, seconds, final)
 
     # --- forming ----------------------------------------------------------------------------------------------------
 
     def _form(self) -> None:
         cluster = Cluster(self._lab)
-        self._say(f"{self._plan.nodes} machines form a cluster (timing profile {self._plan.profile!r})")
+        self._log(f"{self._plan.nodes} machines form a cluster (timing profile {self._plan.profile!r})")
         cluster.form(self._plan.profile)
         for group in self._data:
             cluster.command("group", group, "/create")
-        for number, group in enumerate(self._witnesses):
-            self._make_witness(cluster, group, self._lab.nodes[number % len(self._lab.nodes)])
+        for number, group in enumerate(self._recorders):
+            self._make_recorder(cluster, group, self._lab.nodes[number % len(self._lab.nodes)])
         missing = ""
 
-        def whole() -> bool:
+        def recovered() -> bool:
             nonlocal missing
-            missing = self._observer.missing(self._witnesses)
+            missing = self._observer.missing(self._recorders)
             return not missing
 
-        eventually(whole, "the cluster is whole before the first fault", timeout_s=STEP_LIMIT_S)
+        eventually(recovered, "the cluster is healthy before the first fault", timeout_s=STEP_TIMEOUT_S)
 
-    def _make_witness(self, cluster: Cluster, group: str, home: Node) -> None:
-        """A group that may fail over as often as it must, with one resource that may be restarted as often."""
+    def _make_recorder(self, cluster: Cluster, group: str, home: Node) -> None:
+        """Create a group with one recorder resource and practically unlimited failovers and restarts."""
         resource = f"{group} Program"
-        program = f"{sys.executable} -I -S {witness.__file__} {self.witness_file} {group}"
-        for words in (
+        program = f"{sys.executable} -I -S {recorder.__file__} {self.recorder_file} {group}"
+        for args in (
             ("group", group, "/create"),
             ("group", group, "/prop", "FailoverThreshold=1000000"),
             ("res", resource, "/create", f"/group:{group}", "/type:Generic Application"),
@@ -128,74 +128,74 @@ class Run:
             ("res", resource, "/prop", "RestartThreshold=1000000"),
             ("group", group, f"/online:{home.name}"),
         ):
-            cluster.command(*words)
+            cluster.command(*args)
 
     # --- the run ----------------------------------------------------------------------------------------------------
 
-    def _make_askers(self) -> None:
+    def _start_clients(self) -> None:
         run, numbers = uuid.uuid4().hex[:12], count(1)
         for number in range(1, self._plan.clients + 2):
             common: dict[str, Any] = {
                 "sockets": self._sockets,
-                "chance": random.Random(self._chance.random()),
+                "rng": random.Random(self._rng.random()),
                 "numbers": numbers,
                 "stop": self._stop,
                 "run": run,
                 "think_s": self._plan.think_s,
             }
             if number <= self._plan.clients:
-                self._askers.append(Client(number, groups=self._data, **common))
+                self._clients.append(Client(number, groups=self._data, **common))
             else:
-                self._askers.append(Administrator(number, groups=self._witnesses, **common))
-        for asker in self._askers:
-            asker.start()
+                self._clients.append(Administrator(number, groups=self._recorders, **common))
+        for client in self._clients:
+            client.start()
 
-    def _rage(self, nemesis: Nemesis, begun_s: float) -> None:
-        tell_s = begun_s + TELL_EVERY_S
+    def _inject_faults(self, nemesis: Nemesis, begun_s: float) -> None:
+        progress_s = begun_s + PROGRESS_INTERVAL_S
         while (now_s := time.monotonic()) < begun_s + self._plan.seconds:
-            self._keeper.tick()
+            self._supervisor.tick()
             nemesis.tick()
-            if now_s >= tell_s:
-                tell_s = now_s + TELL_EVERY_S
-                count_ = sum(len(asker.history) for asker in self._askers)
-                self._say(f"{count_} operations, {sum(nemesis.counts.values())} faults")
+            if now_s >= progress_s:
+                progress_s = now_s + PROGRESS_INTERVAL_S
+                count_ = sum(len(client.history) for client in self._clients)
+                self._log(f"{count_} operations, {sum(nemesis.counts.values())} faults")
             if nemesis.stuck:
                 break
             time.sleep(TICK_S)
 
-    def _come_to_rest(self, nemesis: Nemesis) -> None:
-        """Everything is healed, the clients end, and the cluster must become whole and of one mind."""
-        self._say("everything is healed; the cluster comes to rest")
-        self._keeper.heal_all()
-        for asker in self._askers:
-            self._keeper.wait(lambda asker=asker: not asker.is_alive(), 60)  # type: ignore[misc]
-            if asker.is_alive():
-                self._findings.append(f"{asker.name} did not end: it still waits for an answer")
+    def _recover(self, nemesis: Nemesis) -> None:
+        """Heal all faults, stop the clients, and wait until the cluster has recovered and all nodes agree."""
+        self._log("all faults are healed; waiting for recovery")
+        self._supervisor.heal_all()
+        for client in self._clients:
+            self._supervisor.wait(lambda client=client: not client.is_alive(), 60)  # type: ignore[misc]
+            if client.is_alive():
+                self._findings.append(f"{client.name} did not stop: it still waits for an answer")
         missing = ""
 
-        def whole() -> bool:
+        def recovered() -> bool:
             nonlocal missing
-            missing = self._observer.missing(self._witnesses)
+            missing = self._observer.missing(self._recorders)
             return not missing
 
         begun_s = time.monotonic()
-        if self._keeper.wait(whole, RECOVERY_LIMIT_S):
+        if self._supervisor.wait(recovered, RECOVERY_LIMIT_S):
             nemesis.recoveries_s.append(time.monotonic() - begun_s)
         else:
-            self._findings.append(f"not whole {RECOVERY_LIMIT_S:.0f} s after everything was healed: {missing}")
+            self._findings.append(f"not recovered {RECOVERY_LIMIT_S:.0f} s after everything was healed: {missing}")
         shown: dict[str, str] = {}
 
         def agree() -> bool:
             shown.update(self._observer.fingerprints())
             return len(set(shown.values())) == 1
 
-        if not self._keeper.wait(agree, AGREE_LIMIT_S):
+        if not self._supervisor.wait(agree, AGREEMENT_TIMEOUT_S):
             self._findings.append(f"the nodes' configurations differ: {shown}")
 
     def _final_lists(self) -> dict[str, str | None]:
-        """The lists as all nodes show them; a node that differs is a finding, and so is one that never answers.
+        """Return the final lists. A node that shows different lists or never answers is a finding.
 
-        A busy machine may cost a node its quorum for a moment; such an answer is asked for again.
+        On a busy machine a node may briefly lose quorum, so failed reads are retried.
         """
         seen: dict[str, dict[str, str | None]] = {}
         why: dict[str, str] = {}
@@ -206,28 +206,30 @@ class Run:
                     continue
                 try:
                     seen[node] = self._observer.lists(node, self._data)
-                except Exception as problem:  # noqa: BLE001 (whatever keeps a node from answering is told)
+                except Exception as problem:  # noqa: BLE001 (any failure to answer is reported)
                     why[node] = str(problem)
             return len(seen) == len(self._sockets)
 
-        if not self._keeper.wait(answered, AGREE_LIMIT_S):
+        if not self._supervisor.wait(answered, AGREEMENT_TIMEOUT_S):
             silent = [node for node in self._sockets if node not in seen]
             self._findings += [f"{node} does not show its lists: {why.get(node, 'no answer')}" for node in silent]
         first = next(iter(seen.values()), {})
-        self._findings += [f"{node} shows other lists than the first node" for node, it in seen.items() if it != first]
+        self._findings += [
+            f"{node} shows different lists from the first node" for node, it in seen.items() if it != first
+        ]
         return first
 
-    # --- judging ----------------------------------------------------------------------------------------------------
+    # --- checking -----------------------------------------------------------------------------------------------------
 
-    def _judge(self, nemesis: Nemesis, seconds: float, final: dict[str, str | None]) -> Result:
-        self._say("the histories are checked")
-        operations = sorted((one for asker in self._askers for one in asker.history), key=lambda one: one.number)
+    def _check(self, nemesis: Nemesis, seconds: float, final: dict[str, str | None]) -> Result:
+        self._log("checking the histories")
+        operations = sorted((one for client in self._clients for one in client.history), key=lambda one: one.number)
         write_history(self.history_file, operations)
         self._findings += nemesis.stuck
-        self._findings += _some([line for asker in self._askers for line in asker.strange])
-        for end in self._keeper.ends:
+        self._findings += _first_few([line for client in self._clients for line in client.unexpected])
+        for end in self._supervisor.exits:
             if not end.because:
-                self._findings.append(f"the service of {end.node} ended of itself with code {end.code}")
+                self._findings.append(f"the service of {end.node} exited unexpectedly with code {end.code}")
         for node in self._lab.nodes:
             self._findings += _defects(node)
         return Result(
@@ -236,15 +238,15 @@ class Run:
             faults=nemesis.counts,
             registers=list(check_registers(operations)),
             appended=check_appends(operations, final),
-            witnessed=check_overlaps(read_lines(self.witness_file), nemesis.pauses),
+            recorded=check_overlaps(read_lines(self.recorder_file), nemesis.pauses),
             recoveries_s=nemesis.recoveries_s,
-            ends=Counter(end.because or "unexplained" for end in self._keeper.ends),
+            exits=Counter(end.because or "unexplained" for end in self._supervisor.exits),
             findings=self._findings,
         )
 
 
 def check_registers(operations: Iterable[Operation]) -> Iterator[Verdict]:
-    """Each register by itself: descriptions of groups begin empty, segments of lists do not exist."""
+    """Check each register separately. Group descriptions start empty, and list segments start absent."""
     by_key: defaultdict[str, list[Operation]] = defaultdict(list)
     for operation in operations:
         if operation.kind is not Kind.MOVE:
@@ -254,25 +256,27 @@ def check_registers(operations: Iterable[Operation]) -> Iterator[Verdict]:
 
 
 @contextmanager
-def small_disks(folder: Path, count_: int) -> Iterator[dict[str, SmallDisk]]:
-    """File systems for the data folders of the last machines; made before the machines, gone after them."""
+def small_disks(directory: Path, count_: int) -> Iterator[dict[str, SmallDisk]]:
+    """Mount file systems for the data directories of the first machines. They must outlive the machines."""
     disks: dict[str, SmallDisk] = {}
     try:
         for number in range(1, count_ + 1):
-            disks[f"NODE{number}"] = SmallDisk(folder / f"n{number}" / "data")
+            disks[f"NODE{number}"] = SmallDisk(directory / f"n{number}" / "data")
         yield disks
     finally:
         for disk in disks.values():
             disk.unmount()
 
 
-def _some(lines: list[str]) -> list[str]:
+def _first_few(lines: list[str]) -> list[str]:
     more = [f"... and {len(lines) - SHOWN_MAX} more answers like these"] if len(lines) > SHOWN_MAX else []
     return lines[:SHOWN_MAX] + more
 
 
 def _defects(node: Node) -> list[str]:
-    """Defects that the service itself noted. (What ended it is told by its end; full disks are a fault.)"""
+    """Return the defects that the service logged, except for full disks. Its exits are checked separately."""
     lines = node.log.read_text(errors="replace").splitlines() if node.log.exists() else []
     found = [at for at, line in enumerate(lines) if DEFECT.search(line) and "No space left on device" not in line]
-    return _some([f"{node.name} logged: " + "\n".join(line[-2_000:] for line in lines[at : at + 12]) for at in found])
+    return _first_few(
+        [f"{node.name} logged: " + "\n".join(line[-2_000:] for line in lines[at : at + 12]) for at in found]
+    )

@@ -1,8 +1,8 @@
-"""Lost, twice and ghostly entries are found; an unknown one may be there or not."""
+"""The append checker finds lost, duplicate and phantom entries, and allows unknown ones to be present or absent."""
 
 from __future__ import annotations
 
-from tests.torture.appends import Appended, check_appends
+from tests.torture.appends import AppendVerdict, check_appends
 from tests.torture.history import Kind, Operation, Outcome
 
 
@@ -12,11 +12,11 @@ def append(entry: str, outcome: Outcome = Outcome.ACKNOWLEDGED) -> Operation:
     )
 
 
-def test_everything_acknowledged_is_there_once() -> None:
+def test_acknowledged_entries_that_appear_once_pass() -> None:
     operations = [append("a"), append("b"), append("c", Outcome.UNKNOWN), append("d", Outcome.UNKNOWN)]
     operations += [append("e", Outcome.DIFFERENT), append("f", Outcome.FAILED)]
     found = check_appends(operations, {"l/1": "a c", "l/2": "b", "l/3": None})
-    assert Appended(acknowledged=2, lost=(), twice=(), ghosts=()) == found
+    assert AppendVerdict(acknowledged=2, lost=(), twice=(), phantoms=()) == found
     assert found.good
 
 
@@ -26,17 +26,17 @@ def test_a_lost_entry_is_found() -> None:
     assert not found.good
 
 
-def test_an_entry_that_is_there_twice_is_found() -> None:
-    """In one list or in two, and also if its outcome is unknown."""
+def test_duplicate_entry_is_found() -> None:
+    """The duplicate may be in one list or in two, and its outcome may be unknown."""
     operations = [append("a"), append("b"), append("c", Outcome.UNKNOWN)]
     found = check_appends(operations, {"l/1": "a b a", "l/2": "c", "l/3": "c"})
     assert ({"a", "c"}, ()) == (set(found.twice), found.lost)
     assert not found.good
 
 
-def test_an_entry_that_should_not_be_there_is_found() -> None:
-    """It was refused, it failed, or nobody ever sent it."""
+def test_phantom_entry_is_found() -> None:
+    """A phantom entry was refused, failed, or was never sent."""
     operations = [append("a", Outcome.DIFFERENT), append("b", Outcome.FAILED)]
     found = check_appends(operations, {"l/1": "a b z"})
-    assert {"a", "b", "z"} == set(found.ghosts)
+    assert {"a", "b", "z"} == set(found.phantoms)
     assert not found.good

@@ -1,4 +1,4 @@
-"""What a client writes down follows from everything that it was told, not only from the last answer."""
+"""Torture clients derive the recorded outcome from all attempts, not only from the last reply."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ NO_QUORUM = reports.no_quorum("NODE1", "1 of 2 votes")
 
 
 class Scripted(FakeAccess):
-    """Answers the next changes as it was told to; None: as the cluster decides."""
+    """A fake cluster that returns scripted replies to the next changes. None lets the cluster decide."""
 
     def __init__(self) -> None:
         self.answers: list[Report | None] = []
@@ -49,7 +49,7 @@ def access() -> Scripted:
 
 @pytest.fixture
 def client(access: Scripted, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Client]:
-    """A client of two nodes, of which one answers."""
+    """A client of two nodes, only one of which answers."""
     monkeypatch.setattr(clients, "PAUSE_S", 0.01)
     path = tmp_path / "a.sock"
     with AdminServer(access, path):
@@ -58,7 +58,7 @@ def client(access: Scripted, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
             groups=[GROUP],
             run="a-long-run",
             sockets={"NODE1": str(path), "NODE2": str(tmp_path / "nothing.sock")},
-            chance=random.Random(1),
+            rng=random.Random(1),
             numbers=itertools.count(1),
             stop=threading.Event(),
         )
@@ -70,7 +70,7 @@ def last(client: Client) -> Operation:
     return client.history[-1]
 
 
-def test_a_change_is_sent_again_under_its_request_id(client: Client, access: Scripted) -> None:
+def test_change_is_retried_with_the_same_request_id(client: Client, access: Scripted) -> None:
     access.answers = [UNKNOWN, UNKNOWN]
     client.write(GROUP)
     assert Outcome.ACKNOWLEDGED is last(client).outcome
@@ -86,42 +86,40 @@ def test_a_change_is_sent_again_under_its_request_id(client: Client, access: Scr
         ([NO_QUORUM, NO_QUORUM], Outcome.FAILED),
     ],
 )
-def test_what_may_have_been_done_stays_unknown(
+def test_unknown_attempt_makes_the_outcome_unknown(
     client: Client, access: Scripted, monkeypatch: pytest.MonkeyPatch, answers: list[Report], outcome: Outcome
 ) -> None:
-    """Whatever comes after it, short of a decision."""
-    monkeypatch.setattr(clients, "PATIENCE_S", 0.3)
+    """Only a definite reply from the cluster overrides an unknown attempt."""
+    monkeypatch.setattr(clients, "RETRY_TIMEOUT_S", 0.3)
     access.answers = [*answers, *[NO_QUORUM] * 10_000]
     client.write(GROUP)
     assert outcome is last(client).outcome
-    assert [] == client.strange
+    assert [] == client.unexpected
 
 
 def test_a_read_is_never_unknown(client: Client, access: Scripted, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(clients, "PATIENCE_S", 0.3)
+    monkeypatch.setattr(clients, "RETRY_TIMEOUT_S", 0.3)
     access.answers = [UNKNOWN] * 10_000
     assert None is client.read_register(GROUP)
     assert Outcome.FAILED is last(client).outcome
 
 
-def test_answers_that_no_fault_explains_are_noted(
-    client: Client, access: Scripted, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(clients, "PATIENCE_S", 0.1)
+def test_unexpected_replies_are_recorded(client: Client, access: Scripted, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(clients, "RETRY_TIMEOUT_S", 0.1)
     access.answers = [reports.group_not_found("X")]
     client.write(GROUP)
-    assert "group-not-found" in client.strange[0]
+    assert "group-not-found" in client.unexpected[0]
 
 
-def test_a_refused_expectation_is_a_decision(client: Client) -> None:
+def test_refused_compare_and_set_is_a_definite_outcome(client: Client) -> None:
     client.read_register(GROUP)
     client._seen[GROUP] = "never there"
-    client._chance.random = lambda: 1.0  # type: ignore[method-assign]
+    client._rng.random = lambda: 1.0  # type: ignore[method-assign]
     client.swap(GROUP)
     assert (Kind.SWAP, Outcome.DIFFERENT) == (last(client).kind, last(client).outcome)
 
 
-def test_lists_go_on_in_the_next_property(client: Client) -> None:
+def test_full_list_continues_in_the_next_property(client: Client) -> None:
     for _ in range(SEGMENT_ENTRIES + 2):
         client.append(GROUP)
     keys = [one.key for one in client.history if one.kind is Kind.APPEND]
@@ -129,8 +127,7 @@ def test_lists_go_on_in_the_next_property(client: Client) -> None:
     assert SEGMENT_ENTRIES == keys.count(list_key(GROUP, segment_name(0)))
 
 
-def test_what_is_written_down_is_a_history(client: Client, tmp_path: Path) -> None:
-    """It can be kept, read again, and judged."""
+def test_recorded_history_can_be_saved_read_and_checked(client: Client, tmp_path: Path) -> None:
     for _ in range(30):
         client.turn()
     write_history(tmp_path / "h", client.history)

@@ -1,4 +1,4 @@
-"""Overlaps are found by the order of lines; a pause of the machine excuses its waking, and nothing else."""
+"""The overlap checker uses the order of lines, and excuses only lines written just after a machine resumes."""
 
 from __future__ import annotations
 
@@ -9,15 +9,15 @@ from pathlib import Path
 
 import pytest
 
-from laboratory.lab import eventually
-from tests.torture import witness
-from tests.torture.overlaps import WAKING_NS, Line, Pause, check_overlaps, read_lines
+from cluster_cli.lab.lab import eventually
+from tests.torture import recorder
+from tests.torture.overlaps import RESUME_GRACE_NS, Line, Pause, check_overlaps, read_lines
 
 STEP_NS = 25_000_000
 
 
 def lines(text: str) -> list[Line]:
-    """A word ``NODE/INSTANCE`` for each line of one resource, 25 ms apart; ``+N`` lets N steps pass first."""
+    """Build lines of one resource, 25 ms apart, from ``NODE/INSTANCE`` words. ``+N`` skips N steps."""
     made, at_ns = [], 0
     for word in text.split():
         if word.startswith("+"):
@@ -39,7 +39,7 @@ def lines(text: str) -> list[Line]:
         ("A/1 +500 A/1 B/1", 2),
     ],
 )
-def test_one_after_the_other_is_right(text: str, instances: int) -> None:
+def test_consecutive_instances_do_not_overlap(text: str, instances: int) -> None:
     found = check_overlaps(lines(text))
     assert (instances, ()) == (found.instances, found.overlaps)
 
@@ -55,43 +55,43 @@ def test_one_after_the_other_is_right(text: str, instances: int) -> None:
         ("A/1 +500 B/1 +500 A/1", [("A-1", "B-1")]),
     ],
 )
-def test_a_line_between_two_of_another_one_is_an_overlap(text: str, pairs: list[tuple[str, str]]) -> None:
-    """Whoever wrote it, on the same machine or another one, and however long nothing was written."""
+def test_line_between_two_lines_of_another_instance_is_an_overlap(text: str, pairs: list[tuple[str, str]]) -> None:
+    """This holds on the same machine or another, and however long the gap between the lines is."""
     found = check_overlaps(lines(text))
     assert pairs == [(overlap.first, overlap.second) for overlap in found.overlaps]
 
 
-def test_resources_are_judged_apart() -> None:
+def test_resources_are_checked_separately() -> None:
     both = [Line(name=name, node="A", instance=f"A-{name}", word="alive", at_ns=at) for at in (1, 2) for name in "VW"]
     assert () == check_overlaps(both).overlaps
 
 
-WOKEN = "A/1 A/1 +100 B/1 B/1 +10 A/1 B/1 B/1"
+RESUMED = "A/1 A/1 +100 B/1 B/1 +10 A/1 B/1 B/1"
 PAUSE = Pause(node="A", from_ns=2 * STEP_NS + 1, to_ns=114 * STEP_NS)
 
 
-def test_a_line_right_after_a_pause_of_the_machine_is_counted_apart() -> None:
-    found = check_overlaps(lines(WOKEN), [PAUSE])
-    assert (1, ()) == (found.waking, found.overlaps)
+def test_line_right_after_a_machine_resumes_is_counted_separately() -> None:
+    found = check_overlaps(lines(RESUMED), [PAUSE])
+    assert (1, ()) == (found.after_resume, found.overlaps)
 
 
 @pytest.mark.parametrize(
     "pause",
     [
         Pause(node="B", from_ns=PAUSE.from_ns, to_ns=PAUSE.to_ns),
-        Pause(node="A", from_ns=PAUSE.from_ns, to_ns=PAUSE.to_ns - WAKING_NS - STEP_NS),
+        Pause(node="A", from_ns=PAUSE.from_ns, to_ns=PAUSE.to_ns - RESUME_GRACE_NS - STEP_NS),
         Pause(node="A", from_ns=0, to_ns=PAUSE.to_ns),
     ],
     ids=["of another machine", "too long ago", "before the instance began"],
 )
-def test_nothing_else_is_an_excuse(pause: Pause) -> None:
-    found = check_overlaps(lines(WOKEN), [pause])
+def test_unrelated_pause_does_not_excuse_an_overlap(pause: Pause) -> None:
+    found = check_overlaps(lines(RESUMED), [pause])
     assert [("A-1", "B-1")] == [(overlap.first, overlap.second) for overlap in found.overlaps]
 
 
-def test_an_instance_that_goes_on_after_waking_overlaps() -> None:
-    steps = WAKING_NS // STEP_NS
-    found = check_overlaps(lines(WOKEN + f" +{steps} A/1 B/1"), [PAUSE])
+def test_instance_that_outlives_the_grace_period_overlaps() -> None:
+    steps = RESUME_GRACE_NS // STEP_NS
+    found = check_overlaps(lines(RESUMED + f" +{steps} A/1 B/1"), [PAUSE])
     assert 1 == len(found.overlaps)
 
 
@@ -101,14 +101,14 @@ def test_a_broken_line_is_an_error(tmp_path: Path) -> None:
         read_lines(tmp_path / "w")
 
 
-def test_the_witness_writes_what_is_read_here(tmp_path: Path) -> None:
-    """Start, alive, and an end when it is asked to; nothing after a kill."""
+def test_recorder_output_can_be_parsed(tmp_path: Path) -> None:
+    """The recorder writes ``start`` and ``alive``, then ``end`` on SIGTERM and nothing on SIGKILL."""
     path = tmp_path / "w"
     for number in (signal.SIGTERM, signal.SIGKILL):
-        process = subprocess.Popen([sys.executable, "-I", "-S", witness.__file__, str(path), "W"])
+        process = subprocess.Popen([sys.executable, "-I", "-S", recorder.__file__, str(path), "W"])
         try:
             before = len(read_lines(path))
-            eventually(lambda before=before: len(read_lines(path)) > before + 3, "the witness writes")  # type: ignore[misc]
+            eventually(lambda before=before: len(read_lines(path)) > before + 3, "the recorder writes")  # type: ignore[misc]
         finally:
             process.send_signal(number)
             process.wait(20)

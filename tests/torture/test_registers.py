@@ -1,4 +1,4 @@
-"""The checker finds what is wrong, accepts what is not, and knows that the unknown may happen late or never."""
+"""The linearizability checker accepts valid histories, rejects others, and lets unknown writes happen late or never."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ ACK, DIFFERENT, FAILED, UNKNOWN = Outcome.ACKNOWLEDGED, Outcome.DIFFERENT, Outco
 
 
 def history(*lines: str) -> list[Operation]:
-    """Operations from lines: ``BEGIN END read|write|swap [EXPECTED>]VALUE [OUTCOME]``."""
+    """Parse operations from lines of the form ``BEGIN END read|write|swap [EXPECTED>]VALUE [OUTCOME]``."""
     made = []
     for number, line in enumerate(lines):
         begin, end, word, values, *rest = line.split()
@@ -46,7 +46,7 @@ GOOD = {
     "nothing": (),
     "one after the other": ("0 1 read 0", "2 3 write a", "4 5 read a", "6 7 swap a>b", "8 9 read b"),
     "a read during a write sees the old": ("0 9 write a", "1 2 read 0"),
-    "or the new": ("0 9 write a", "1 2 read a"),
+    "a read during a write sees the new": ("0 9 write a", "1 2 read a"),
     "two reads during a write see it happen": ("0 9 write a", "1 2 read 0", "3 4 read a"),
     "writes at once, in either order": ("0 9 write a", "0 9 write b", "10 11 read a"),
     "writes at once, in the other order": ("0 9 write a", "0 9 write b", "10 11 read b"),
@@ -58,18 +58,18 @@ GOOD = {
     "an unknown write that falls between": ("0 1 write a unknown", "5 6 write b", "7 8 read a", "9 10 swap a>c"),
     "a chain of unknown ones": ("0 1 write a unknown", "2 3 swap a>b unknown", "4 5 swap b>c unknown", "9 10 read c"),
     "a refusal that an unknown write explains": ("0 1 write a unknown", "5 6 swap 0>b different", "7 8 read a"),
-    "a refusal explained by what nobody saw": ("0 1 write a unknown", "5 6 swap 0>b different", "7 8 write c"),
-    "what failed did nothing": ("0 1 write a failed", "2 3 read 0"),
-    "an unknown read says nothing": ("0 1 read z unknown", "2 3 read 0"),
+    "a refusal explained by an unseen write": ("0 1 write a unknown", "5 6 swap 0>b different", "7 8 write c"),
+    "a failed write has no effect": ("0 1 write a failed", "2 3 read 0"),
+    "an unknown read is ignored": ("0 1 read z unknown", "2 3 read 0"),
 }
 
 BAD = {
-    "a value from nowhere": ("0 1 read z",),
+    "a value that was never written": ("0 1 read z",),
     "a lost write": ("0 1 write a", "2 3 read 0"),
     "a stale read after a new one": ("0 9 write a", "1 2 read a", "3 4 read 0"),
     "a stale read after another write": ("0 1 write a", "2 3 write b", "4 5 read a"),
     "two compare-and-sets win": ("0 9 swap 0>a", "0 9 swap 0>b"),
-    "a compare-and-set that expected the past": ("0 1 write a", "2 3 swap 0>b"),
+    "a compare-and-set that expected an old value": ("0 1 write a", "2 3 swap 0>b"),
     "a refusal without a reason": ("0 1 swap 0>a different",),
     "a refusal before the reason": ("0 1 swap 0>a different", "5 6 write b"),
     "a failed write that is seen": ("0 1 write a failed", "2 3 read a"),
@@ -99,27 +99,27 @@ def test_impossible_histories_are_rejected(lines: Sequence[str]) -> None:
 
 
 def by_brute_force(operations: Sequence[Operation]) -> bool:
-    """Every order of every choice of the unknown ones, tried in turn."""
+    """Check linearizability by trying every order, with every subset of the unknown operations."""
     known = [one for one in operations if one.outcome in (ACK, DIFFERENT)]
     unknown = [one for one in operations if one.outcome is UNKNOWN and one.kind is not Kind.READ]
     for count in range(len(unknown) + 1):
         for chosen in itertools.combinations(unknown, count):
             for order in itertools.permutations([*known, *chosen]):
-                if in_time(order) and makes_sense(order):
+                if respects_real_time(order) and is_legal_order(order):
                     return True
     return False
 
 
-def in_time(order: Sequence[Operation]) -> bool:
-    """No operation stands before one that had ended when it began."""
+def respects_real_time(order: Sequence[Operation]) -> bool:
+    """Return whether no operation precedes one that had ended before it started."""
     return not any(
         earlier.begun_ns > later.ended_ns and later.outcome is not UNKNOWN
-        for place, earlier in enumerate(order)
-        for later in order[place + 1 :]
+        for position, earlier in enumerate(order)
+        for later in order[position + 1 :]
     )
 
 
-def makes_sense(order: Sequence[Operation]) -> bool:
+def is_legal_order(order: Sequence[Operation]) -> bool:
     value: str | None = "0"
     for one in order:
         fits = one.kind is Kind.WRITE or (one.value if one.kind is Kind.READ else one.expected) == value
@@ -133,17 +133,17 @@ def makes_sense(order: Sequence[Operation]) -> bool:
     return True
 
 
-def small_history(chance: random.Random) -> list[Operation]:
-    """A few operations of three clients on a register that works, or not quite."""
+def small_history(rng: random.Random) -> list[Operation]:
+    """Generate a few random operations of three clients, which may or may not be linearizable."""
     operations: list[Operation] = []
     free_ns = [0, 0, 0]
     values = ["0"]
-    for number in range(chance.randrange(2, 7)):
-        client = chance.randrange(3)
-        begun_ns = free_ns[client] + chance.randrange(4)
-        free_ns[client] = ended_ns = begun_ns + chance.randrange(1, 6)
-        kind = chance.choice([Kind.READ, Kind.WRITE, Kind.SWAP])
-        value = chance.choice(values) if kind is Kind.READ else f"v{number}"
+    for number in range(rng.randrange(2, 7)):
+        client = rng.randrange(3)
+        begun_ns = free_ns[client] + rng.randrange(4)
+        free_ns[client] = ended_ns = begun_ns + rng.randrange(1, 6)
+        kind = rng.choice([Kind.READ, Kind.WRITE, Kind.SWAP])
+        value = rng.choice(values) if kind is Kind.READ else f"v{number}"
         operations.append(
             Operation(
                 number=number,
@@ -153,8 +153,8 @@ def small_history(chance: random.Random) -> list[Operation]:
                 begun_ns=begun_ns,
                 ended_ns=ended_ns,
                 value=value,
-                expected=chance.choice(values) if kind is Kind.SWAP else None,
-                outcome=chance.choice([ACK, ACK, ACK, UNKNOWN, DIFFERENT if kind is Kind.SWAP else ACK]),
+                expected=rng.choice(values) if kind is Kind.SWAP else None,
+                outcome=rng.choice([ACK, ACK, ACK, UNKNOWN, DIFFERENT if kind is Kind.SWAP else ACK]),
             )
         )
         if kind is not Kind.READ:
@@ -162,32 +162,32 @@ def small_history(chance: random.Random) -> list[Operation]:
     return operations
 
 
-def test_it_agrees_with_trying_every_order() -> None:
-    """On some hundred small histories, of which a good part is impossible."""
-    chance = random.Random(7)
+def test_checker_agrees_with_brute_force() -> None:
+    """Several hundred small histories are compared, many of which are not linearizable."""
+    rng = random.Random(7)
     found = {True: 0, False: 0}
     for _ in range(600):
-        operations = small_history(chance)
+        operations = small_history(rng)
         expected = by_brute_force(operations)
         assert linearizable(operations) is expected, operations
         found[expected] += 1
     assert min(found.values()) > 100, found
 
 
-def simulated(count: int, clients: int, chance: random.Random) -> list[Operation]:
-    """A long history of a register that works: each operation takes effect at a moment drawn between its ends."""
+def simulated(count: int, clients: int, rng: random.Random) -> list[Operation]:
+    """Generate a long valid history: each operation takes effect at a random moment between its start and end."""
     moments = []
     for client in range(clients):
         at = 0
         for _ in range(count // clients):
-            begun = at + chance.randrange(1, 50)
-            at = begun + chance.randrange(2, 200)
-            moments.append((chance.randrange(begun + 1, at + 1), begun, at, client))
+            begun = at + rng.randrange(1, 50)
+            at = begun + rng.randrange(2, 200)
+            moments.append((rng.randrange(begun + 1, at + 1), begun, at, client))
     value, operations = "0", []
     for number, (_, begun, ended, client) in enumerate(sorted(moments)):
-        kind = chance.choice([Kind.READ, Kind.WRITE, Kind.SWAP])
-        lost = chance.random() < 0.02
-        expected = value if chance.random() < 0.8 else "never"
+        kind = rng.choice([Kind.READ, Kind.WRITE, Kind.SWAP])
+        lost = rng.random() < 0.02
+        expected = value if rng.random() < 0.8 else "never"
         written = value if kind is Kind.READ else f"v{number}"
         wins = kind is Kind.WRITE or (kind is Kind.SWAP and expected == value)
         outcome = UNKNOWN if lost else DIFFERENT if kind is Kind.SWAP and not wins else ACK
@@ -204,24 +204,24 @@ def simulated(count: int, clients: int, chance: random.Random) -> list[Operation
                 outcome=outcome,
             )
         )
-        if wins and not (lost and chance.random() < 0.5):
+        if wins and not (lost and rng.random() < 0.5):
             value = written
     return operations
 
 
 def test_a_long_history_is_checked_to_its_end() -> None:
-    """As many operations as some minutes make on one register, some of them unknown; and one lie is found."""
+    """The history equals a few minutes on one register, with some unknown outcomes. One wrong read is detected."""
     operations = simulated(2_000, 6, random.Random(3))
     assert linearizable(operations) is True
 
     reads = [one for one in operations if one.kind is Kind.READ and one.outcome is ACK]
-    lie = reads[len(reads) // 2]
+    wrong_read = reads[len(reads) // 2]
     early = next(one.value for one in operations if one.kind is Kind.WRITE and one.outcome is ACK)
-    assert linearizable([replace(one, value=early) if one is lie else one for one in operations]) is False
+    assert linearizable([replace(one, value=early) if one is wrong_read else one for one in operations]) is False
 
 
-def test_a_search_without_end_is_given_up(monkeypatch: pytest.MonkeyPatch) -> None:
-    """And says so, which is not the same as a good history."""
+def test_search_stops_at_the_state_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The result is undecided, which does not count as a pass."""
     monkeypatch.setattr(registers, "STATES_MAX", 100)
     writes = [f"0 {90 + number} write w{number}" for number in range(20)]
     verdict = check_register("x", history(*writes), initial="0")

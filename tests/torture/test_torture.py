@@ -1,4 +1,4 @@
-"""A short run of the real thing: real processes, real faults, and every promise kept."""
+"""A short torture run with real processes and real faults, and the validation of its options."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from laboratory.lab import REPOSITORY, missing_programs
+from cluster_cli.lab.lab import REPOSITORY, missing_programs
 from tests.torture.__main__ import parse
 from tests.torture.faults import KINDS
 from tests.torture.history import Kind, Outcome, read_history
@@ -18,16 +18,16 @@ from tests.torture.overlaps import check_overlaps, read_lines
 from tests.torture.run import check_registers
 
 LIMIT_S = 900
-"""The run itself takes a minute; forming the cluster on a busy machine takes longer than on a free one."""
+"""The run itself takes a minute. Forming the cluster takes longer on a busy machine."""
 
 needs_namespaces = pytest.mark.skipif(
     os.geteuid() != 0 or bool(missing_programs()), reason="network namespaces need root and iproute2"
 )
 
 
-def torture(*words: str, tmp_path: Path) -> subprocess.CompletedProcess[str]:
+def torture(*args: str, tmp_path: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [REPOSITORY / "script" / "torture", *words],
+        [REPOSITORY / "script" / "torture", *args],
         capture_output=True,
         text=True,
         timeout=LIMIT_S,
@@ -38,8 +38,8 @@ def torture(*words: str, tmp_path: Path) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.namespaces
 @needs_namespaces
-def test_a_short_run_keeps_every_promise() -> None:
-    """Three sorts of faults and a few clients; the histories that are kept show that something happened."""
+def test_short_run_passes() -> None:
+    """The run uses three kinds of faults and two clients. The kept histories prove that it did real work."""
     with tempfile.TemporaryDirectory(prefix="t-") as name:
         tmp_path = Path(name)
         kept = tmp_path / "kept"
@@ -57,18 +57,18 @@ def test_a_short_run_keeps_every_promise() -> None:
         good = {one.kind for one in operations if one.outcome is Outcome.ACKNOWLEDGED}
         assert set(Kind) == good
         assert all(verdict.linearizable for verdict in check_registers(operations))
-        witnessed = check_overlaps(read_lines(kept / "witness.txt"))
-        assert witnessed.instances > 3, "no resource was ever moved"
+        recorded = check_overlaps(read_lines(kept / "recorder.txt"))
+        assert recorded.instances > 3, "no resource was ever moved"
         assert [kept] == list(tmp_path.iterdir()), "the run left something behind"
 
 
-def test_all_faults_are_asked_for_unless_some_are_named() -> None:
+def test_all_faults_are_enabled_by_default() -> None:
     assert tuple(KINDS) == parse([]).kinds
     assert ("kill", "pause") == parse(["--faults", "kill,pause"]).kinds
 
 
 @pytest.mark.parametrize(
-    "words",
+    "args",
     [
         ["--faults", "kill,earthquake"],
         ["--nodes", "2"],
@@ -76,8 +76,8 @@ def test_all_faults_are_asked_for_unless_some_are_named() -> None:
         ["--minutes", "0"],
     ],
 )
-def test_options_that_make_no_sense_are_refused(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+def test_invalid_options_are_refused(args: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as ended:
-        parse(words)
+        parse(args)
     assert 2 == ended.value.code
-    assert words[0] in capsys.readouterr().err
+    assert args[0] in capsys.readouterr().err

@@ -1,10 +1,12 @@
-"""Values as bytes: exact there and back, and nothing but a ClusterError for whatever else arrives."""
+"""Tests of the codec: values round-trip exactly, and any other input raises only ClusterError."""
 
 from __future__ import annotations
 
 import json
 import tracemalloc
 from dataclasses import dataclass, fields
+from functools import partial
+from types import ModuleType
 from typing import Any, get_args
 
 import pytest
@@ -12,12 +14,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from clussvc import codec
-from clussvc.global_update import update as updates
-from clussvc.global_update.update import Batch, CreateGroup, DeleteGroup, Proposal, SetGroupProperties, Update
+from clussvc.global_update import updates
+from clussvc.global_update.updates import Batch, CreateGroup, DeleteGroup, Proposal, SetGroupProperties, Update
 from clussvc.model.config import Config, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId
-from clussvc.model.monitoring import (
+from clussvc.model.monitor_messages import (
     LeaseExtended,
     MonitorCommand,
     MonitorReport,
@@ -26,7 +28,6 @@ from clussvc.model.monitoring import (
     TerminateEverything,
 )
 from clussvc.model.records import Author, HistoryEntry, Record
-from clussvc.model.reports import Report, no_quorum
 from clussvc.model.tags import tagged
 from tests.adapters.configdb.values import configs
 
@@ -37,7 +38,7 @@ TEXTS = st.text(st.characters(codec="utf-8"), max_size=8)
 
 
 def whole(cls: type[Any]) -> st.SearchStrategy[Any]:
-    """Objects with every field drawn, those with defaults as well."""
+    """Return a strategy that draws every field of a dataclass, including those with defaults."""
     return st.builds(cls, **{each.name: ... for each in fields(cls)})
 
 
@@ -73,12 +74,12 @@ def decoding_fails(data: bytes) -> ClusterError:
     return caught.value
 
 
-# --- there and back --------------------------------------------------------------------------------------------------
+# --- round trips ------------------------------------------------------------------------------------------------------
 
 
 @given(proposals.filter(lambda each: batch_depth(each.update) <= codec.BATCH_DEPTH_MAX))
 @settings(max_examples=50, deadline=None)
-def test_a_proposal_comes_back_as_it_was(proposal: Proposal) -> None:
+def test_proposal_round_trip(proposal: Proposal) -> None:
     data = codec.encode_proposal(proposal)
     again = codec.decode_proposal(data)
     assert again == proposal
@@ -87,7 +88,7 @@ def test_a_proposal_comes_back_as_it_was(proposal: Proposal) -> None:
 
 
 @pytest.mark.parametrize("cls", SIMPLE_UPDATES, ids=lambda cls: cls.__name__)
-def test_every_update_has_a_form(cls: type[Any]) -> None:
+def test_every_update_type_round_trips(cls: type[Any]) -> None:
     @given(whole(cls))
     @settings(max_examples=5, deadline=None)
     def check(update: Update) -> None:
@@ -97,14 +98,16 @@ def test_every_update_has_a_form(cls: type[Any]) -> None:
 
 
 def test_no_update_is_missing_from_the_union() -> None:
-    """A class added to the module without a place in the union could never be proposed."""
-    own = {cls for cls in vars(updates).values() if isinstance(cls, type) and cls.__module__ == updates.__name__}
+    """An update class that is not in the union could never be proposed."""
+    modules = [updates, *(each for each in vars(updates).values() if isinstance(each, ModuleType))]
+    classes = (each for module in modules for each in vars(module).values() if isinstance(each, type))
+    own = {cls for cls in classes if cls.__module__.startswith(updates.__name__)}
     assert own - set(get_args(Update)) == {updates.Proposal, updates.ResourceFailure, updates.ResourceStatus}
 
 
 @given(configs())
 @settings(max_examples=50, deadline=None)
-def test_a_configuration_comes_back_as_it_was(config: Config) -> None:
+def test_configuration_round_trip(config: Config) -> None:
     data = codec.encode_config(config)
     again = codec.decode_config(data)
     assert again == config
@@ -129,7 +132,7 @@ def test_multi_strings_stay_tuples_and_numbers_stay_numbers() -> None:
 
 @given(st.one_of([whole(cls) for cls in (*get_args(MonitorCommand), *get_args(MonitorReport))]))
 @settings(max_examples=50, deadline=None)
-def test_what_service_and_monitor_say_comes_back(value: Any) -> None:
+def test_monitor_messages_round_trip(value: Any) -> None:
     assert codec.decode_one_of(MonitorCommand | MonitorReport, codec.encode_value(value)) == value
     assert codec.decode_value(type(value), codec.encode_value(value)) == value
     json.dumps(codec.to_plain(value))
@@ -150,18 +153,13 @@ def test_a_class_is_encoded_by_its_tag_and_not_by_its_name() -> None:
     assert codec.decode_value(Renamed, codec.encode_value(Before("hello"))) == Renamed("hello")
 
 
-@pytest.mark.parametrize("outcome", [None, no_quorum("n1", "1 of 3 votes")])
-def test_an_outcome_comes_back(outcome: Report | None) -> None:
-    assert codec.decode_report(codec.encode_report(outcome)) == outcome
-
-
-def test_an_event_comes_back() -> None:
+def test_history_entry_round_trip() -> None:
     record = Record(name="group.moved", message="Group g moved.", kind="group", object="g", because="ordered")
     entry = HistoryEntry(cursor=12_001, at_ms=1, record=record)
-    assert codec.decode_history_entry(codec.encode_history_entry(entry)) == entry
+    assert codec.decode_value(HistoryEntry, codec.encode_value(entry)) == entry
 
 
-def test_a_plain_configuration_is_json_and_comes_back() -> None:
+def test_configuration_round_trips_through_json() -> None:
     config = Config(
         cluster=ClusterId("c"),
         name="c",
@@ -170,14 +168,14 @@ def test_a_plain_configuration_is_json_and_comes_back() -> None:
     assert codec.from_plain(Config, json.loads(json.dumps(codec.to_plain(config)))) == config
 
 
-# --- what is refused -------------------------------------------------------------------------------------------------
+# --- invalid input ----------------------------------------------------------------------------------------------------
 
 
 @given(st.binary(max_size=300))
 @settings(max_examples=50, deadline=None)
 def test_random_bytes_are_refused(data: bytes) -> None:
-    for decode in (codec.decode_proposal, codec.decode_config, codec.decode_report, codec.decode_history_entry):
-        for form in (data, bytes([codec.FORM_VERSION]) + data):
+    for decode in (codec.decode_proposal, codec.decode_config, partial(codec.decode_value, HistoryEntry)):
+        for form in (data, bytes([codec.FORMAT_VERSION]) + data):
             caught = None
             try:
                 decode(form)
@@ -188,7 +186,7 @@ def test_random_bytes_are_refused(data: bytes) -> None:
 
 @given(proposals.filter(lambda each: batch_depth(each.update) <= codec.BATCH_DEPTH_MAX), st.data())
 @settings(max_examples=50, deadline=None)
-def test_damaged_proposals_are_refused_or_are_other_proposals(proposal: Proposal, data: st.DataObject) -> None:
+def test_a_corrupted_proposal_is_refused_or_decodes_consistently(proposal: Proposal, data: st.DataObject) -> None:
     good = bytearray(codec.encode_proposal(proposal))
     for _ in range(data.draw(st.integers(1, 3))):
         place = data.draw(st.integers(0, len(good) - 1))
@@ -202,18 +200,18 @@ def test_damaged_proposals_are_refused_or_are_other_proposals(proposal: Proposal
 
 @given(proposals.filter(lambda each: batch_depth(each.update) <= codec.BATCH_DEPTH_MAX))
 @settings(max_examples=30, deadline=None)
-def test_every_cut_is_noticed(proposal: Proposal) -> None:
+def test_every_truncation_is_detected(proposal: Proposal) -> None:
     data = codec.encode_proposal(proposal)
     for length in range(len(data)):
         assert decoding_fails(data[:length]).code in ("malformed-proposal", "unknown-form")
 
 
-def test_bytes_behind_the_end_are_refused() -> None:
+def test_trailing_bytes_are_refused() -> None:
     data = codec.encode_proposal(a_proposal(DeleteGroup(group=GroupId("g"))))
     assert decoding_fails(data + b"\x00").code == "malformed-proposal"
 
 
-def test_another_version_is_refused_with_the_way_out() -> None:
+def test_an_unknown_format_version_is_refused_with_a_remedy() -> None:
     data = codec.encode_proposal(a_proposal(DeleteGroup(group=GroupId("g"))))
     error = decoding_fails(bytes([codec.PROPOSAL_VERSION_MAX + 1]) + data[1:])
     assert error.code == "unknown-form"
@@ -224,7 +222,7 @@ EXPECTING = SetGroupProperties(group=GroupId("g"), private={"p": "new"}, expecte
 
 
 def test_an_update_without_new_fields_is_written_as_the_first_release_wrote_it() -> None:
-    """Journals of that form exist, and a node of that release reads what this one proposes."""
+    """Journals in that format exist, and a node of that release must be able to read this node's proposals."""
     update = SetGroupProperties(group=GroupId("g"), common={"Description": "d"}, private={"p": 1})
     old = b"\x01\x95\xa1r\x01\x07\xb2SetGroupProperties"
     old += b"\x83\xa5group\xa1g\xa6common\x81\xabDescription\xa1d\xa7private\x81\xa1p\x01"
@@ -236,11 +234,11 @@ def test_an_update_without_new_fields_is_written_as_the_first_release_wrote_it()
     "update", [EXPECTING, Batch(updates=(Batch(updates=(EXPECTING,)),))], ids=["alone", "in batches"]
 )
 def test_a_precondition_is_never_skipped_by_a_release_that_does_not_know_it(update: Update) -> None:
-    """It is written in a newer form, and what claims to be of the older form is refused."""
+    """The proposal uses a newer format version, and is refused if it claims the older one."""
     data = codec.encode_proposal(a_proposal(update))
     assert 2 == data[0]
     assert a_proposal(update) == codec.decode_proposal(data)
-    assert "form 1 does not have" in decoding_fails(b"\x01" + data[1:]).message
+    assert "format version 1 does not have" in decoding_fails(b"\x01" + data[1:]).message
 
 
 def test_an_unknown_update_is_refused_by_name() -> None:
@@ -263,7 +261,7 @@ def test_another_class_is_refused() -> None:
         codec.decode_one_of(LeaseExtended | TakeOffline, data)
 
 
-def test_nested_batches_have_a_limit_both_ways() -> None:
+def test_batch_nesting_is_limited_when_encoding_and_decoding() -> None:
     update: Update = DeleteGroup(group=GroupId("g"))
     for _ in range(codec.BATCH_DEPTH_MAX):
         update = Batch(updates=(update,))
@@ -284,7 +282,7 @@ def test_endless_nesting_is_refused(nest: bytes) -> None:
 
 @pytest.mark.parametrize("header", [b"\xdd\xff\xff\xff\xff", b"\xdf\xff\xff\xff\xff", b"\xdb\xff\xff\xff\xff"])
 @pytest.mark.parametrize("filler", [b"", b"\xc0" * 10_000, b"\xa0" * 10_000])
-def test_a_promised_length_reserves_no_memory(header: bytes, filler: bytes) -> None:
+def test_a_declared_length_allocates_no_memory(header: bytes, filler: bytes) -> None:
     tracemalloc.start()
     try:
         for tag in (b"\xa5Batch", b"\xb2SetGroupProperties"):
@@ -296,7 +294,7 @@ def test_a_promised_length_reserves_no_memory(header: bytes, filler: bytes) -> N
         tracemalloc.stop()
 
 
-def test_sizes_are_bounded_both_ways() -> None:
+def test_sizes_are_limited_when_encoding_and_decoding() -> None:
     value = "x" * codec.PROPOSAL_BYTES_MAX
     with pytest.raises(ClusterError, match="at most") as caught:
         codec.encode_proposal(a_proposal(SetGroupProperties(group=GroupId("g"), private={"p": value})))
@@ -307,13 +305,13 @@ def test_sizes_are_bounded_both_ways() -> None:
 
 
 @pytest.mark.parametrize("value", [2**63, 2**80, -(2**63), "\ud800", ("ok", "\udfff")])
-def test_values_without_a_form_are_refused_before_they_are_proposed(value: PropertyValue) -> None:
+def test_unencodable_values_are_refused_before_they_are_proposed(value: PropertyValue) -> None:
     with pytest.raises(ClusterError) as caught:
         codec.encode_proposal(a_proposal(SetGroupProperties(group=GroupId("g"), private={"p": value})))
     assert caught.value.code == "not-encodable"
 
 
-def test_a_number_that_the_database_cannot_keep_is_refused_on_arrival() -> None:
+def test_an_integer_too_large_for_the_database_is_refused_when_decoding() -> None:
     data = codec.encode_proposal(a_proposal(SetGroupProperties(group=GroupId("g"), private={"p": 2**63 - 1})))
     wrong = data.replace(b"\xcf\x7f" + b"\xff" * 7, b"\xcf" + b"\xff" * 8)
     assert wrong != data

@@ -1,6 +1,7 @@
-"""The history of the tables, one module for each step, applied when an older database is opened.
+"""Schema migrations, which are applied when an older database is opened.
 
-A new step is a module in ``versions`` whose ``down_revision`` is the step before it; ``tables.SCHEMA_REVISION`` names
-the newest. A step that changes what a configuration holds sets ``applied.digest`` to the empty text, since the digest
-of the older form can no longer agree. Steps lead upwards only: the way back is the log.
+To add one, create a module in ``versions`` whose ``down_revision`` is the previous migration, and update
+``tables.SCHEMA_REVISION``. A migration that changes the content of a configuration must clear ``applied.digest``,
+because the old digest no longer matches. There are no downgrades: the database is rebuilt from the replicated log
+instead.
 """

@@ -1,4 +1,4 @@
-"""What Alembic runs to apply the steps; the connection comes from the runner."""
+"""The Alembic environment that runs the migrations. The runner supplies the connection."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Runs the steps with Alembic, inside the caller's transaction: a step that is interrupted leaves no trace."""
+"""Runs the migrations with Alembic inside the caller's transaction, so an interrupted migration leaves no trace.
+
+Each database migration (schema migration) raises the schema version by one revision.
+"""
 
 from __future__ import annotations
 
@@ -14,17 +17,17 @@ _HERE: Final = Path(__file__).parent
 
 
 def knows(revision: str) -> bool:
-    """Whether this release has a way from that revision to the newest one."""
+    """Return whether this release can migrate from that revision."""
     return any(script.revision == revision for script in ScriptDirectory(_HERE).walk_revisions())
 
 
 def newest() -> str | None:
-    """The revision that the steps lead to."""
+    """Return the newest revision."""
     return ScriptDirectory(_HERE).get_current_head()
 
 
 def upgrade(connection: Connection, revision: str = "head") -> None:
-    """Bring the tables to that revision, by default the newest. The caller has begun a transaction and commits it."""
+    """Migrate to that revision, by default the newest. The caller begins and commits the transaction."""
     config = AlembicConfig()
     # The percent sign is special in Alembic's settings.
     config.set_main_option("script_location", str(_HERE).replace("%", "%%"))

@@ -1,5 +1,5 @@
-"""The packet filter: one C core (``core/``), in the extension and in the kernel; see ``core/nlb_filter.h``.
+"""NLB packet filter: one C core (``core/nlb_filter.h``), compiled for the kernel (XDP) and for the extension module.
 
-``binding.py`` is what Python uses; ``attach.c`` meets the kernel, ``xdp.c`` is what runs in it, ``native.c`` lets the
-same decisions be made here.
+``binding.py`` is the Python interface. ``xdp.c`` runs in the kernel, ``attach.c`` loads and attaches it, and
+``native.c`` makes the same decisions in user space.
 """

@@ -1,12 +1,11 @@
 /*
- * The filter in the kernel: maps, the program of program.h loaded into them, and its link to an interface.
+ * Loader for the kernel filter: creates the BPF maps, loads the program of program.h, and attaches it to an interface.
  *
- * Spoken directly to the bpf system call. What the kernel's interface asks for here is old enough: links to XDP are of
- * Linux 5.9, the coarse clock of 5.11.
+ * It calls the bpf system call directly. XDP links need Linux 5.9, and the coarse clock 5.11.
  *
- * A table is replaced by a new map in the map of maps, so every packet meets either the old table or the new one, whole;
- * the call returns when no processor uses the old one any more. The link lives as long as its descriptor: with the
- * process that holds it, the filter is gone.
+ * A table is replaced by putting a new map into the map of maps, so every packet sees either the whole old table or the
+ * whole new one. The call returns when no processor uses the old table any more. The link lives as long as its
+ * descriptor, so the filter is detached when the process exits.
  */
 
 #define _GNU_SOURCE
@@ -42,9 +41,9 @@ typedef struct {
     int maps[MAP_COUNT];
     int program, link, table;
     unsigned processors;
-    struct nlb_set *sets[NLB_FLOW_TABLES]; /* The kernel's own memory. */
+    struct nlb_set *sets[NLB_FLOW_TABLES]; /* Mapped from the kernel. */
     uint32_t set_counts[NLB_FLOW_TABLES];
-    PyObject *loaded; /* The NlbTable by which the flows are named. */
+    PyObject *loaded; /* The NlbTable whose keys hash the flows. */
 } Program;
 
 static int
@@ -59,7 +58,7 @@ address_of(const void *pointer)
     return (uint64_t)(uintptr_t)pointer;
 }
 
-/* The name and what failed; the errno is kept. */
+/* Raise an OSError with the current errno and the operation that failed. */
 static PyObject *
 refuse(const char *what)
 {
@@ -121,7 +120,7 @@ close_fd(int *fd)
     *fd = -1;
 }
 
-/* How many processors a per-processor map has values for: "0-3" or "0-1,4-7" ends with the last one. */
+/* Return the number of values in a per-CPU map. The list of CPUs, such as "0-3" or "0-1,4-7", ends with the highest. */
 static unsigned
 possible_processors(void)
 {
@@ -140,7 +139,7 @@ possible_processors(void)
     return (unsigned)strtoul(last, NULL, 10) + 1;
 }
 
-/* The program with the descriptors of its maps in it, given to the kernel. The log is there if it refuses. */
+/* Patch the map descriptors into the program and load it. If it is refused, `log` holds the verifier's output. */
 static int
 load_program(const int maps[MAP_COUNT], uint32_t flags, char *log)
 {
@@ -177,7 +176,7 @@ load_program(const int maps[MAP_COUNT], uint32_t flags, char *log)
     return program;
 }
 
-/* Frames in several buffers are let through the program where the kernel knows how (5.18); headers are in the first. */
+/* Load the program, with multi-buffer frames enabled where supported (Linux 5.18). Headers are in the first buffer. */
 static int
 load_program_or_say(const int maps[MAP_COUNT])
 {
@@ -193,12 +192,12 @@ load_program_or_say(const int maps[MAP_COUNT])
         number = errno;
         if (program < 0) {
             size_t length = strlen(log), from = length > 1500 ? length - 1500 : 0;
-            PyErr_Format(PyExc_OSError, "the kernel refuses the filter's program: %s; its verifier says: %s",
+            PyErr_Format(PyExc_OSError, "the kernel refuses the filter's program: %s; verifier output: %s",
                          strerror(number), log + from);
         }
     } else {
         errno = number;
-        refuse("the kernel does not load the filter's program");
+        refuse("cannot load the filter program");
     }
     free(log);
     return program;
@@ -245,7 +244,7 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
     if (!PyArg_ParseTupleAndKeywords(args, kwargs, "I|O", names, &open_sets, &sharing))
         return -1;
     if (self->program >= 0) {
-        PyErr_SetString(PyExc_ValueError, "the program is loaded already");
+        PyErr_SetString(PyExc_ValueError, "the program is already loaded");
         return -1;
     }
     if (sharing != Py_None &&
@@ -255,7 +254,7 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
     }
     if (open_sets < 1 || open_sets > NLB_OPEN_SETS_MAX ||
         (sharing != Py_None && ((Program *)sharing)->set_counts[NLB_FLOWS_OPEN] != open_sets)) {
-        PyErr_SetString(PyExc_ValueError, "open_sets must be in 1..131072, and those of what is shared");
+        PyErr_SetString(PyExc_ValueError, "open_sets must be in 1..131072, and equal that of the shared program");
         return -1;
     }
 #if __BYTE_ORDER__ != __ORDER_LITTLE_ENDIAN__
@@ -292,7 +291,7 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
         else
             self->sets[which] = sets;
     }
-    /* Until the first real one there is a table of zeros: no address is known, so everything passes. */
+    /* Start with a table of zeros. It has no addresses, so every frame passes. */
     uint32_t zero = 0;
     const uint64_t forever = UINT64_MAX;
     bool failed = template < 0 || update_map(maps[MAP_TABLES], &zero, &template) < 0 ||
@@ -301,7 +300,7 @@ program_init(PyObject *object, PyObject *args, PyObject *kwargs)
         failed |= maps[which] < 0;
     self->table = template;
     if (failed) {
-        refuse("the kernel makes no maps for the filter");
+        refuse("cannot create the BPF maps");
         program_close_all(self);
         return -1;
     }
@@ -346,7 +345,7 @@ program_load(PyObject *object, PyObject *value)
         result = update_map(self->maps[MAP_TABLES], &zero, &made);
     Py_END_ALLOW_THREADS
     if (result < 0) {
-        refuse("the kernel does not take the filter's new table");
+        refuse("cannot load the new filter table");
         close_fd(&made);
         return NULL;
     }
@@ -368,7 +367,7 @@ program_keep_until(PyObject *object, PyObject *args)
     uint32_t zero = 0;
     uint64_t until = ticks;
     if (update_map(self->maps[MAP_UNTIL], &zero, &until) < 0)
-        return refuse("the kernel does not take the filter's deadman");
+        return refuse("cannot set the deadman timer");
     Py_RETURN_NONE;
 }
 
@@ -381,7 +380,7 @@ program_attach(PyObject *object, PyObject *args)
     if (!PyArg_ParseTuple(args, "Ip", &interface, &native) || !is_open(self))
         return NULL;
     if (self->link >= 0) {
-        PyErr_SetString(PyExc_ValueError, "the program is attached already");
+        PyErr_SetString(PyExc_ValueError, "the program is already attached");
         return NULL;
     }
     union bpf_attr attributes;
@@ -392,7 +391,7 @@ program_attach(PyObject *object, PyObject *args)
     attributes.link_create.flags = native ? XDP_NATIVE : XDP_GENERIC;
     self->link = bpf(BPF_LINK_CREATE, &attributes);
     if (self->link < 0)
-        return refuse("the kernel does not attach the filter");
+        return refuse("cannot attach the filter");
     Py_RETURN_NONE;
 }
 
@@ -412,7 +411,7 @@ program_close(PyObject *object, PyObject *unused)
     Py_RETURN_NONE;
 }
 
-/* 0: not attached, or the interface is gone. */
+/* Return the interface index, or 0 if the filter is not attached or the interface is gone. */
 static PyObject *
 program_interface(PyObject *object, PyObject *unused)
 {
@@ -427,7 +426,7 @@ program_interface(PyObject *object, PyObject *unused)
         attributes.info.info_len = sizeof info;
         attributes.info.info = address_of(&info);
         if (bpf(BPF_OBJ_GET_INFO_BY_FD, &attributes) < 0)
-            return refuse("the kernel does not tell of the filter's link");
+            return refuse("cannot query the BPF link");
     }
     return PyLong_FromUnsignedLong(self->link < 0 ? 0 : info.xdp.ifindex);
 }
@@ -443,7 +442,7 @@ program_info(int program)
     attributes.info.info_len = sizeof info;
     attributes.info.info = address_of(&info);
     if (bpf(BPF_OBJ_GET_INFO_BY_FD, &attributes) < 0)
-        return refuse("the kernel does not tell of a program");
+        return refuse("cannot query the BPF program");
     info.name[sizeof info.name - 1] = '\0';
     return Py_BuildValue("Isb", info.id, info.name, (unsigned char)(info.jited_prog_len != 0));
 }
@@ -467,19 +466,19 @@ program_name_of(PyObject *object, PyObject *args)
     attributes.prog_id = id;
     int program = bpf(BPF_PROG_GET_FD_BY_ID, &attributes);
     if (program < 0)
-        return refuse("the kernel does not tell of a program");
+        return refuse("cannot query the BPF program");
     PyObject *result = program_info(program);
     close_fd(&program);
     return result;
 }
 
-/* A tuple of sums over all processors of so many numbers that begin at that byte of a processor's memory. */
+/* Return a tuple of `count` counters, starting at byte `begin` of the per-CPU data, each summed over all CPUs. */
 static PyObject *
 sums(Program *self, size_t begin, uint32_t count)
 {
     if (!is_open(self))
         return NULL;
-    /* The kernel rounds each processor's value up to eight bytes, which it is anyway. */
+    /* The kernel rounds each per-CPU value up to a multiple of eight bytes, which this struct already is. */
     struct nlb_cpu *values = calloc(self->processors, sizeof *values);
     if (values == NULL)
         return PyErr_NoMemory();
@@ -519,7 +518,7 @@ program_rule_counters(PyObject *object, PyObject *unused)
 
 /* --- flows in the kernel ------------------------------------------------------------------------------------------ */
 
-/* They are looked at and forgotten where they lie, while the program goes on: see core/nlb_sets.h. */
+/* Flows are read and removed in place while the program runs; see core/nlb_sets.h. */
 
 static const struct nlb_table *
 loaded_table(const Program *self)
@@ -530,7 +529,7 @@ loaded_table(const Program *self)
 static uint32_t
 places(const Program *self, uint32_t which)
 {
-    return self->loaded == NULL ? 0 : self->set_counts[which] * NLB_WAYS; /* Nothing is noted before the first table. */
+    return self->loaded == NULL ? 0 : self->set_counts[which] * NLB_WAYS; /* No flows exist before the first table. */
 }
 
 static bool
@@ -588,7 +587,7 @@ program_count(PyObject *object, PyObject *args)
     return result;
 }
 
-/* The flow that Python names, and the table by which it is named; NULL with an exception. */
+/* Parse a flow key from the arguments, and return the table that hashes it, or NULL with an exception set. */
 static const struct nlb_table *
 read_flow(Program *self, PyObject *args, struct nlb_key *key)
 {
@@ -600,7 +599,7 @@ read_flow(Program *self, PyObject *args, struct nlb_key *key)
     return nlb_table_of(value);
 }
 
-/* What is known of one flow: (which, state, seen_ticks), or None. */
+/* Return (which, state, seen_ticks) for one flow, or None. */
 static PyObject *
 program_flow(PyObject *object, PyObject *args)
 {
@@ -618,7 +617,7 @@ program_flow(PyObject *object, PyObject *args)
     Py_RETURN_NONE;
 }
 
-/* Whether an open flow was there to be forgotten. One that is opening stays: its client has just begun anew. */
+/* Remove an open flow, and return whether it existed. An opening flow is kept: its client has just reconnected. */
 static PyObject *
 program_forget(PyObject *object, PyObject *args)
 {
@@ -640,7 +639,7 @@ program_forget_flows(PyObject *object, PyObject *unused)
     Program *self = (Program *)object;
     if (!is_open(self))
         return NULL;
-    /* What is empty already is left alone, so that it costs no memory before it is used. */
+    /* Do not write to empty entries, so that unused pages take no memory. */
     for (uint32_t which = 0; which < NLB_FLOW_TABLES; which++)
         for (uint32_t place = 0; place < self->set_counts[which] * NLB_WAYS; place++) {
             volatile uint64_t *noted = &self->sets[which][place / NLB_WAYS].noted[place % NLB_WAYS];
@@ -677,14 +676,16 @@ program_test_run(PyObject *object, PyObject *args)
     Py_END_ALLOW_THREADS
     PyBuffer_Release(&frame);
     if (result < 0)
-        return refuse("the kernel does not run the filter for a test");
+        return refuse("cannot test-run the filter");
     uint32_t length = attributes.test.data_size_out < sizeof out ? attributes.test.data_size_out : sizeof out;
     return Py_BuildValue("IIy#", attributes.test.retval, attributes.test.duration, (const char *)out,
                          (Py_ssize_t)length);
 }
 
-/* There is no other way to read the kernel's count of ticks than a program that returns it: this one writes it where a
- * frame begins. It is loaded once for the process, since auditing notes each program that is loaded and unloaded. */
+/*
+ * The kernel's tick count (jiffies) can be read only by a BPF program. This one writes it to the start of a frame. It
+ * is loaded once per process, because auditing logs every load and unload.
+ */
 static int ticks_program = -1;
 
 static int
@@ -736,10 +737,10 @@ program_ticks(PyObject *object, PyObject *unused)
 }
 
 static PyMethodDef program_methods[] = {
-    {"load", program_load, METH_O, "load(table): replace the table; afterwards no packet meets the old one."},
+    {"load", program_load, METH_O, "load(table): replace the table; afterwards no packet sees the old one."},
     {"attach", program_attach, METH_VARARGS, "attach(interface's index, native)"},
     {"detach", program_detach, METH_NOARGS, "detach(): harmless when not attached."},
-    {"close", program_close, METH_NOARGS, "close(): detach, and give everything back."},
+    {"close", program_close, METH_NOARGS, "close(): detach, and free all kernel objects."},
     {"interface", program_interface, METH_NOARGS, "interface() -> index it is attached to; 0: none."},
     {"identity", program_identity, METH_NOARGS, "identity() -> (id, name, compiled to machine code) in the kernel."},
     {"identity_of", program_name_of, METH_VARARGS | METH_STATIC,

@@ -1,18 +1,21 @@
-"""The packet filter of one interface: give it a table, attach it, ask it what it did and why.
+"""Python interface to the XDP (eBPF) packet filter of one interface: load a table, attach it, and query it.
 
-:class:`XdpFilter` runs in the kernel. Its order of use::
+:class:`XdpFilter` runs in the kernel and is used in this order::
 
-    filter = XdpFilter()                 # loaded into the kernel, attached to nothing
-    filter.load(table)                   # as often as anything changes; whole and at once
-    filter.attach("eth0")                # from now on every frame that eth0 receives is decided
+    filter = XdpFilter()                 # loaded into the kernel, not yet attached
+    filter.load(table)                   # on every change; replaces the table atomically
+    filter.attach("eth0")                # from now on it filters every frame that eth0 receives
     ...
-    filter.close()                       # detached, everything given back
+    filter.close()                       # detaches it and frees everything
 
-The filter lives as long as its object: when the process ends, in whatever way, the kernel detaches it. Then hosts that
-keep their own link address (unicast without masking, multicast, IGMP) accept nothing of the cluster's: frames to the
-cluster's link address are not theirs any more.
+The filter lives only as long as its object: the kernel detaches it when the process exits for any reason. Hosts that
+keep their own MAC address (unicast without masking, multicast, IGMP) then accept no cluster traffic, because frames for
+the cluster's MAC address are not addressed to them.
 
 :class:`NativeFilter` makes the same decisions in this process, for tests, tools and ``explain``.
+
+The filter needs no iptables or nftables rules. It only accepts or drops incoming frames, and replies go straight to the
+client (direct server return).
 """
 
 from __future__ import annotations
@@ -27,30 +30,43 @@ from dataclasses import replace
 from ipaddress import IPv4Address, IPv6Address
 from typing import TYPE_CHECKING, Final
 
-from clussvc.linux import rtnetlink
+from clussvc.linux.net import rtnetlink
+from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
 from clussvc.native import NLB_REASONS, NlbFlows, NlbProgram, NlbTable
+from clussvc.nlb.config.port_rule import Affinity, FilteringMode, PortRule
 from clussvc.nlb.filter import netlink
-from clussvc.nlb.filter_table import DEFAULT_RULE, Decision, FilterTable, Flow, FlowState, Reason, RuleBuckets, Verdict
 from clussvc.nlb.mac import Address
-from clussvc.nlb.port_rule import Affinity, FilteringMode, PortRule
-from clussvc.nlb.rule_counters import DEFAULT_TITLE, Packets, RuleCounters
+from clussvc.nlb.packets.filter_table import (
+    DEFAULT_RULE,
+    FilterTable,
+    Flow,
+    FlowState,
+    FrameDecision,
+    FrameVerdict,
+    Reason,
+    RuleBuckets,
+)
+from clussvc.nlb.packets.rule_counters import DEFAULT_TITLE, Packets, RuleCounters
 
 if TYPE_CHECKING:
     from clussvc.native import NlbFlowTuple
 
 FLOWS_DEFAULT: Final = 65_536
-"""Connections of which a filter keeps track, at 128 bytes of kernel memory each. The original's default is 262144
-(``MaxConnectionDescriptors``), and so many can be asked for."""
+"""Number of connections that a filter tracks, at 128 bytes of kernel memory each. The default of Microsoft NLB, 262144
+(``MaxConnectionDescriptors``), can be requested.
+"""
 FLOWS_MAX: Final = 1_048_576
-"""The original's limit."""
+"""Maximum number of tracked connections, which is the limit of Microsoft NLB."""
 
 _WAYS: Final = 16
-"""Places of a set, as the core has it: a connection has its place in one set, whose oldest gives way."""
-_PLACES_PER_FLOW: Final = 2
-"""So that hardly any set is full (one of 120) when the filter has as many connections as it is to keep track of."""
+"""Entries per set of the C core's set-associative flow table. A full set evicts its oldest entry."""
+_SLOTS_PER_FLOW: Final = 2
+"""Table entries per tracked connection. With this headroom, only about one set in 120 is full when the filter tracks
+its nominal number of connections.
+"""
 
-_VERDICTS: Final = (Verdict.PASS, Verdict.ACCEPT, Verdict.DROP)
+_VERDICTS: Final = (FrameVerdict.PASS, FrameVerdict.ACCEPT, FrameVerdict.DROP)
 _REASONS: Final = tuple(Reason(word) for word in NLB_REASONS)
 _STATES: Final = (
     FlowState.UNKNOWN,
@@ -69,21 +85,21 @@ _OPENING_TABLE, _OPEN_TABLE, _FRAGMENTS_TABLE = 0, 1, 2
 _MAPPED: Final = bytes(10) + b"\xff\xff"
 
 TCP, UDP, GRE, ESP = 6, 17, 47, 50
-"""Protocols of IP, as :meth:`XdpFilter.explain` and :class:`Flow` have them. ESP stands for a whole IPsec session."""
+"""IP protocol numbers for :meth:`XdpFilter.explain` and :class:`Flow`. ESP represents a whole IPsec session."""
 
 
 def address_bytes(address: Address) -> bytes:
-    """An address as the filter has it: sixteen bytes, those of IPv4 in the mapped form."""
+    """Return an address in the filter's 16-byte format, with IPv4 addresses mapped into IPv6."""
     return address.packed if address.version == 6 else _MAPPED + address.packed
 
 
 def bytes_address(packed: bytes) -> Address:
-    """The address that sixteen bytes stand for."""
+    """Return the address encoded in 16 bytes."""
     return IPv4Address(packed[12:]) if packed.startswith(_MAPPED) else IPv6Address(packed)
 
 
 def _cells(table: FilterTable, buckets: RuleBuckets) -> bytes:
-    """The byte of each bucket."""
+    """Encode the owner and flags of each bucket as one byte."""
     cells = bytearray(buckets.owners)
     for bucket, owner in enumerate(buckets.owners):
         if owner == table.host:
@@ -103,11 +119,11 @@ def _require_valid(table: FilterTable) -> None:
 def build(
     table: FilterTable, *, tick_ms: float = 1.0, open_sets: int = 1, counters: RuleCounters | None = None
 ) -> NlbTable:
-    """The table as the C core has it. Raises ClusterError(``filter-table-invalid``) with all that is wrong with it.
+    """Convert a table to the C core's format. Raises ClusterError(``filter-table-invalid``) with all its problems.
 
-    ``tick_ms``: the length of a tick of the clock that goes with it, in milliseconds. ``open_sets``: sets in the
-    kernel's table of open connections, a power of two; only the kernel has them. ``counters``: those of the rules;
-    None: all have the same, where nothing is counted by rule.
+    - ``tick_ms``: the length of one tick of the clock that will be used with the table.
+    - ``open_sets``: the number of sets in the kernel's table of open connections, a power of two. Kernel only.
+    - ``counters``: the rules' counters. With None all rules share one, for uses that do not count per rule.
     """
     _require_valid(table)
     times = table.times
@@ -150,10 +166,10 @@ def build(
         raise ClusterError("filter-table-invalid", f"The packet filter refuses the table: {error}.") from error
 
 
-def _decision(values: tuple[int, int, int, int, int, int, int, int]) -> Decision:
+def _decision(values: tuple[int, int, int, int, int, int, int, int]) -> FrameDecision:
     verdict, reason, slot, owner, bucket, rewrite, known, _ = values
     placed = slot != _NO_RULE
-    return Decision(
+    return FrameDecision(
         verdict=_VERDICTS[verdict],
         reason=_REASONS[reason],
         rule=slot if placed else None,
@@ -165,24 +181,26 @@ def _decision(values: tuple[int, int, int, int, int, int, int, int]) -> Decision
 
 
 class NativeFilter:
-    """The same decisions as in the kernel, made in this process. Time is an argument; nothing is attached."""
+    """The packet filter in user space, which makes the same decisions as the kernel filter. The caller supplies the
+    frames and the time.
+    """
 
     def __init__(self, table: FilterTable, *, flows_max: int = 4096) -> None:
-        """``flows_max``: a power of two, 16..4194304; 0 to keep track of no flows at all."""
+        """Create the filter. ``flows_max`` is a power of two in 16..4194304, or 0 to track no flows."""
         self._table = build(table)
         self._flows_max = flows_max
         self._flows = NlbFlows(flows_max) if flows_max else None
 
     def load(self, table: FilterTable) -> None:
-        """Replace the table; what is known of flows stays."""
+        """Replace the table. Tracked flows are kept."""
         self._table = build(table)
 
-    def decide(self, frame: bytes, now_ms: int = 0) -> Decision:
-        """What becomes of an Ethernet frame. ``now_ms`` must not run backwards."""
+    def decide(self, frame: bytes, now_ms: int = 0) -> FrameDecision:
+        """Return the decision for an Ethernet frame. ``now_ms`` must not decrease."""
         return _decision(self._table.decide(frame, self._flows, now_ms))
 
-    def what_if(self, frame: bytes, now_ms: int = 0) -> Decision:
-        """What :meth:`decide` would say, without noting anything."""
+    def what_if(self, frame: bytes, now_ms: int = 0) -> FrameDecision:
+        """Return what :meth:`decide` would, without recording anything."""
         flows = None
         if self._flows is not None:
             flows = NlbFlows(self._flows_max)
@@ -190,9 +208,11 @@ class NativeFilter:
                 flows.put(*entry)
         return _decision(self._table.decide(frame, flows, now_ms))
 
-    def decide_all(self, frames: Sequence[bytes], now_ms: int = 0) -> list[tuple[Verdict, Reason, int, int]]:
-        """For each frame its verdict, the reason, the owner (0: nobody, or none was looked for) and the rule's number
-        (255: none was looked for). The interpreter is free meanwhile."""
+    def decide_all(self, frames: Sequence[bytes], now_ms: int = 0) -> list[tuple[FrameVerdict, Reason, int, int]]:
+        """Return the verdict, reason, owner and rule number for each frame. Releases the GIL meanwhile.
+
+        The owner is 0 if there is none or none was looked up. The rule number is 255 if none was looked up.
+        """
         ends = array("I")
         end = 0
         for frame in frames:
@@ -203,7 +223,7 @@ class NativeFilter:
         return [(_VERDICTS[out[at]], _REASONS[out[at + 1]], out[at + 2], out[at + 3]) for at in range(0, len(out), 4)]
 
     def flows(self, now_ms: int = 0) -> tuple[Flow, ...]:
-        """What is known, fragments excepted."""
+        """Return the tracked flows, except fragments."""
         entries = self._flows.entries() if self._flows is not None else []
         return tuple(_flow(entry, now_ms, 1.0) for entry in entries if entry[0] != _FRAGMENTS_TABLE)
 
@@ -233,76 +253,80 @@ def _occupied(counts: Mapping[tuple[int, int], int]) -> Mapping[int, frozenset[i
 
 
 class XdpFilter:
-    """The filter of one interface, in the kernel. One thread uses it.
+    """The kernel filter of one interface. It must be used by one thread only.
 
-    Every method may raise ClusterError: ``filter-unavailable`` (the kernel cannot or may not do it; the message says
-    what is missing), ``filter-table-invalid``, ``interface-missing``, ``interface-covered`` (there is a program on an
-    interface that lies upon it), ``interface-taken`` (another XDP program is
-    there; it is named), ``filter-closed``.
+    Every method may raise ClusterError with one of these codes:
+
+    - ``filter-unavailable``: the kernel does not support or permit the operation. The message names what is missing.
+    - ``interface-covered``: an interface stacked on this one has an XDP program.
+    - ``interface-taken``: the interface has another XDP program, which the message names.
+    - ``filter-table-invalid``, ``interface-missing``, ``filter-closed``.
     """
 
     def __init__(self, *, flows_max: int = FLOWS_DEFAULT, sharing: XdpFilter | None = None) -> None:
-        """``flows_max``: connections it keeps track of, 1024..1048576; the oldest give way.
+        """Load the program. It tracks ``flows_max`` connections (1024..1048576) and evicts the oldest.
 
-        ``sharing``: another filter with which it shares what is known of flows. The instances of a team of
-        bi-directional affinity do, so that what the one sees opening is known to the other. Their tables must have the
-        same seed.
+        ``sharing`` is another filter whose flow tables this one shares. Members of a bi-directional affinity team do
+        this, so that each knows the connections that the other saw opening. Their tables must have the same seed.
         """
         if not 1024 <= flows_max <= FLOWS_MAX:
-            raise ClusterError("filter-unavailable", f"The filter can keep track of 1024 to {FLOWS_MAX} connections.")
+            raise ClusterError("filter-unavailable", f"The filter can track 1024 to {FLOWS_MAX} connections.")
         self._table: FilterTable | None = None
         self._built: NlbTable | None = None
         self._counters = RuleCounters()
         self._interface = ""
         self._closed = False
-        self._look_again_s = 0.0
-        # The kernel's coarse clock moves once a tick, and says so.
+        self._next_cleanup_s = 0.0
+        # The resolution of the coarse clock is the length of a kernel tick.
         self._tick_ms = time.clock_getres(_CLOCK_MONOTONIC_COARSE) * 1000
         shared: NlbProgram | None = None if sharing is None else sharing._program
         self._program: NlbProgram
-        own_sets = 1 << (-(-_PLACES_PER_FLOW * flows_max // _WAYS) - 1).bit_length()
+        own_sets = 1 << (-(-_SLOTS_PER_FLOW * flows_max // _WAYS) - 1).bit_length()
         self._open_sets: int = own_sets if sharing is None else sharing._open_sets
-        with _kernel("load the packet filter"):
+        with _kernel_errors("load the packet filter"):
             self._program = NlbProgram(self._open_sets, shared)
 
     def load(self, table: FilterTable) -> None:
-        """Replace the table, whole: every frame is decided by the old one or by the new one, and when this returns,
-        by the new one. What is known of flows stays, but for a table that is not running: a host that starts anew has
-        no connections.
+        """Replace the table atomically. Each frame sees either the old or the new table, and only the new one once this
+        returns.
 
-        Where ``kept`` is None it is found out here, from what this filter owned before and what it knows.
+        Tracked flows are kept, unless ``table.running`` is False: a host that restarts has no connections. Where
+        ``RuleBuckets.kept`` is None, it is derived from the buckets that this host owned before and the flows that the
+        filter tracks.
         """
         self._require_open()
         _require_valid(table)
         completed = self._complete(table)
         counters = self._counters.with_rules((*(rule.title for rule in table.rules), DEFAULT_TITLE), self._counted())
         built = build(completed, tick_ms=self._tick_ms, open_sets=self._open_sets, counters=counters)
-        with _kernel("load a table of the packet filter"):
+        with _kernel_errors("load a table of the packet filter"):
             self._program.load(built)
             if not table.running:
                 self._program.forget_flows()
         self._table, self._built, self._counters = completed, built, counters
 
     def keep_until(self, boot_time_ms: int | None) -> None:
-        """Accept what is for the cluster until that moment of CLOCK_BOOTTIME, and drop it as ``stopped`` from then on,
-        unless this is called again: the deadman, for an agent that stands still. None: without an end, as before the
-        first call. Exact to a tick of the kernel; time in which the machine is suspended does not count.
+        """Set the deadman timer, which protects against a stalled host process.
+
+        Cluster traffic is accepted until this CLOCK_BOOTTIME time, and then dropped as ``stopped`` unless this is
+        called again. None means no deadline, as before the first call. The deadline is accurate to one kernel tick.
+        Time during which the machine is suspended does not count.
         """
         self._require_open()
-        with _kernel("set the packet filter's deadman"):
+        with _kernel_errors("set the packet filter's deadman"):
             if boot_time_ms is None:
                 self._program.keep_until(2**64 - 1)
                 return
-            left_ms = max(0, boot_time_ms - time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000)
+            left_ms = max(0, boot_time_ms - boottime_ms())
             self._program.keep_until(NlbProgram.ticks() + int(left_ms / self._tick_ms))
 
     def attach(self, interface: str, *, native: bool = False) -> None:
-        """Decide what that interface receives, from now on. A table must be loaded.
+        """Start filtering the frames that the interface receives. A table must be loaded.
 
-        ``native``: in the driver, before the kernel makes its own structure of a frame: faster, where the driver can
-        do it. Not on virtual Ethernet pairs if link addresses are replaced, whether for unicast or for multicast ones:
-        such a pair decides whom a frame is for before the program sees it, and TCP then takes no accepted frame.
-        Otherwise generic, which every interface can do.
+        The default is generic XDP, which every interface supports. ``native`` runs the filter in the driver, before the
+        kernel allocates a socket buffer, which is faster if the driver supports it. Native mode is refused on a veth
+        pair if MAC addresses are rewritten, whether unicast or multicast: the pair classifies a frame's destination
+        before the program runs, so TCP would discard every accepted frame.
         """
         self._require_open()
         assert self._table is not None, "attached before a table was loaded"
@@ -310,104 +334,105 @@ class XdpFilter:
             index = socket.if_nametoindex(interface)
         except OSError as error:
             raise ClusterError(
-                "interface-missing", f"There is no interface {interface} on this host; 'ip link' lists those that are."
+                "interface-missing", f"There is no interface {interface} on this host; 'ip link' lists the interfaces."
             ) from error
         if native and self._table.own_mac is not None:
-            with _kernel(f"ask what {interface} is"):
+            with _kernel_errors(f"query the type of {interface}"):
                 kind, _ = rtnetlink.kind_of_link(index)
             if kind == "veth":
                 raise ClusterError(
                     "filter-unavailable",
-                    f"{interface} is a virtual Ethernet pair, which decides whom a frame is for before a program in its"
-                    " driver can replace the link address, so that no client would be served; use the generic mode"
-                    " (FilterMode=generic).",
+                    f"{interface} is a virtual Ethernet pair (veth), on which a native XDP program cannot rewrite the "
+                    "MAC address, so no client would be served. Use FilterMode=generic.",
                 )
         try:
-            with _kernel(f"attach the packet filter to {interface}"):
+            with _kernel_errors(f"attach the packet filter to {interface}"):
                 self._program.attach(index, native)
         except ClusterError as error:
-            raise self._why_not_attached(interface, index, native, error) from error
+            raise self._attach_failure_reason(interface, index, native, error) from error
         self._interface = interface
 
     def detach(self) -> None:
-        """The interface receives without a filter again. Harmless when not attached."""
+        """Detach the filter from its interface. Does nothing if it is not attached."""
         self._program.detach()
         self._interface = ""
 
     def attached(self) -> bool:
-        """Whether the filter is on an interface that still exists."""
+        """Return whether the filter is attached to an interface that still exists."""
         self._require_open()
-        with _kernel("ask for the packet filter's interface"):
+        with _kernel_errors("query the packet filter's interface"):
             return self._program.interface() != 0
 
     @property
     def interface(self) -> str:
-        """The interface it was attached to; empty: none."""
+        """The name of the interface that the filter was attached to, or an empty string."""
         return self._interface
 
     def close(self) -> None:
-        """Detach, and give everything back; harmless when repeated."""
+        """Detach the filter and free its kernel objects. May be called repeatedly."""
         self._closed = True
         self._interface = ""
         self._program.close()
 
     def counters(self) -> Mapping[Reason, int]:
-        """Frames decided since the filter was made, by reason; all reasons are there."""
+        """Return the number of frames for every reason, counted since the filter was created."""
         self._require_open()
-        with _kernel("read the packet filter's counters"):
+        with _kernel_errors("read the packet filter's counters"):
             return dict(zip(_REASONS, self._program.counters(), strict=True))
 
     def packets(self) -> Mapping[str, Packets]:
-        """Frames decided by each rule of the table that is loaded, by its title, and by the default rule; counted
-        since the filter first had the rule, however the tables changed since (:mod:`clussvc.nlb.rule_counters`).
-        Frames that need no rule are in none: later fragments, and ICMP that every host takes."""
+        """Return the frame counts of the loaded rules and the default rule, by title.
+
+        A rule's counts start when the filter first had it and survive table changes
+        (:mod:`clussvc.nlb.packets.rule_counters`). Frames that need no rule are not counted: non-first fragments, and
+        ICMP that every host accepts.
+        """
         self._require_open()
         return self._counters.packets(self._counted())
 
     def _counted(self) -> list[Packets]:
-        """What each counter says."""
-        with _kernel("read the packet filter's counters"):
+        """Read all rule counters."""
+        with _kernel_errors("read the packet filter's counters"):
             numbers = iter(self._program.rule_counters())
         return [Packets(accepted=accepted, dropped=dropped) for accepted, dropped in zip(numbers, numbers, strict=True)]
 
     def flows(self, limit: int = 1000) -> tuple[Flow, ...]:
-        """Connections and sessions that this host knows, in no order, at most ``limit``. (``nlb open connections``)"""
+        """Return at most ``limit`` tracked connections and sessions, in no order (for ``nlb open connections``)."""
         self._require_open()
-        with _kernel("read the packet filter's flows"):
+        with _kernel_errors("read the packet filter's flows"):
             entries, now = self._program.flows(limit), NlbProgram.ticks()
         return tuple(_flow(entry, now, self._tick_ms) for entry in entries if entry[0] != _FRAGMENTS_TABLE)
 
     def occupied(self) -> Mapping[int, frozenset[int]]:
-        """For each rule (its place, or DEFAULT_RULE) the buckets of which this host has connections, by the table that
-        is loaded: what is not in it is idle here."""
+        """Return, by rule index or DEFAULT_RULE, the buckets of the loaded table in which this host has connections."""
         self._require_open()
-        assert self._built is not None, "asked before a table was loaded"
-        if time.monotonic() >= self._look_again_s:
-            self.forget_lost()
-        with _kernel("read the packet filter's flows"):
+        assert self._built is not None, "queried before a table was loaded"
+        if time.monotonic() >= self._next_cleanup_s:
+            self.forget_stale_flows()
+        with _kernel_errors("read the packet filter's flows"):
             return _occupied(self._program.count(self._built, NlbProgram.ticks()))
 
-    def forget_lost(self) -> int:
-        """Forget the open connections that this machine's own services do not have any more, and say how many.
+    def forget_stale_flows(self) -> int:
+        """Remove tracked connections that no longer have a local socket, and return their number.
 
-        The filter sees only what comes in. A server that resets a connection, or a client that vanishes, would leave it
-        open here until it is too old (``FlowTimes.idle_ms``), and a bucket or a host would not come to rest. So where
-        somebody listens on this machine at the flow's address and port, a flow that has been silent for five seconds
-        must have a socket. Where the kernel tracks connections, and so may translate addresses, it is fifteen minutes:
-        the one that listens may stand in for somebody behind this machine. Nothing is forgotten in transit, nor where
-        nobody listens. :meth:`occupied` does it by itself, at most every ten seconds.
+        The filter sees only incoming frames. If a server resets a connection or a client vanishes, the flow would stay
+        open until ``FlowTimes.idle_ms`` expires, and its bucket or host would not finish draining. If a local server
+        listens on the flow's address and port, a flow that has been idle for five seconds must therefore have a socket.
+        With connection tracking (conntrack) the limit is fifteen minutes, because NAT may forward the connection to
+        another machine. Nothing is removed in transit mode, or if no server listens. :meth:`occupied` calls this at
+        most every ten seconds.
         """
         self._require_open()
-        assert self._built is not None, "asked before a table was loaded"
+        assert self._built is not None, "queried before a table was loaded"
         assert self._table is not None
-        self._look_again_s = time.monotonic() + _LOOK_AGAIN_S
+        self._next_cleanup_s = time.monotonic() + _CLEANUP_INTERVAL_S
         if self._table.transit:
             return 0
         forgotten = 0
-        with _kernel("compare the packet filter's flows with the sockets of this machine"):
+        with _kernel_errors("compare the packet filter's flows with the sockets of this machine"):
             silent_ms = _SILENT_TRACKED_MS if netlink.tracks_connections() else _SILENT_MS
             before = max(0, NlbProgram.ticks() - round(silent_ms / self._tick_ms))
-            # Flows first: a socket that is made meanwhile is then among the sockets.
+            # Read the flows first, so that a socket created meanwhile is in the list of sockets.
             flows = [
                 flow for flow in self._program.flows(FLOWS_MAX, before) if flow[0] == _OPEN_TABLE and flow[5] == TCP
             ]
@@ -429,18 +454,18 @@ class XdpFilter:
         client_port: int = 0,
         server_port: int = 0,
         opens: bool = True,
-    ) -> Decision:
-        """What would become of a packet from that client, and why; nothing is noted or counted.
+    ) -> FrameDecision:
+        """Return the decision for a hypothetical TCP, UDP or GRE packet, without recording or counting it.
 
-        ``opens``: the first packet of a connection (a SYN); otherwise one in its middle. Only TCP, UDP and GRE.
+        ``opens`` selects the first packet of a connection (a SYN) rather than a later one.
         """
         self._require_open()
-        assert self._built is not None, "asked before a table was loaded"
+        assert self._built is not None, "queried before a table was loaded"
         assert self._table is not None
         frame = example_frame(self._table, client, server, protocol, client_port, server_port, opens)
         flows = NlbFlows(16)
         ports = (client_port, server_port) if protocol == TCP else (0, 0)
-        with _kernel("read the packet filter's flows"):
+        with _kernel_errors("read the packet filter's flows"):
             now = NlbProgram.ticks()
             known = (
                 self._program.flow(
@@ -455,17 +480,19 @@ class XdpFilter:
         return _decision(self._built.decide(frame, flows, now))
 
     def test_run(self, frame: bytes, repeat: int = 1) -> tuple[bool, int, bytes]:
-        """Let the kernel run the program on a frame (14 bytes at least) as if it had been received: whether it lets it
-        through, nanoseconds for one run, and the frame afterwards. Flows are noted and frames counted as always."""
+        """Run the kernel program on a frame of at least 14 bytes, as if it had been received.
+
+        Return whether it passed, the nanoseconds per run, and the resulting frame. Flows and counters are updated.
+        """
         self._require_open()
-        with _kernel("run the packet filter for a test"):
+        with _kernel_errors("run the packet filter for a test"):
             verdict, duration_ns, after = self._program.test_run(frame, repeat)
         return verdict == _XDP_PASS, duration_ns, after
 
     def identity(self) -> tuple[int, str]:
-        """Number and name of the program in the kernel, as ``bpftool prog`` lists it."""
+        """Return the id and name of the kernel program, as ``bpftool prog`` lists them."""
         self._require_open()
-        with _kernel("ask for the packet filter's number"):
+        with _kernel_errors("query the packet filter's program id"):
             number, name, _ = self._program.identity()
         return number, name
 
@@ -474,7 +501,7 @@ class XdpFilter:
             raise ClusterError("filter-closed", "The packet filter is closed.")
 
     def _complete(self, table: FilterTable) -> FilterTable:
-        """With ``kept`` known for every rule."""
+        """Return the table with ``kept`` filled in for every rule, where it can be derived."""
         every = (*table.rule_buckets, table.default)
         if all(each.kept is not None for each in every):
             return table
@@ -500,17 +527,17 @@ class XdpFilter:
             kept.append(each.kept if each.kept is not None else frozenset(owned | held))
         return _with_kept(table, kept)
 
-    def _why_not_attached(self, interface: str, index: int, native: bool, error: ClusterError) -> ClusterError:
-        """Names the program that is there already, if one is."""
+    def _attach_failure_reason(self, interface: str, index: int, native: bool, error: ClusterError) -> ClusterError:
+        """Return a more specific error for a failed attach, naming the conflicting program if there is one."""
         cause = error.__cause__
         number = cause.errno if isinstance(cause, OSError) else 0
         if number == errno.EEXIST and not netlink.xdp_programs(index) and (above := netlink.programs_above(index)):
             names = ", ".join(f"{_name(each.program)} on {each.name}" for each in above)
             return ClusterError(
                 "interface-covered",
-                f"An interface that lies on {interface} has an XDP program ({names}), and the kernel attaches none"
-                f" below it. Take it off ('ip link set dev {above[0].name} xdp off'), bring this resource online, and"
-                " put it back: in this order both are possible.",
+                f"An interface stacked on {interface} has an XDP program ({names}), so the kernel refuses one on "
+                f"{interface}. Detach it ('ip link set dev {above[0].name} xdp off'), bring this resource online, and "
+                "then attach it again.",
                 retryable=True,
             )
         if number in (errno.EBUSY, errno.EEXIST):
@@ -521,28 +548,28 @@ class XdpFilter:
             ]
             return ClusterError(
                 "interface-taken",
-                f"Another XDP program is on {interface}: {', '.join(there) or 'its name is not known'}. Stop what put"
-                f" it there, or remove it with 'ip link set dev {interface} xdp off' (a program that is held by a link"
-                " ends with the process that holds it), or load-balance on another interface.",
+                f"Another XDP program is attached to {interface}: {', '.join(there) or 'name unknown'}. Stop the "
+                f"process that attached it, remove it with 'ip link set dev {interface} xdp off' (unless a process "
+                "holds it by a BPF link), or use another interface.",
             )
         if native and number in (errno.EOPNOTSUPP, errno.EINVAL):
             return ClusterError(
                 "filter-unavailable",
-                f"The driver of {interface} does not run XDP programs itself with its present settings; use the generic"
-                " mode (FilterMode=generic).",
+                f"The driver of {interface} does not support native XDP with its current settings. Use "
+                "FilterMode=generic.",
             )
         return error
 
 
 _XDP_PASS: Final = 2
-_LOOK_AGAIN_S: Final = 10.0
+_CLEANUP_INTERVAL_S: Final = 10.0
 _SILENT_MS: Final = 5_000
 _SILENT_TRACKED_MS: Final = 900_000
 _CLOCK_MONOTONIC_COARSE: Final = 6
 
 
 def _identity(rule: PortRule) -> tuple[object, ...]:
-    """What must be equal for the buckets of two rules to hold the same clients."""
+    """Return the fields that must be equal for the buckets of two rules to hold the same clients."""
     return rule.vip, rule.start_port, rule.end_port, rule.protocol, rule.affinity
 
 
@@ -555,13 +582,13 @@ def _with_kept(table: FilterTable, kept: Sequence[frozenset[int]]) -> FilterTabl
 
 def _name(program: int) -> str:
     try:
-        return NlbProgram.identity_of(program)[1] or "without a name"
+        return NlbProgram.identity_of(program)[1] or "unnamed"
     except OSError:
-        return "gone meanwhile"
+        return "already unloaded"
 
 
-class _kernel:
-    """Turns what the kernel refuses into a ClusterError that says what was tried and what may help."""
+class _kernel_errors:
+    """Context manager that turns an OSError into a ClusterError with the attempted operation and a remedy."""
 
     def __init__(self, what: str) -> None:
         self._what = what
@@ -573,18 +600,18 @@ class _kernel:
         if not isinstance(error, OSError):
             return
         if error.errno in (errno.EPERM, errno.EACCES):
-            way_out = "; it needs root, or the capabilities CAP_BPF and CAP_NET_ADMIN"
+            remedy = "; it needs root, or the capabilities CAP_BPF and CAP_NET_ADMIN"
         elif error.errno in (errno.ENOSYS, errno.EINVAL):
-            way_out = "; the kernel may be too old: it must be Linux 5.11 or later, with BPF"
+            remedy = "; the kernel may be too old: it must be Linux 5.11 or later, with BPF"
         else:
-            way_out = ""
-        raise ClusterError("filter-unavailable", f"Cannot {self._what}: {error}{way_out}.") from error
+            remedy = ""
+        raise ClusterError("filter-unavailable", f"Cannot {self._what}: {error}{remedy}.") from error
 
 
 def example_frame(
     table: FilterTable, client: Address, server: Address, protocol: int, client_port: int, server_port: int, opens: bool
 ) -> bytes:
-    """A frame as that client's would be."""
+    """Build the frame that such a client would send."""
     if protocol == TCP:
         flags = 0x02 if opens else 0x10
         transport = struct.pack(">HHIIBBHHH", client_port, server_port, 0, 0, 0x50, flags, 1024, 0, 0)
@@ -593,14 +620,14 @@ def example_frame(
     elif protocol == GRE:
         transport = struct.pack(">HH", 0x3001, 0x880B)
     else:
-        raise ValueError(f"no packets of protocol {protocol} are made here")
+        raise ValueError(f"cannot build a packet of protocol {protocol}")
     source, destination = client, server
     if table.reverse:
         source, destination = server, client
         if protocol != GRE:
             transport = transport[2:4] + transport[:2] + transport[4:]
     if client.version != server.version:
-        raise ValueError("client and server must be of one family")
+        raise ValueError("client and server must have the same address family")
     if server.version == 4:
         head = struct.pack(">BBHHHBBH", 0x45, 0, 20 + len(transport), 0, 0, 64, protocol, 0)
         packet = b"\x08\x00" + head + source.packed + destination.packed

@@ -1,6 +1,6 @@
 /*
- * The packet filter in the extension: tables made from Python values, single decisions with their explanation, batches
- * of decisions without the interpreter's lock, and flow tables to go with them.
+ * The packet filter in the extension module: tables built from Python values, flow tables, single decisions with their
+ * reasons, and batches of decisions that release the GIL.
  */
 
 #define _GNU_SOURCE
@@ -239,8 +239,10 @@ nlb_count_flow(const struct nlb_table *table, uint32_t which, const struct nlb_k
     if (!nlb_is_ipv4(key->client) || !nlb_is_ipv4(key->server))
         work.packet.flags = NLB_PACKET_IPV6;
     nlb_classify(&work.packet, key->protocol);
-    /* What passes through the cluster is for an address that the table does not know, and has the first list. In a
-       reversed instance the address of ours, if it is one, is the client's. */
+    /*
+     * Traffic in transit is for an address that is not in the table, and uses list 0. With NLB_FLAG_REVERSE, the
+     * virtual address, if there is one, is in the client field.
+     */
     struct nlb_address ours = table->flags & NLB_FLAG_REVERSE ? key->client : key->server;
     uint32_t number = table->places[nlb_fold(table->fold, ours) & (NLB_FOLDS - 1)];
     if (number < NLB_TARGETS && table->targets[number].sort == NLB_VIRTUAL &&
@@ -284,7 +286,7 @@ nlb_read_key(PyObject *client, unsigned client_port, PyObject *server, unsigned 
     return true;
 }
 
-/* The key that a name of IPv4 has in it. */
+/* Recover the key from an IPv4 name. */
 static void
 key_of_name(uint64_t high, uint64_t low, struct nlb_key *key)
 {
@@ -340,7 +342,7 @@ flows_put(PyObject *object, PyObject *args)
     unsigned which, client_port, server_port, protocol;
     unsigned long long state, seen_ticks;
     struct nlb_key key;
-    struct nlb_name name = {0, 0, 0}; /* These tables go by the key. */
+    struct nlb_name name = {0, 0, 0}; /* Unused: these tables are indexed by key. */
     if (!PyArg_ParseTuple(args, "IOIOIIKK", &which, &client, &client_port, &server, &server_port, &protocol, &state,
                           &seen_ticks) ||
         !nlb_read_key(client, client_port, server, server_port, protocol, &key))

@@ -1,4 +1,4 @@
-"""Questions to the kernel: which XDP programs are on an interface, and which TCP sockets this network namespace has."""
+"""Netlink queries for the XDP programs on an interface and the TCP sockets of this network namespace."""
 
 from __future__ import annotations
 
@@ -10,28 +10,28 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux import netlink, rtnetlink
+from clussvc.linux.net import netlink, rtnetlink
 
 _RTM_NEWLINK, _RTM_GETLINK = 16, 18
 _IFLA_IFNAME, _IFLA_LINK, _IFLA_MASTER, _IFLA_XDP = 3, 5, 10, 43
 _LINK: Final = struct.Struct("=BxHiII")
-_MODES: Final = {5: "native", 6: "generic", 7: "in the adapter"}
-"""Attributes inside IFLA_XDP that hold the number of a program, by mode."""
+_MODES: Final = {5: "native", 6: "generic", 7: "offloaded"}
+"""The attributes inside IFLA_XDP that hold a program id, by attach mode."""
 
 _SOCK_DIAG_BY_FAMILY: Final = 20
 _TCP_LISTEN: Final = 10
 _TCP_STATES: Final = (1 << 12) - 2 - (1 << 6) - (1 << 7)
-"""All but TIME_WAIT and CLOSE."""
+"""Bit mask of all TCP states except TIME_WAIT and CLOSE."""
 _REQUEST_BODY: Final = struct.Struct("=BBBxI48x")
 _SOCKET: Final = struct.Struct(">HH16s16s")
 _MAPPED: Final = bytes(10) + b"\xff\xff"
 
-TcpEnds = tuple[bytes, int, bytes, int]
-"""Address and port there, address and port here; sixteen bytes each, those of IPv4 in the mapped form."""
+TcpEndpoints = tuple[bytes, int, bytes, int]
+"""Remote address and port, then local address and port. Addresses have 16 bytes, with IPv4 mapped into IPv6."""
 
 
 def xdp_programs(index: int) -> list[tuple[int, str]]:
-    """Numbers and modes of the programs on that interface; none if the interface is gone. Raises OSError."""
+    """Return the ids and modes of the programs on an interface, or none if it is gone. Raises OSError."""
     return _programs(_link_attributes(index))
 
 
@@ -44,25 +44,25 @@ def _programs(link: dict[int, bytes]) -> list[tuple[int, str]]:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Covered:
-    """An interface that lies on another one, such as a VLAN's, and has an XDP program."""
+class UpperInterface:
+    """An interface that is stacked on another one, such as a VLAN interface, and has an XDP program."""
 
     index: int
     name: str
     program: int
 
 
-def programs_above(index: int) -> list[Covered]:
-    """The interfaces that lie right upon that one and have a program. Raises OSError."""
+def programs_above(index: int) -> list[UpperInterface]:
+    """Return the interfaces directly above this one that have an XDP program. Raises OSError."""
     links = {}
     for kind, body in netlink.dump(netlink.ROUTE, _RTM_GETLINK, _LINK.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
         if kind == _RTM_NEWLINK:
             links[_LINK.unpack_from(body)[2]] = netlink.attributes(body[_LINK.size :])
     master = _number(links.get(index, {}).get(_IFLA_MASTER))
     return [
-        Covered(index=each, name=link.get(_IFLA_IFNAME, b"").rstrip(b"\0").decode(), program=programs[0][0])
+        UpperInterface(index=each, name=link.get(_IFLA_IFNAME, b"").rstrip(b"\0").decode(), program=programs[0][0])
         for each, link in links.items()
-        # The two ends of a virtual Ethernet pair name each other.
+        # The two ends of a veth pair refer to each other, but are not stacked.
         if (each == master or (_number(link.get(_IFLA_LINK)) == index and rtnetlink.kind_of_link(each)[0] != "veth"))
         and (programs := _programs(link))
     ]
@@ -74,7 +74,7 @@ def _number(value: bytes | None) -> int:
 
 def _link_attributes(index: int) -> dict[int, bytes]:
     try:
-        kind, body = netlink.ask(netlink.ROUTE, _RTM_GETLINK, _LINK.pack(socket.AF_UNSPEC, 0, index, 0, 0))
+        kind, body = netlink.query(netlink.ROUTE, _RTM_GETLINK, _LINK.pack(socket.AF_UNSPEC, 0, index, 0, 0))
     except OSError as error:
         if error.errno == errno.ENODEV:
             return {}
@@ -84,17 +84,19 @@ def _link_attributes(index: int) -> dict[int, bytes]:
 
 
 def tracks_connections() -> bool:
-    """Whether this network namespace tracks connections, as address translation needs it."""
+    """Return whether this network namespace uses connection tracking (conntrack), which NAT requires."""
     try:
         return int(Path("/proc/sys/net/netfilter/nf_conntrack_count").read_text()) > 0
     except (OSError, ValueError):
         return False
 
 
-def tcp_sockets() -> tuple[set[TcpEnds], set[tuple[bytes, int]]]:
-    """The connections of this network namespace (those in TIME_WAIT are over), and where somebody listens: address and
-    port, the unspecified address of IPv6 for any. Raises OSError."""
-    connections: set[TcpEnds] = set()
+def tcp_sockets() -> tuple[set[TcpEndpoints], set[tuple[bytes, int]]]:
+    """Return this network namespace's TCP connections, except those in TIME_WAIT, and its listening endpoints.
+
+    A wildcard listener has the unspecified IPv6 address. Raises OSError.
+    """
+    connections: set[TcpEndpoints] = set()
     listening: set[tuple[bytes, int]] = set()
     for family in (socket.AF_INET, socket.AF_INET6):
         for state, here_port, there_port, here, there in _dump_sockets(family):
@@ -103,7 +105,7 @@ def tcp_sockets() -> tuple[set[TcpEnds], set[tuple[bytes, int]]]:
             if state != _TCP_LISTEN:
                 connections.add((there, there_port, here, here_port))
             else:
-                # An unspecified IPv4 address comes in its mapped form here; both mean any address of the family.
+                # The unspecified IPv4 address is in mapped form here. Store both wildcards in the same form.
                 listening.add((bytes(16) if here == _MAPPED + bytes(4) else here, here_port))
     return connections, listening
 

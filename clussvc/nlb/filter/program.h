@@ -1,6 +1,6 @@
 /* Made by script/build-filter from xdp.c and core/; never edited by hand. */
 
-#define NLB_PROGRAM_SOURCES "77de83ab8dd152126b8c96ad1441511b2f8645955c54b24ffa4f234eac609a02"
+#define NLB_PROGRAM_SOURCES "f4c301d9360f5877fd40eeb369da5ef735453e528d0d0c7346bcd1a5bf250199"
 #define NLB_PROGRAM_COMPILER "clang 14"
 
 static const uint64_t nlb_program[] = {

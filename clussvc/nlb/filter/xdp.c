@@ -1,9 +1,9 @@
 /*
- * The filter as a program for the kernel's XDP hook, around the same core as the extension.
+ * The filter as a program for the kernel's XDP hook. It uses the same core as the extension.
  *
- * script/build-filter compiles this with clang and writes program.h, which is what the extension contains and loads; no
- * machine that runs the filter needs clang or any library for BPF. The maps below exist in name only: the loader
- * (attach.c) makes them, and puts them where the program refers to them.
+ * script/build-filter compiles this file with clang and writes program.h, which the extension embeds and loads.
+ * Machines that run the filter therefore need neither clang nor a BPF library. The maps below are only placeholders:
+ * the loader (attach.c) creates the real ones and patches the program's references to them.
  */
 
 #define NLB_BPF
@@ -16,7 +16,7 @@
 
 #define SECTION(name) __attribute__((section(name), used))
 
-/* What of <linux/bpf.h> is needed; all of it is the kernel's stable interface. */
+/* The required parts of <linux/bpf.h>, all of which are stable kernel ABI. */
 struct xdp_md {
     uint32_t data, data_end, data_meta, ingress_ifindex, rx_queue_index, egress_ifindex;
 };
@@ -24,7 +24,7 @@ struct xdp_md {
 #define XDP_PASS 2
 
 static void *(*const bpf_map_lookup_elem)(void *map, const void *key) = (void *)1;
-static uint64_t (*const bpf_jiffies64)(void) = (void *)118; /* A mere load; every other clock is a call. */
+static uint64_t (*const bpf_jiffies64)(void) = (void *)118; /* Inlined as a load; other clocks need a call. */
 
 struct map {
     uint32_t number;
@@ -32,7 +32,7 @@ struct map {
 struct map nlb_map_tables SECTION("maps"), nlb_map_cpu SECTION("maps"), nlb_map_until SECTION("maps"),
     nlb_map_opening SECTION("maps"), nlb_map_open SECTION("maps"), nlb_map_fragments SECTION("maps");
 
-/* Flow tables are maps of the program; which one is meant is known when this is compiled. */
+/* The flow tables are maps of the program. `which` is a compile-time constant. */
 #define NLB_MAP(which) \
     ((which) == NLB_FLOWS_OPEN      ? &nlb_map_open    \
      : (which) == NLB_FLOWS_OPENING ? &nlb_map_opening \
@@ -100,14 +100,14 @@ clussvc_nlb(struct xdp_md *context)
     struct nlb_cpu *cpu = bpf_map_lookup_elem(&nlb_map_cpu, &zero);
     void *current = bpf_map_lookup_elem(&nlb_map_tables, &zero);
     if (cpu == NULL || current == NULL)
-        return XDP_DROP; /* There always are; the verifier cannot know. */
+        return XDP_DROP; /* Cannot happen, but the verifier requires the check. */
     const struct nlb_table *table = bpf_map_lookup_elem(current, &zero);
     if (table == NULL)
         return XDP_DROP;
     struct nlb_flows flows = {table, cpu};
     nlb_decide(table, &flows, frame, end, &cpu->work);
     NLB_MEET();
-    /* The deadman: when the agent stands still, others have taken over, or will in a moment. */
+    /* The deadman: if the host process has stalled, other hosts have taken over or are about to. */
     if (cpu->work.decision.verdict == NLB_ACCEPT && cpu->work.decision.reason != NLB_REASON_NEIGHBOUR) {
         const uint64_t *until = bpf_map_lookup_elem(&nlb_map_until, &zero);
         if (until == NULL || bpf_jiffies64() > *until) {

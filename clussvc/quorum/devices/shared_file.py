@@ -1,11 +1,11 @@
-"""A plain file on shared storage as a quorum disk. It has no reservations: who owns it follows from the slots alone.
+"""Quorum disk in a regular file on shared storage. It has no reservations, so the slots alone decide ownership.
 
-The storage must give every node what another one has written, at once: a block device below a cluster file system,
-NFS, or one machine's disk in tests. Reads and writes go past this machine's cache (``O_DIRECT``) where the file system
-can; one that several machines share and that cannot is refused. A write is durable when it returns (``O_DSYNC``).
+The storage must show each node the others' writes immediately, as a cluster file system, NFS or (in tests) one
+machine's disk does. I/O bypasses the page cache (``O_DIRECT``) where possible, and a shared file system that cannot do
+that is refused. A write is durable when it returns (``O_DSYNC``).
 
-An open file outlives its name. After every request the name is therefore looked up again: if it leads to another file
-or to none, other nodes would not see what this one wrote, and the request fails with ``device-replaced``.
+An open file outlives its name, so the path is looked up again after every request. If it leads to another file or to
+none, other nodes would not see this node's writes, and the request fails with ``device-replaced``.
 """
 
 from __future__ import annotations
@@ -17,37 +17,38 @@ import stat
 
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
-from clussvc.quorum.devices.facts import file_system_of
-from clussvc.quorum_disk.layout import SECTOR_BYTES
+from clussvc.quorum.devices.discovery import file_system_of
+from clussvc.quorum.disk.layout import SECTOR_BYTES
 
 BUFFER_BYTES = 1024 * 1024
 
 
-def lost(name: str, error: OSError) -> ClusterError:
-    """What a failed call means."""
+def device_error(name: str, error: OSError) -> ClusterError:
+    """Convert the error of a failed system call to a ClusterError."""
     if error.errno in (errno.EACCES, errno.EPERM, errno.EROFS):
         return ClusterError(
             "device-unsuitable",
-            f"this node may not write to the quorum disk {name}: {error.strerror}; give it the right, or choose another"
-            " disk",
+            f"this node may not write to the quorum disk {name}: {error.strerror}; grant write access, or choose "
+            "another disk",
         )
     return ClusterError(
-        "device-lost", f"quorum disk {name} does not answer: {error.strerror}; see that this node reaches the storage"
+        "device-lost",
+        f"quorum disk {name} does not respond: {error.strerror}; check that this node can reach the storage",
     )
 
 
 def _identity(status: os.stat_result) -> tuple[int, int]:
-    """What distinguishes a file or block device. A device keeps it when udev creates its node again."""
+    """Return the identity of a file or block device. A device keeps it when udev recreates its node."""
     return (-1, status.st_rdev) if stat.S_ISBLK(status.st_mode) else (status.st_dev, status.st_ino)
 
 
 class SharedFile:
-    """See the module and :class:`clussvc.ports.QuorumDevice`."""
+    """A :class:`clussvc.ports.QuorumDevice` in a regular file."""
 
     reservations = False
 
     def __init__(self, path: str, more_flags: int = 0) -> None:
-        """``more_flags``: of open(2). Raises ClusterError: ``device-lost``, ``device-unsuitable``."""
+        """``more_flags`` are passed to open(2). Raises ClusterError: ``device-lost``, ``device-unsuitable``."""
         self._path = path
         flags = os.O_RDWR | os.O_DSYNC | os.O_CLOEXEC | more_flags
         self._file = -1
@@ -62,35 +63,33 @@ class SharedFile:
             self._identity = _identity(os.fstat(self._file))
             self._sectors = os.lseek(self._file, 0, os.SEEK_END) // SECTOR_BYTES
         except OSError as error:
-            self._give_up()
-            raise lost(path, error) from error
+            self._close_after_error()
+            raise device_error(path, error) from error
         except ClusterError:
-            self._give_up()
+            self._close_after_error()
             raise
-        # Direct access wants memory that begins at a page.
+        # O_DIRECT requires page-aligned memory.
         self._buffer = mmap.mmap(-1, BUFFER_BYTES)
 
     def _without_direct_access(self) -> None:
-        """Harmless where only this machine has the file system, such as one in memory."""
+        """Refuse a shared file system without O_DIRECT. On a local one, such as tmpfs, the cache is harmless."""
         system = file_system_of(self._path)
         if system.shared:
             raise ClusterError(
                 "device-unsuitable",
-                f"{self._path} lies on a file system ({system.kind}) that knows no direct access (O_DIRECT): this node"
-                " would be shown old content from its own memory. Choose a block device, or another share",
+                f"{self._path} is on a file system ({system.kind}) without direct I/O (O_DIRECT), so this node would "
+                "read stale data from its cache. Choose a block device or another share",
             )
 
-    def _give_up(self) -> None:
+    def _close_after_error(self) -> None:
         if self._file >= 0:
             os.close(self._file)
 
     @property
     def sectors(self) -> int:
-        """See QuorumDevice."""
         return self._sectors
 
     def read(self, sector: int, count: int) -> bytes:
-        """See QuorumDevice."""
         parts = []
         at, left = sector * SECTOR_BYTES, count * SECTOR_BYTES
         try:
@@ -108,10 +107,9 @@ class SharedFile:
         return b"".join(parts)
 
     def write(self, sector: int, data: bytes) -> None:
-        """See QuorumDevice."""
         assert len(data) % SECTOR_BYTES == 0, len(data)
         if sector * SECTOR_BYTES + len(data) > self._sectors * SECTOR_BYTES:
-            raise ClusterError("device-lost", f"quorum disk {self._path} is shorter than it was")
+            raise ClusterError("device-lost", f"quorum disk {self._path} has shrunk")
         at, sent = sector * SECTOR_BYTES, 0
         try:
             while sent < len(data):
@@ -120,26 +118,27 @@ class SharedFile:
                 with memoryview(self._buffer) as view, view[: len(piece)] as ready:
                     done = self._put(ready, at + sent)
                 if done == 0 or done % SECTOR_BYTES:
-                    raise OSError(errno.EIO, "it takes parts of sectors only")
+                    raise OSError(errno.EIO, "only part of a sector was written")
                 sent += done
             self._check_name()
         except OSError as error:
             if error.errno == errno.EBADE:
-                # So the kernel says what the device has answered: another node holds the reservation.
+                # The kernel reports a reservation conflict as EBADE.
                 raise ClusterError(
-                    "reservation-conflict", f"quorum disk {self._path} refuses this node to write: another one has it"
+                    "reservation-conflict",
+                    f"quorum disk {self._path} does not allow this node to write: another node has reserved it",
                 ) from error
             raise self._failure(error) from error
 
     def _check_name(self) -> None:
-        """Raises OSError unless the path still leads to what is open."""
+        """Raise OSError unless the path still leads to the open file."""
         if _identity(os.stat(self._path)) != self._identity:
             raise OSError(errno.ESTALE, os.strerror(errno.ESTALE))
 
     def _failure(self, error: OSError) -> ClusterError:
         # NFS reports ESTALE itself for a file that another client has deleted or replaced.
         if error.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ESTALE):
-            return lost(self._path, error)
+            return device_error(self._path, error)
         return ClusterError(
             "device-replaced",
             f"quorum disk {self._path} was deleted, replaced or unmounted while in use; leave it in place while the"
@@ -160,20 +159,18 @@ class SharedFile:
         raise AssertionError((key, victim))
 
     def registrants(self) -> Registrants | None:
-        """See QuorumDevice."""
         return None
 
     def close(self) -> None:
-        """See QuorumDevice."""
         os.close(self._file)
         self._buffer.close()
 
 
 def create_file(path: str, size_bytes: int) -> None:
-    """Make the file, full of zeros: its place is not missing later, and writing takes no work of the file system then.
-    (The first write into a place that is only reserved took half as long again, on ext4.)
+    """Create the file and fill it with zeros. Raises ClusterError(``device-unsuitable``).
 
-    Raises ClusterError(``device-unsuitable``).
+    Its space then cannot run out later, and writes need no allocation. On ext4, the first write to space that was only
+    preallocated took 50 % longer.
     """
     try:
         file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
@@ -185,4 +182,4 @@ def create_file(path: str, size_bytes: int) -> None:
         finally:
             os.close(file)
     except OSError as error:
-        raise ClusterError("device-unsuitable", f"cannot make {path}: {error.strerror}") from error
+        raise ClusterError("device-unsuitable", f"cannot create {path}: {error.strerror}") from error

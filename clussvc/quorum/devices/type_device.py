@@ -1,12 +1,12 @@
-"""The quorum of a third-party type as a quorum device; see :mod:`clussvc.resources.types.quorum`.
+"""Quorum device provided by a third-party resource type; see :mod:`clussvc.resources.types.quorum`.
 
-The type runs in a process of its own. A call that is not answered in time looks like a disk that does not answer, and
-the process is killed; so is one that breaks the protocol. What a type does wrong costs nobody else anything.
+The type runs in a separate process. A call that times out looks like an unresponsive disk, and the process is killed.
+So is a process that violates the protocol. A faulty type therefore cannot harm the service.
 
-Opening the device is the arbitration, so only one node at a time can read the storage. All the rest, who may act and
-for how long, follows from the log's own slots on it as on any disk: a type that lets two nodes win at the same time
-does not make two owners, as long as both reach the same storage. The reservations of the port are therefore the type's
-affair: who has opened the device has them.
+Opening the device performs the arbitration, so only one node at a time can read the storage. Which node may run
+resources, and for how long, still follows from the slots, as on any disk. A type that lets two nodes win at once does
+not create two owners, provided that both reach the same storage. The reservation methods have nothing to do: the node
+that opened the device holds the reservation.
 """
 
 from __future__ import annotations
@@ -23,33 +23,34 @@ from typing import Final
 import msgspec
 import structlog
 
+from clussvc.framing import FrameTooLongError, read_frame
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 from clussvc.quorum.devices import type_protocol
 from clussvc.quorum.devices.type_protocol import (
-    ANSWERS,
     FRAME_BYTES_MAX,
-    LENGTH,
+    REPLY_DECODER,
     TRANSFER_BYTES_MAX,
     Arbitrate,
     Done,
     Failed,
+    LogRequest,
     Lost,
-    Question,
     ReadAt,
     Release,
-    Said,
-    TypePlace,
+    TypeRequest,
+    TypeUrl,
     WriteAt,
 )
-from clussvc.quorum_disk.layout import SECTOR_BYTES
+from clussvc.quorum.disk.layout import SECTOR_BYTES
 
 ARBITRATE_TIMEOUT_MS: Final = 20_000
-"""How long an arbitration may take (QuorumArbitrationTimeMax, as since Windows Server 2008; in 2003 it was 60 s)."""
+"""Arbitration timeout. It matches QuorumArbitrationTimeMax since Windows Server 2008 (60 s in 2003)."""
 RELEASE_TIMEOUT_MS: Final = 2_000
-SILENCE_MS: Final = 10_000
-"""After so long without a question the process lets the quorum go: the service is stuck, or does not want it. An owner
-renews its slot every 4 s at least."""
+IDLE_TIMEOUT_MS: Final = 10_000
+"""Time without a request after which the process releases the quorum, because the service is stuck or does not want it.
+An owner renews its slot at least every 4 s.
+"""
 END_TIMEOUT_S: Final = 5.0
 PROGRAM: Final = "clussvc.service.quorum_type_main"
 _CODES: Final = ("device-lost", "device-unsuitable", "reservation-conflict")
@@ -59,31 +60,33 @@ log = structlog.get_logger()
 
 
 class TypeProcess:
-    """The process of a type. It is started when it is needed, and again after it was killed or has ended."""
+    """The helper process of a quorum type. It is started on demand, and again after it has exited or was killed."""
 
-    def __init__(self, place: str, *, timeout_ms: int, silence_ms: int = SILENCE_MS) -> None:
-        """``timeout_ms`` bounds every request but the arbitration; ``silence_ms``: how long the quorum stays won when
-        nothing is asked. Raises ClusterError(``device-unsuitable``)."""
-        found = type_protocol.parse_place(place)
+    def __init__(self, url: str, *, timeout_ms: int, silence_ms: int = IDLE_TIMEOUT_MS) -> None:
+        """``timeout_ms`` limits every request except arbitration. ``silence_ms`` is the idle timeout.
+
+        Raises ClusterError(``device-unsuitable``).
+        """
+        found = type_protocol.parse_url(url)
         if found is None:
-            raise ClusterError("device-unsuitable", f"{place!r} names no quorum type; write TYPE://ARGUMENT")
-        self.place = place
-        self._found: TypePlace = found
+            raise ClusterError("device-unsuitable", f"{url!r} is not a quorum type URL; use TYPE://ARGUMENT")
+        self.url = url
+        self._parsed: TypeUrl = found
         self._timeout_ms, self._silence_ms = timeout_ms, silence_ms
         self._process: subprocess.Popen[bytes] | None = None
         self._socket: socket.socket | None = None
         self._number = 0
         self._hung = False
         self.lost_because = ""
-        """Why this node has lost the quorum after it had won it; empty: it has not."""
+        """Why this node lost the quorum after winning it; empty if it has not."""
 
     @property
     def pid(self) -> int | None:
-        """Of the process; None while there is none."""
+        """The process id, or None if the process is not running."""
         return self._process.pid if self._process is not None else None
 
     def arbitrate(self) -> int:
-        """Win the quorum; the size of the storage in bytes. Raises ClusterError as a device that is opened."""
+        """Win the quorum and return the size of the storage in bytes. Raises ClusterError like opening a device."""
         found_one = self._process is not None
         if self._process is None:
             self._start()
@@ -93,36 +96,36 @@ class TypeProcess:
         except ClusterError:
             if not found_one or self._process is not None or self._hung:
                 raise
-            # The process that was there has ended by itself, as it does without work.
+            # The previous process has exited on its own, as it does when idle.
             self._start()
             return self._arbitrated()
 
     def _arbitrated(self) -> int:
-        question = Arbitrate(self._next(), self._found.type, self._found.properties, self._silence_ms)
-        return self._ask(question, ARBITRATE_TIMEOUT_MS).size_bytes
+        request = Arbitrate(self._next(), self._parsed.type, self._parsed.properties, self._silence_ms)
+        return self._request(request, ARBITRATE_TIMEOUT_MS).size_bytes
 
     def read(self, at: int, size: int) -> bytes:
-        """From the storage. Raises ClusterError as QuorumDevice."""
-        data = self._ask(ReadAt(self._next(), at, size), self._timeout_ms).data
+        """Read from the storage. Raises ClusterError as described in QuorumDevice."""
+        data = self._request(ReadAt(self._next(), at, size), self._timeout_ms).data
         if len(data) != size:
             raise self._lost(f"it read {len(data)} bytes instead of {size}")
         return data
 
     def write(self, at: int, data: bytes) -> None:
-        """To the storage. Raises ClusterError as QuorumDevice."""
-        self._ask(WriteAt(self._next(), at, data), self._timeout_ms)
+        """Write to the storage. Raises ClusterError as described in QuorumDevice."""
+        self._request(WriteAt(self._next(), at, data), self._timeout_ms)
 
     def release(self) -> None:
-        """Let another node have the quorum; a process that does not do that is killed."""
+        """Release the quorum. Kill the process if that fails."""
         if self._process is not None:
             try:
-                self._ask(Release(self._next()), max(self._timeout_ms, RELEASE_TIMEOUT_MS))
+                self._request(Release(self._next()), max(self._timeout_ms, RELEASE_TIMEOUT_MS))
             except ClusterError as error:
-                log.warning("quorum.type", device=self.place, text=f"it does not let go: {error.message}")
+                log.warning("quorum.type", device=self.url, text=f"it failed to release the quorum: {error.message}")
                 self.kill()
 
     def kill(self) -> None:
-        """End the process; whatever it holds in the system goes with it."""
+        """Kill the process, which frees whatever it holds in the operating system."""
         process, self._process = self._process, None
         if self._socket is not None:
             self._socket.close()
@@ -132,15 +135,15 @@ class TypeProcess:
             try:
                 process.wait(END_TIMEOUT_S)
             except subprocess.TimeoutExpired:
-                # It hangs in the kernel, and cannot write once it comes back.
-                log.warning("quorum.type_stuck", device=self.place, pid=process.pid)
+                # The process is blocked in the kernel, and dies before it can write again.
+                log.warning("quorum.type_stuck", device=self.url, pid=process.pid)
 
     def __del__(self) -> None:
-        """Nobody can ask any more, such as after a change to another quorum."""
+        """Kill the process when it is no longer referenced, for example after a quorum change."""
         with contextlib.suppress(Exception):
             self.kill()
 
-    # --- parts ------------------------------------------------------------------------------------------------------
+    # --- helpers ------------------------------------------------------------------------------------------------------
 
     def _start(self) -> None:
         ours, theirs = socket.socketpair()
@@ -163,125 +166,122 @@ class TypeProcess:
         self._number += 1
         return self._number
 
-    def _ask(self, question: Question, timeout_ms: int) -> Done:
-        """One question and its answer. Whatever is wrong with the process ends it."""
-        limit_s = time.monotonic() + timeout_ms / 1000
+    def _request(self, request: TypeRequest, timeout_ms: int) -> Done:
+        """Send one request and return its reply. Any protocol error or timeout kills the process."""
+        deadline_s = time.monotonic() + timeout_ms / 1000
         self._hung = False
         try:
-            self._send(type_protocol.frame(question), limit_s)
+            self._send(type_protocol.frame(request), deadline_s)
             while True:
-                message = self._receive(limit_s)
+                message = self._receive(deadline_s)
                 match message:
-                    case Done() if message.number == question.number:
+                    case Done() if message.number == request.number:
                         return message
-                    case Failed() if message.number == question.number:
+                    case Failed() if message.number == request.number:
                         break
                     case Lost():
-                        self.lost_because = message.because[: type_protocol.TEXT_MAX] or "it does not say why"
-                    case Said():
-                        self._say(message)
+                        self.lost_because = message.because[: type_protocol.TEXT_MAX] or "no reason was given"
+                    case LogRequest():
+                        self._log_line(message)
                     case _:
-                        raise _Broken(f"it answered {message.number}, and was asked {question.number}")
-        except (_Broken, OSError, msgspec.MsgspecError) as error:
+                        raise _ProtocolError(f"it replied to request {message.number} instead of {request.number}")
+        except (_ProtocolError, FrameTooLongError, OSError, msgspec.MsgspecError) as error:
             self.kill()
             raise self._lost(str(error) or type(error).__name__) from error
         code = message.code if message.code in _CODES else "device-lost"
-        raise ClusterError(code, f"quorum {self.place}: {message.text[: type_protocol.TEXT_MAX]}")
+        raise ClusterError(code, f"quorum {self.url}: {message.text[: type_protocol.TEXT_MAX]}")
 
-    def _send(self, data: bytes, limit_s: float) -> None:
+    def _send(self, data: bytes, deadline_s: float) -> None:
         view = memoryview(data)
         while view:
-            self._wait(limit_s, select.POLLOUT)
+            self._wait(deadline_s, select.POLLOUT)
             with contextlib.suppress(BlockingIOError):
                 view = view[self._open_socket.send(view) :]
 
-    def _receive(self, limit_s: float) -> Done | Failed | Lost | Said:
-        (length,) = LENGTH.unpack(self._received(LENGTH.size, limit_s))
-        if length > FRAME_BYTES_MAX:
-            raise _Broken(f"it sent a message of {length} bytes")
-        message: Done | Failed | Lost | Said = ANSWERS.decode(self._received(length, limit_s))
+    def _receive(self, deadline_s: float) -> Done | Failed | Lost | LogRequest:
+        body = read_frame(lambda count: self._received(count, deadline_s), FRAME_BYTES_MAX)
+        message: Done | Failed | Lost | LogRequest = REPLY_DECODER.decode(body)
         return message
 
-    def _received(self, count: int, limit_s: float) -> bytes:
+    def _received(self, count: int, deadline_s: float) -> bytes:
         data = bytearray()
         while len(data) < count:
-            self._wait(limit_s, select.POLLIN)
+            self._wait(deadline_s, select.POLLIN)
             with contextlib.suppress(BlockingIOError):
                 piece = self._open_socket.recv(count - len(data))
                 if not piece:
-                    raise _Broken("its process has ended")
+                    raise _ProtocolError("its process has exited")
                 data += piece
         return bytes(data)
 
-    def _wait(self, limit_s: float, event: int) -> None:
+    def _wait(self, deadline_s: float, event: int) -> None:
         poll = select.poll()
         poll.register(self._open_socket, event)
-        if not poll.poll(max(0, int((limit_s - time.monotonic()) * 1000))):
+        if not poll.poll(max(0, int((deadline_s - time.monotonic()) * 1000))):
             self._hung = True
-            raise _Broken("it did not answer in time")
+            raise _ProtocolError("it did not reply in time")
 
     @property
     def _open_socket(self) -> socket.socket:
         if self._socket is None:
-            raise _Broken("its process has ended")
+            raise _ProtocolError("its process has exited")
         return self._socket
 
-    def _say(self, said: Said) -> None:
-        level = said.level if said.level in _LEVELS else "info"
-        getattr(log, level)("quorum.type", device=self.place, text=said.text[: type_protocol.TEXT_MAX])
+    def _log_line(self, line: LogRequest) -> None:
+        level = line.level if line.level in _LEVELS else "info"
+        getattr(log, level)("quorum.type", device=self.url, text=line.text[: type_protocol.TEXT_MAX])
 
-    def _lost(self, why: str) -> ClusterError:
-        return ClusterError("device-lost", f"quorum {self.place} does not answer: {why}; see what its type needs")
+    def _lost(self, reason: str) -> ClusterError:
+        return ClusterError(
+            "device-lost", f"quorum {self.url} does not respond: {reason}; check the requirements of its type"
+        )
 
 
-class _Broken(Exception):
-    """The process does not do what it should."""
+class _ProtocolError(Exception):
+    """The process has exited, timed out or violated the protocol."""
 
 
 class TypeDevice:
-    """The storage that this node has won. See the module and :class:`clussvc.ports.QuorumDevice`."""
+    """A :class:`clussvc.ports.QuorumDevice` on storage that this node has won by arbitration."""
 
     reservations = True
 
-    def __init__(self, process: TypeProcess, *, ends: bool) -> None:
-        """Arbitrates. ``ends``: the process ends with the device.
+    def __init__(self, process: TypeProcess, *, owns_process: bool) -> None:
+        """Arbitrate for the quorum. With ``owns_process``, closing the device kills the process.
 
         Raises ClusterError: ``reservation-conflict`` (another node has it), ``device-unsuitable``, ``device-lost``.
         """
         self._process = process
-        self._ends = ends
+        self._owns_process = owns_process
         self._won = False
         try:
             self._sectors = process.arbitrate() // SECTOR_BYTES
             self._won = True
         except ClusterError:
-            if ends:
+            if owns_process:
                 process.kill()
             raise
 
     @property
     def sectors(self) -> int:
-        """See QuorumDevice."""
         return self._sectors
 
     def read(self, sector: int, count: int) -> bytes:
-        """See QuorumDevice."""
         self._check(sector, count)
         end = (sector + count) * SECTOR_BYTES
-        places = range(sector * SECTOR_BYTES, end, TRANSFER_BYTES_MAX)
-        with self._giving_up_what_is_lost():
-            return b"".join(self._process.read(at, min(TRANSFER_BYTES_MAX, end - at)) for at in places)
+        offsets = range(sector * SECTOR_BYTES, end, TRANSFER_BYTES_MAX)
+        with self._release_on_conflict():
+            return b"".join(self._process.read(at, min(TRANSFER_BYTES_MAX, end - at)) for at in offsets)
 
     def write(self, sector: int, data: bytes) -> None:
-        """See QuorumDevice."""
         self._check(sector, len(data) // SECTOR_BYTES)
-        with self._giving_up_what_is_lost():
+        with self._release_on_conflict():
             for begin in range(0, len(data), TRANSFER_BYTES_MAX):
                 self._process.write(sector * SECTOR_BYTES + begin, data[begin : begin + TRANSFER_BYTES_MAX])
 
     @contextlib.contextmanager
-    def _giving_up_what_is_lost(self) -> Iterator[None]:
-        """Who has lost the quorum says so once, as on a conflict of reservations, and has to win it again."""
+    def _release_on_conflict(self) -> Iterator[None]:
+        """Report a lost quorum once, as a reservation conflict. The node must then arbitrate again."""
         try:
             yield
         except ClusterError as error:
@@ -291,38 +291,38 @@ class TypeDevice:
 
     def _check(self, sector: int, count: int) -> None:
         if not self._won:
-            raise ClusterError("device-lost", f"quorum {self._process.place} was given back")
+            raise ClusterError("device-lost", f"quorum {self._process.url} was released")
         if sector + count > self._sectors:
-            raise ClusterError("device-lost", f"quorum {self._process.place} ends before that")
+            raise ClusterError("device-lost", f"the request exceeds the size of quorum {self._process.url}")
 
     def register(self, key: int) -> None:
-        """See QuorumDevice; nothing to do, as the module says."""
+        """Do nothing: opening the device has already won the arbitration."""
 
     reserve = unregister = register
 
     def resume(self, key: int) -> None:
-        """See QuorumDevice. Who had to arbitrate anew had lost the quorum: another node may have had it meanwhile."""
+        """Always fail: reopening means that the quorum was lost, and another node may have owned it in between."""
         raise ClusterError(
-            "reservation-conflict", f"quorum {self._process.place} had to be won anew, so this node owns it no longer"
+            "reservation-conflict",
+            f"quorum {self._process.url} had to be arbitrated again, so this node no longer owns it",
         )
 
     def preempt(self, key: int, victim: int) -> None:
-        """See QuorumDevice; who has opened the device has won already."""
+        """Do nothing: opening the device has already won the arbitration."""
 
     def release(self, key: int) -> None:
-        """See QuorumDevice. Whoever wants the storage again has to open the device anew."""
+        """Release the quorum. The device must be reopened before it can be used again."""
         self._won = False
         self._process.release()
 
     clear = release
 
     def registrants(self) -> Registrants | None:
-        """See QuorumDevice; nobody else can have it now."""
+        """Return no registrants, since no other node can have the storage now."""
         return Registrants(keys=(), holder=0, generation=0)
 
     def close(self) -> None:
-        """See QuorumDevice."""
         if self._won:
             self.release(0)
-        if self._ends:
+        if self._owns_process:
             self._process.kill()

@@ -1,35 +1,36 @@
-"""What the service and the process of a quorum type say to each other, on a socket pair.
+"""Protocol between the service and the process of a quorum type, over a socket pair.
 
-A frame is four bytes of length (big endian) and one msgpack object with the name of its class. Each side takes the
-classes of the other one alone; anything else, and a frame above ``FRAME_BYTES_MAX``, is a broken protocol. Nothing is
-ever unpickled. Every question is answered once, with its number, before the next one is asked; ``Lost`` and ``Said``
-may come at any time.
+Each frame (:mod:`clussvc.framing`) holds one MessagePack object tagged with its message type. Each side accepts only
+the messages that the other may send. Anything else, or a frame above ``FRAME_BYTES_MAX``, is a protocol error. Nothing
+is unpickled. Each request gets one reply with the same number before the next request is sent. ``Lost`` and
+``LogRequest`` may arrive at any time.
 """
 
 from __future__ import annotations
 
 import re
-import struct
 from dataclasses import dataclass
 from typing import Final
 from urllib.parse import unquote
 
 import msgspec
 
+from clussvc import framing
 from clussvc.model.errors import ClusterError
 
 FRAME_BYTES_MAX: Final = 1 << 20
 TRANSFER_BYTES_MAX: Final = 256 * 1024
-"""Longer reads and writes are asked for in pieces."""
+"""Longer reads and writes are split into several requests."""
 TEXT_MAX: Final = 500
-LENGTH: Final = struct.Struct(">I")
 
-_PLACE = re.compile(r"(?P<type>[A-Za-z][A-Za-z0-9-]*)://(?P<argument>[^?]*)(\?(?P<more>.*))?")
+_URL = re.compile(r"(?P<type>[A-Za-z][A-Za-z0-9-]*)://(?P<argument>[^?]*)(\?(?P<more>.*))?")
 
 
 class Arbitrate(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
-    """Win the quorum. ``properties`` are as they were written; an empty name is the first property of the type. It is
-    lost again when nothing is asked for ``silence_ms``: who does not renew is no owner."""
+    """Request to win the quorum, which is released again after ``silence_ms`` without a request.
+
+    ``properties`` are the unparsed values from the URL. The empty name stands for the type's first property.
+    """
 
     number: int
     type: str
@@ -54,13 +55,13 @@ class WriteAt(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
 
 
 class Release(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
-    """Let another node have the quorum; harmless if this one has not."""
+    """Request to release the quorum. It does nothing if this node does not have it."""
 
     number: int
 
 
 class Done(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
-    """It was done: what was read, or how large the storage is."""
+    """Reply on success, with the data that was read or the size of the storage."""
 
     number: int
     data: bytes = b""
@@ -68,7 +69,7 @@ class Done(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
 
 
 class Failed(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
-    """It was not done; ``code`` is one of QuorumDevice."""
+    """Reply on failure. ``code`` is one of the error codes of QuorumDevice."""
 
     number: int
     code: str
@@ -76,48 +77,48 @@ class Failed(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
 
 
 class Lost(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
-    """This node has the quorum no more."""
+    """Notification that this node has lost the quorum."""
 
     because: str
 
 
-class Said(msgspec.Struct, frozen=True, tag=True, tag_field="message"):
-    """Text of the type for the log."""
+class LogRequest(msgspec.Struct, frozen=True, tag="Said", tag_field="message"):
+    """A line from the type for the service log."""
 
     level: str
     text: str
 
 
-Question = Arbitrate | ReadAt | WriteAt | Release
-Answer = Done | Failed
-QUESTIONS: Final = msgspec.msgpack.Decoder(Question)
-ANSWERS: Final = msgspec.msgpack.Decoder(Done | Failed | Lost | Said)
+TypeRequest = Arbitrate | ReadAt | WriteAt | Release
+TypeReply = Done | Failed
+REQUEST_DECODER: Final = msgspec.msgpack.Decoder(TypeRequest)
+REPLY_DECODER: Final = msgspec.msgpack.Decoder(Done | Failed | Lost | LogRequest)
 _ENCODER: Final = msgspec.msgpack.Encoder()
 
 
-def frame(message: Question | Answer | Lost | Said) -> bytes:
-    """The message with its length."""
+def frame(message: TypeRequest | TypeReply | Lost | LogRequest) -> bytes:
+    """Encode a message as a frame."""
     body = _ENCODER.encode(message)
     assert len(body) <= FRAME_BYTES_MAX, len(body)
-    return LENGTH.pack(len(body)) + body
+    return framing.frame(body)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class TypePlace:
-    """A quorum of somebody else's type, as it is written: ``TYPE://ARGUMENT?Property=value&Property=value``."""
+class TypeUrl:
+    """A parsed quorum type URL: ``TYPE://ARGUMENT?Property=value&Property=value``."""
 
     type: str
-    """The name of the type; a hyphen where it has a blank."""
+    """The type's name, with hyphens for spaces."""
     properties: dict[str, str]
-    """The argument under an empty name."""
+    """The properties. The argument is stored under the empty name."""
 
 
-def parse_place(place: str) -> TypePlace | None:
-    """None for what is no such place. ``%20`` and the like are what they stand for in addresses of the web.
+def parse_url(url: str) -> TypeUrl | None:
+    """Parse a quorum type URL with percent-encoding. Return None if the text is not such a URL.
 
-    Raises ClusterError(``device-unsuitable``) when it is one, but written wrongly.
+    Raises ClusterError(``device-unsuitable``) if its properties are malformed.
     """
-    found = _PLACE.fullmatch(place)
+    found = _URL.fullmatch(url)
     if found is None or found["type"].casefold() == "iscsi":
         return None
     properties = {"": unquote(found["argument"])} if found["argument"] else {}
@@ -125,8 +126,9 @@ def parse_place(place: str) -> TypePlace | None:
         name, equals, value = part.partition("=")
         if part and (not equals or not name or unquote(name) in properties):
             raise ClusterError(
-                "device-unsuitable", f"{place!r}: write each property once, as in TYPE://ARGUMENT?Name=value&Name=value"
+                "device-unsuitable",
+                f"{url!r} is malformed; give each property once, as in TYPE://ARGUMENT?Name=value&Name=value",
             )
         if part:
             properties[unquote(name)] = unquote(value)
-    return TypePlace(type=found["type"], properties=properties)
+    return TypeUrl(type=found["type"], properties=properties)

@@ -1,8 +1,11 @@
-"""Saves the files that follow resources when they have changed, and puts them back before a resource comes online.
+"""Saving and restoring of checkpoints, the files that are replicated with a resource.
 
-They are looked at every LOOK_INTERVAL_MS while the resource is online, and once more when it has gone offline, so that
-a move takes along what was written last. What is saved becomes a word to the service, like a property that a resource
-sets itself. A file system that hangs holds up no other resource: the next look waits for the last one.
+The files are scanned every SCAN_INTERVAL_MS while the resource is online, and once more after it has gone offline, so
+that a move includes the last writes. Changed content is reported to the service like a property that the resource has
+set. It is restored before the resource comes online. A hung file system does not block other resources: a scan is
+skipped while the previous one is still running.
+
+Encrypted checkpoints use AES-SIV, which gives them encryption at rest in the replicated log.
 """
 
 from __future__ import annotations
@@ -17,48 +20,49 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from clussvc.linux import archives
-from clussvc.linux.files import write_whole
+from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitoring import CheckpointSpec
+from clussvc.model.monitor_messages import CheckpointSpec
 from clussvc.resources.checkpoints import size_of
 from clussvc.resources.monitor.displaced_files import DisplacedFiles
-from clussvc.resources.monitor.slot import Slot
+from clussvc.resources.monitor.resource_slot import ResourceSlot
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.ciphers.aead import AESSIV
 
-LOOK_INTERVAL_MS: Final = 1_000
-LAST_LOOK_S: Final = 2.0
-"""How long the last look waits for one that is under way."""
+SCAN_INTERVAL_MS: Final = 1_000
+FINAL_SCAN_TIMEOUT_S: Final = 2.0
+"""How long the final scan waits for a scan in progress."""
 
 
-class Checkpoints:
-    """Of all resources of one monitor. May be used from many threads."""
+class CheckpointManager:
+    """Saves and restores the checkpoints of all resources in one monitor. Thread-safe."""
 
     def __init__(
-        self, folder: Path, report: Callable[[ResourceId, str, str], None], keys: Callable[[], Sequence[bytes]]
+        self, directory: Path, report: Callable[[ResourceId, str, str], None], keys: Callable[[], Sequence[bytes]]
     ) -> None:
-        """``report`` tells the service: the resource, the identifier and the content of a checkpoint. ``keys`` are
-        known to the nodes of the cluster alone; the first one encrypts, and any may decrypt."""
-        self._restored_file = folder / "restored.json"
-        self._displaced = DisplacedFiles(folder)
+        """``report`` sends the resource, the checkpoint id and the content to the service. ``keys`` returns secrets
+        that only the cluster's nodes know; the first one encrypts, and any of them may decrypt.
+        """
+        self._restored_file = directory / "restored.json"
+        self._displaced = DisplacedFiles(directory)
         self._warned: dict[ResourceId, set[str]] = {}
         """The keys of the warnings that were raised, by resource."""
         self._report = report
         self._keys = keys
         self._online: set[ResourceId] = set()
         self._seen: dict[str, tuple[object, ...]] = {}
-        self._said: dict[str, str] = {}
-        """The digest of what was told last, by checkpoint."""
+        self._reported: dict[str, str] = {}
+        """The digest of the content reported last, by checkpoint."""
         self._specs: dict[str, CheckpointSpec] = {}
-        """The description that was compared with the files last, by checkpoint."""
-        self._looking = threading.RLock()
+        """The spec with which the files were last compared, by checkpoint."""
+        self._scan_lock = threading.RLock()
 
-    def restore(self, slot: Slot) -> None:
-        """Before the resource comes online. Raises ClusterError(``checkpoint-not-restored``)."""
+    def restore(self, slot: ResourceSlot) -> None:
+        """Restore the files before the resource comes online. Raises ClusterError(``checkpoint-not-restored``)."""
         for each in slot.spec.checkpoints:
-            self._said.pop(each.id, None)
+            self._reported.pop(each.id, None)
             self._seen.pop(each.id, None)
             restored = self._restored()
             # Versions start again when a path is removed and added. Earlier releases recorded only the version.
@@ -68,67 +72,70 @@ class Checkpoints:
             try:
                 self._restore(slot, each)
                 content = json.dumps({**restored, each.id: stamp}).encode()
-                write_whole(self._restored_file, content, mode=0o600)
+                write_atomically(self._restored_file, content, mode=0o600)
             except (OSError, ClusterError) as error:
                 raise ClusterError("checkpoint-not-restored", f"{each.path} was not restored: {error}") from error
 
-    def _restore(self, slot: Slot, checkpoint: CheckpointSpec) -> None:
-        path, value = Path(checkpoint.path), self._opened(checkpoint)
+    def _restore(self, slot: ResourceSlot, checkpoint: CheckpointSpec) -> None:
+        path, value = Path(checkpoint.path), self._decode(checkpoint)
         if copy := self._displaced.keep(checkpoint.id, path, value):
             slot.handle.report_event(
                 f"{path} is replaced by its checkpoint, and had local contents that the cluster may never have saved."
                 f" They were kept in {copy}; delete that copy when you no longer need it."
             )
         if archives.unpack(path, value):
-            slot.handle.log_information(f"{path} is again what it was on the last node")
+            slot.handle.log_information(f"{path} was restored from its checkpoint")
         self._displaced.note(checkpoint.id, archives.pack(path))
 
     def _restored(self) -> dict[str, int | str]:
-        """The versions that this node has taken over, by checkpoint."""
+        """Return the versions that this node has restored, by checkpoint."""
         try:
             found = json.loads(self._restored_file.read_text())
         except (OSError, ValueError):
             return {}
         return found if isinstance(found, dict) else {}
 
-    def concerns(self, slot: Slot) -> bool:
-        """Whether the resource has checkpoints, or a warning about one that was removed."""
+    def concerns(self, slot: ResourceSlot) -> bool:
+        """Return whether the resource has checkpoints, or a warning about one that was removed."""
         return bool(slot.spec.checkpoints or self._warned.get(slot.spec.resource))
 
-    def watch(self, slot: Slot) -> None:
-        """The resource is online."""
+    def watch(self, slot: ResourceSlot) -> None:
+        """Start saving the checkpoints of a resource that is online."""
         self._online.add(slot.spec.resource)
 
-    def leave(self, resource: ResourceId) -> None:
-        """It is not, or may not be; nothing is saved any more. Returns at once."""
+    def unwatch(self, resource: ResourceId) -> None:
+        """Stop saving the checkpoints of a resource that may no longer be online. Does not block."""
         self._online.discard(resource)
 
-    def save_last(self, slot: Slot) -> None:
-        """It has gone offline in order."""
+    def save_last(self, slot: ResourceSlot) -> None:
+        """Save the checkpoints a last time after a clean stop."""
         if slot.spec.checkpoints and slot.spec.resource in self._online:
             try:
-                if self._looking.acquire(timeout=LAST_LOOK_S):
+                if self._scan_lock.acquire(timeout=FINAL_SCAN_TIMEOUT_S):
                     self._save(slot)
                 else:
-                    slot.handle.log_warning("its files were not looked at once more, since that takes too long")
+                    slot.handle.log_warning(
+                        "its checkpoints were not saved a last time, because an earlier scan is still running"
+                    )
             finally:
-                # An abort strikes as the wait ends, before the answer is known; the lock knows whose it is.
+                # An abort can arrive after the lock was acquired but before the result is known. Always try to release:
+                # an RLock knows its owner.
                 try:  # noqa: SIM105 -- nor may it strike before the release
-                    self._looking.release()
+                    self._scan_lock.release()
                 except RuntimeError:
                     pass
-        self.leave(slot.spec.resource)
+        self.unwatch(slot.spec.resource)
 
-    def look(self, slots: Iterable[Slot]) -> None:
-        """See whether something has changed, unless that is being done."""
-        if self._looking.acquire(blocking=False):
+    def scan(self, slots: Iterable[ResourceSlot]) -> None:
+        """Save the checkpoints that have changed, unless a scan is already running."""
+        if self._scan_lock.acquire(blocking=False):
             try:
                 for slot in slots:
                     self._save(slot)
             finally:
-                self._looking.release()
+                self._scan_lock.release()
 
-    def _save(self, slot: Slot) -> None:
+    def _save(self, slot: ResourceSlot) -> None:
         resource = slot.spec.resource
         for each in slot.spec.checkpoints:
             if resource not in self._online:
@@ -137,7 +144,7 @@ class Checkpoints:
                 self._save_one(slot, each)
             except FileNotFoundError as error:
                 self._seen.pop(each.id, None)
-                # A file that vanishes while its directory is read is a change, which the next look finds.
+                # A file that disappears while its directory is read is a change, which the next scan finds.
                 if error.filename == each.path:
                     self._warn(slot, f"missing {each.id}", f"{each.path} is not saved: it does not exist")
             except (OSError, ClusterError) as error:
@@ -146,60 +153,62 @@ class Checkpoints:
         current = {key for each in slot.spec.checkpoints for key in (each.id, f"missing {each.id}")}
         self._clear(slot, self._warned.get(resource, set()) - current)
 
-    def _save_one(self, slot: Slot, checkpoint: CheckpointSpec) -> None:
+    def _save_one(self, slot: ResourceSlot, checkpoint: CheckpointSpec) -> None:
         """Report the files if they have changed. Raises OSError, and ClusterError if they cannot be a checkpoint."""
         resource, path = slot.spec.resource, Path(checkpoint.path)
         if self._specs.get(checkpoint.id) is not checkpoint:
-            # The cluster may have dropped what was reported, or may now want it in the other form.
+            # The spec has changed: the cluster may have dropped the reported content, or ``secret`` may have changed.
             self._specs[checkpoint.id] = checkpoint
             self._seen.pop(checkpoint.id, None)
-            if self._said.get(checkpoint.id, checkpoint.saved) != checkpoint.saved:
-                self._said[checkpoint.id] = ""
-        marks = archives.marks_of(path)
-        if marks == self._seen.get(checkpoint.id):
+            if self._reported.get(checkpoint.id, checkpoint.saved) != checkpoint.saved:
+                self._reported[checkpoint.id] = ""
+        signature = archives.change_signature(path)
+        if signature == self._seen.get(checkpoint.id):
             return
         try:
             packed = archives.pack(path)
         except ClusterError:
-            self._seen[checkpoint.id] = marks  # Reading it again would give the same result.
+            self._seen[checkpoint.id] = signature  # Reading it again would give the same result.
             raise
-        content = self._closed(checkpoint, packed)
+        content = self._encode(checkpoint, packed)
         digest = hashlib.sha256(content.encode()).hexdigest()
-        self._seen[checkpoint.id] = marks
+        self._seen[checkpoint.id] = signature
         if size_of(content) > checkpoint.bytes_max:
             # It may have been reported under a larger limit, and refused.
-            self._said[checkpoint.id] = ""
+            self._reported[checkpoint.id] = ""
             self._displaced.note(checkpoint.id, None)
             raise ClusterError(
                 "too-large",
-                f"compressed it takes {size_of(content)} bytes, and there is room for {checkpoint.bytes_max}. Make it"
-                " smaller, or put it on a disk of the group",
+                f"it takes {size_of(content)} bytes when compressed, and there is room for {checkpoint.bytes_max}. "
+                "Make it smaller, or put it on a disk of the group",
             )
         if resource not in self._online:
             return
-        if digest != self._said.get(checkpoint.id, checkpoint.saved):
-            self._said[checkpoint.id] = digest
+        if digest != self._reported.get(checkpoint.id, checkpoint.saved):
+            self._reported[checkpoint.id] = digest
             self._report(resource, checkpoint.id, content)
         self._clear(slot, {checkpoint.id, f"missing {checkpoint.id}"})
-        with contextlib.suppress(OSError):  # Without the note, a restore merely keeps a copy.
+        with contextlib.suppress(OSError):  # Without this record, a restore merely keeps a backup copy.
             self._displaced.note(checkpoint.id, packed)
 
-    def _warn(self, slot: Slot, key: str, text: str) -> None:
+    def _warn(self, slot: ResourceSlot, key: str, text: str) -> None:
         self._warned.setdefault(slot.spec.resource, set()).add(key)
         slot.handle.raise_warning(key, text)
 
-    def _clear(self, slot: Slot, keys: set[str]) -> None:
+    def _clear(self, slot: ResourceSlot, keys: set[str]) -> None:
         for key in keys:
             self._warned.get(slot.spec.resource, set()).discard(key)
             slot.handle.clear_warning(key)
 
-    def _closed(self, checkpoint: CheckpointSpec, value: bytes) -> str:
+    def _encode(self, checkpoint: CheckpointSpec, value: bytes) -> str:
         if checkpoint.secret:
             value = self._cipher(self._keys()[0]).encrypt(value, [checkpoint.path.encode()])
         return base64.b64encode(value).decode()
 
-    def _opened(self, checkpoint: CheckpointSpec) -> bytes:
-        """The content decides whether it is decrypted: it may have been saved before ``secret`` was changed."""
+    def _decode(self, checkpoint: CheckpointSpec) -> bytes:
+        """Decode a checkpoint, and decrypt it if the content is encrypted. ``secret`` is ignored, because it may have
+        changed after the checkpoint was saved.
+        """
         value = base64.b64decode(checkpoint.content)
         if archives.is_packed(value):
             return value
@@ -208,10 +217,10 @@ class Checkpoints:
         for key in self._keys():
             with contextlib.suppress(InvalidTag):
                 return self._cipher(key).decrypt(value, [checkpoint.path.encode()])
-        raise ClusterError("wrong-key", "it was encrypted with another key than that of this cluster")
+        raise ClusterError("wrong-key", "it was encrypted with a key that this cluster does not have")
 
     def _cipher(self, key: bytes) -> AESSIV:
-        """Equal files are encrypted equally, so that they are not saved anew."""
+        """Return a deterministic cipher, so that unchanged files are not saved again."""
         from cryptography.hazmat.primitives.ciphers.aead import AESSIV
 
         return AESSIV(hashlib.sha512(b"clussvc checkpoints" + key).digest())

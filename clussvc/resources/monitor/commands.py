@@ -1,6 +1,6 @@
-"""What the service commands for a single resource, and when it is refused.
+"""Handling of the service's commands for single resources, including the conditions for refusing them.
 
-The rules are among the invariants at :mod:`clussvc.resources.monitor.runner`.
+The rules are among the invariants listed in :mod:`clussvc.resources.monitor.runner`.
 """
 
 from __future__ import annotations
@@ -9,100 +9,102 @@ from collections.abc import Callable
 from typing import Final, assert_never
 
 from clussvc.model.ids import GroupId, ResourceId
-from clussvc.model.monitoring import (
+from clussvc.model.monitor_messages import (
     BringOnline,
-    CommandRefused,
+    MonitorCommandRefused,
     MonitorReport,
     ResourceSpec,
     TakeOffline,
     TerminateResource,
 )
 from clussvc.model.states import ResourceState, StateChangeReason
-from clussvc.resources.monitor.books import Books
-from clussvc.resources.monitor.calls import short_limit_ms
-from clussvc.resources.monitor.deadman import Deadman, StartGate
-from clussvc.resources.monitor.endings import Endings
+from clussvc.resources.monitor.calls.timeouts import short_timeout_ms
+from clussvc.resources.monitor.calls.workers import CallKind
+from clussvc.resources.monitor.failsafe.crash_cleanup import CrashCleanup
+from clussvc.resources.monitor.failsafe.deadman import Deadman, StartGate
+from clussvc.resources.monitor.failsafe.terminate_requests import TerminateRequests
 from clussvc.resources.monitor.handle import ResourceHandle
-from clussvc.resources.monitor.remains import Remains
-from clussvc.resources.monitor.slot import Announcing, Slot
-from clussvc.resources.monitor.workers import CallKind
+from clussvc.resources.monitor.resource_slot import Announcing, ResourceSlot
+from clussvc.resources.monitor.state_table import StateTable
 
 GROUPS_SEEN_MAX: Final = 10_000
 
-Change = BringOnline | TakeOffline | TerminateResource
+StateCommand = BringOnline | TakeOffline | TerminateResource
 
 
-class Commands:
-    """Obeyed by the main loop alone."""
+class CommandHandler:
+    """Executes per-resource commands. Used only by the main loop."""
 
     def __init__(
         self,
-        books: Books,
+        states: StateTable,
         *,
         gate: StartGate,
         deadman: Deadman,
-        endings: Endings,
-        remains: Remains,
+        terminate_requests: TerminateRequests,
+        crash_cleanup: CrashCleanup,
         make_handle: Callable[[ResourceSpec], ResourceHandle],
         report: Callable[[MonitorReport], None],
     ) -> None:
-        self._books = books
+        self._states = states
         self._gate = gate
         self._deadman = deadman
-        self._endings = endings
-        self._remains = remains
+        self._terminate_requests = terminate_requests
+        self._crash_cleanup = crash_cleanup
         self._make_handle = make_handle
         self._report = report
         self._epochs: dict[GroupId, int] = {}
 
     def open(self, spec: ResourceSpec) -> None:
-        """Load the resource, or take over what was changed of it."""
-        slot = self._books.slots.get(spec.resource)
+        """Load a resource, or apply its changed settings."""
+        slot = self._states.slots.get(spec.resource)
         if slot is None:
-            slot = self._books.slots[spec.resource] = Slot(spec=spec, handle=self._make_handle(spec))
+            slot = self._states.slots[spec.resource] = ResourceSlot(spec=spec, handle=self._make_handle(spec))
         if slot.spec.maintenance and not spec.maintenance:
-            # What has failed meanwhile may have been told once.
-            slot.want_is_alive, slot.excused = True, ""
+            # Check now: a failure during maintenance mode may have been signalled only once.
+            slot.want_is_alive, slot.ignored_failure = True, ""
         if spec.leader is not None and spec.leader != slot.spec.leader:
-            slot.want_is_alive = True  # A poll has it follow.
+            slot.want_is_alive = True  # The poll makes the replica switch to the new primary.
         slot.spec = spec
         slot.want_close = False
         slot.want_reload = slot.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
-        slot.handle.hear(spec)
+        slot.handle.apply_live_settings(spec)
         if slot.expected != spec.journey:
             self._expect(slot)
         if slot.state is ResourceState.ONLINE:
-            self._books.watch(slot)
-            self._books.advance(slot)
+            self._states.start_polling(slot)
+            self._states.advance(slot)
         elif slot.state is ResourceState.OFFLINE:
             slot.want_open = slot.expected is None
-            self._books.advance(slot)
+            self._states.advance(slot)
 
-    def _expect(self, slot: Slot) -> None:
-        """End what waits for a journey that is off, and get ready for a new one; under a lease, as for any start."""
+    def _expect(self, slot: ResourceSlot) -> None:
+        """Cancel the preparation for an abandoned live migration, and prepare for a new one. Like any start, that needs
+        a lease.
+        """
         if slot.expected is not None:
-            self._books.terminate(slot, None, "")
-        journey = slot.spec.journey
-        comes = journey is not None and journey.address and slot.epoch < journey.epoch
-        if comes and self._deadman.lease_runs() and not self._endings.unheard:
+            self._states.terminate(slot, None, "")
+        migration = slot.spec.journey
+        comes = migration is not None and migration.address and slot.epoch < migration.epoch
+        if comes and self._deadman.lease_runs() and not self._terminate_requests.unacknowledged:
             if slot.state is not ResourceState.OFFLINE:  # It has failed here under an earlier epoch.
-                self._books.terminate(slot, None, "")
-            slot.expected, slot.want_expect = journey, self._gate.permit()
+                self._states.terminate(slot, None, "")
+            slot.expected, slot.want_expect = migration, self._gate.permit()
 
     def close(self, resource: ResourceId) -> None:
-        """Forget the resource, after it was terminated if it runs."""
-        slot = self._books.slots.get(resource)
+        """Forget a resource, terminating it first if it is running."""
+        slot = self._states.slots.get(resource)
         if slot is None:
             return
         slot.want_close, slot.want_open, slot.queued = True, False, None
-        if (slot.state is not ResourceState.OFFLINE or slot.expected is not None) and slot.ending is None:
+        if (slot.state is not ResourceState.OFFLINE or slot.expected is not None) and slot.termination is None:
             slot.handle.reason = StateChangeReason.ADMINISTRATOR
-            self._books.terminate(slot, ResourceState.OFFLINE, "the resource was closed")
-        self._books.advance(slot)
+            self._states.terminate(slot, ResourceState.OFFLINE, "the resource was closed")
+        self._states.advance(slot)
 
-    def change(self, command: Change) -> None:
-        """Bring it online, take it offline or terminate it, unless the command comes from a past ownership."""
-        slot = self._books.slots.get(command.resource)
+    def change(self, command: StateCommand) -> None:
+        """Bring a resource online, take it offline or terminate it, unless the command has a stale epoch."""
+        slot = self._states.slots.get(command.resource)
         if slot is None or slot.want_close:
             self._refuse(command, "the resource is not open in this monitor")
             return
@@ -111,7 +113,7 @@ class Commands:
             self._refuse(command, f"epoch {command.epoch} is older than epoch {newest}, which this monitor has seen")
             return
         if len(self._epochs) >= GROUPS_SEEN_MAX and slot.spec.group not in self._epochs:
-            used = {other.spec.group for other in self._books.slots.values()}
+            used = {other.spec.group for other in self._states.slots.values()}
             self._epochs = {group: epoch for group, epoch in self._epochs.items() if group in used}
         self._epochs[slot.spec.group] = command.epoch
         match command:
@@ -122,68 +124,68 @@ class Commands:
             case TerminateResource():
                 slot.epoch, slot.queued = command.epoch, None
                 slot.handle.reason = command.reason
-                self._books.terminate(slot, ResourceState.OFFLINE, "")
+                self._states.terminate(slot, ResourceState.OFFLINE, "")
             case _:
                 assert_never(command)
 
     def announce_again(self) -> None:
-        """A node is heard again that could not be: whoever has announced something does so once more."""
-        for slot in self._books.slots.values():
-            driven: object = slot.driven
-            if slot.state is ResourceState.ONLINE and slot.ending is None and isinstance(driven, Announcing):
-                self._books.calls.begin(slot, CallKind.EVENT, driven.network_healed, short_limit_ms(slot))
+        """Have resources repeat their network announcements (gratuitous ARP), because a node is reachable again."""
+        for slot in self._states.slots.values():
+            instance: object = slot.instance
+            if slot.state is ResourceState.ONLINE and slot.termination is None and isinstance(instance, Announcing):
+                self._states.calls.begin(slot, CallKind.EVENT, instance.network_healed, short_timeout_ms(slot))
 
-    def bring_online(self, slot: Slot, command: BringOnline) -> None:
-        """Start it, now or when what is under way has ended; refused where nothing may be started."""
+    def bring_online(self, slot: ResourceSlot, command: BringOnline) -> None:
+        """Start a resource now or after the current call, or refuse if nothing may be started."""
         if not self._deadman.lease_runs():
-            self._refuse(command, "no lease runs on this node, and without one nothing may be started")
+            self._refuse(command, "this node has no lease, so nothing may be started")
             return
         permit = self._gate.permit()
-        if self._endings.unheard:
-            why = "everything was terminated on this node, and the cluster service does not know it yet"
-            self._refuse(command, why, ending=True)
+        if self._terminate_requests.unacknowledged:
+            reason = "everything was terminated on this node, and the cluster service does not know it yet"
+            self._refuse(command, reason, ending=True)
             return
-        if permit is None or self._endings.under_way:
+        if permit is None or self._terminate_requests.in_progress:
             self._refuse(command, "everything is being terminated on this node")
             return
-        if slot.spec.resource in self._remains.busy():
-            self._refuse(command, "what an earlier resource monitor has left of it is still being undone")
+        if slot.spec.resource in self._crash_cleanup.busy():
+            self._refuse(command, "the leftovers of an earlier resource monitor are still being cleaned up")
             return
         slot.epoch = command.epoch
         if slot.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
-            self._books.tell(slot)
+            self._states.report_state(slot)
         elif slot.hung:
-            self._books.refuse_hung(slot)
-        elif (slot.call is not None and not self._spare_opening(slot)) or slot.ending is not None:
+            self._states.refuse_hung(slot)
+        elif (slot.call is not None and not self._skip_queued_open(slot)) or slot.termination is not None:
             slot.queued = command
         elif slot.state is ResourceState.FAILED:
-            # What failed may still have processes; they would meet the new ones.
+            # A failed resource may still have processes, which would conflict with the new ones.
             slot.queued = command
-            self._books.terminate(slot, None, "")
+            self._states.terminate(slot, None, "")
         else:
-            self._books.begin_online(slot, permit, command.reason)
+            self._states.begin_online(slot, permit, command.reason)
 
-    def _spare_opening(self, slot: Slot) -> bool:
-        """Online opens anew anyway, so an open that still waits for its turn need not take place."""
+    def _skip_queued_open(self, slot: ResourceSlot) -> bool:
+        """Withdraw a queued open call; online opens the resource again anyway."""
         call = slot.call if slot.expected is None else None
-        return call is not None and call.kind is CallKind.OPEN and self._books.calls.withdraw(slot, call)
+        return call is not None and call.kind is CallKind.OPEN and self._states.calls.withdraw(slot, call)
 
-    def _take_offline(self, slot: Slot, command: TakeOffline) -> None:
+    def _take_offline(self, slot: ResourceSlot, command: TakeOffline) -> None:
         slot.epoch, slot.queued = command.epoch, None
         slot.handle.reason = command.reason
-        if slot.ending is not None:
-            slot.ending.report = ResourceState.OFFLINE
+        if slot.termination is not None:
+            slot.termination.report = ResourceState.OFFLINE
         elif slot.state is ResourceState.OFFLINE_PENDING or (
             slot.state is ResourceState.OFFLINE and (slot.call is None or slot.call.kind is CallKind.OPEN)
         ):
-            self._books.tell(slot)
+            self._states.report_state(slot)
         elif slot.state is ResourceState.ONLINE and not slot.hung:
-            self._books.schedule.forget(slot.spec.resource)
+            self._states.schedule.forget(slot.spec.resource)
             slot.state = ResourceState.OFFLINE_PENDING
-            self._books.tell(slot)
-            self._books.advance(slot)
+            self._states.report_state(slot)
+            self._states.advance(slot)
         else:
-            self._books.terminate(slot, ResourceState.OFFLINE, "terminated, since it was not online")
+            self._states.terminate(slot, ResourceState.OFFLINE, "terminated, since it was not online")
 
-    def _refuse(self, command: Change, why: str, *, ending: bool = False) -> None:
-        self._report(CommandRefused(resource=command.resource, epoch=command.epoch, why=why, ending=ending))
+    def _refuse(self, command: StateCommand, reason: str, *, ending: bool = False) -> None:
+        self._report(MonitorCommandRefused(resource=command.resource, epoch=command.epoch, why=reason, ending=ending))

@@ -1,4 +1,4 @@
-"""Keeps a copy of local files that the restore of a checkpoint would destroy, unless the cluster has had them."""
+"""Backups of local files that restoring a checkpoint would destroy and that the cluster has never saved."""
 
 from __future__ import annotations
 
@@ -13,28 +13,33 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux import archives
-from clussvc.linux.files import write_whole
+from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 
-COPY_LIMIT_S: Final = 60.0
+COPY_TIMEOUT_S: Final = 60.0
 
 
 class DisplacedFiles:
-    """Remembers, for each checkpoint, the one local state that may be overwritten. Thread-safe."""
+    """Tracks, for each checkpoint, the digest of the local files that may be overwritten without a backup.
+    Thread-safe.
+    """
 
-    def __init__(self, run_folder: Path) -> None:
-        self._file = run_folder / "replaceable.json"
+    def __init__(self, run_dir: Path) -> None:
+        self._file = run_dir / "replaceable.json"
         self._lock = threading.Lock()
 
     def note(self, checkpoint: str, packed: bytes | None) -> None:
-        """These local files have been saved or restored. None: no local state is known to exist elsewhere."""
+        """Record that these packed files were saved or restored and so need no backup. None clears the record."""
         with self._lock:
             known, digest = self._read(), "" if packed is None else hashlib.sha256(packed).hexdigest()
             if known.get(checkpoint, "") != digest:
-                write_whole(self._file, json.dumps({**known, checkpoint: digest}).encode(), mode=0o600)
+                write_atomically(self._file, json.dumps({**known, checkpoint: digest}).encode(), mode=0o600)
 
     def keep(self, checkpoint: str, path: Path, incoming: bytes) -> Path | None:
-        """Copy the path unless nothing would be lost; returns the copy. Raises OSError and ClusterError."""
+        """Back up the path before ``incoming`` replaces it, and return the backup; None if nothing would be lost.
+
+        Raises OSError and ClusterError.
+        """
         if not os.path.lexists(path) or (path.is_dir() and not path.is_symlink() and not any(path.iterdir())):
             return None
         state = _state_of(path)
@@ -53,7 +58,7 @@ class DisplacedFiles:
 
 
 def _state_of(path: Path) -> bytes:
-    """The packed files; for what cannot be packed, a value that equals no other."""
+    """Return the packed files, or a unique value if they cannot be packed."""
     try:
         return archives.pack(path)
     except ClusterError:
@@ -61,18 +66,18 @@ def _state_of(path: Path) -> bytes:
 
 
 def _copy(path: Path) -> Path:
-    """Hard links are enough, because a restore replaces files and never writes into them."""
-    home = path.with_name(f".{path.name}{archives.KEPT}")
-    home.mkdir(mode=0o700, exist_ok=True)
-    found = home.lstat()
-    if home.is_symlink() or found.st_uid != os.geteuid():
-        raise ClusterError("cannot-keep", f"{home} was not created by the cluster; move it away")
-    copy = Path(tempfile.mkdtemp(prefix=time.strftime("%Y%m%d-%H%M%S-"), dir=home), path.name)
+    """Make the backup. Hard links suffice, because a restore replaces files and never writes into them."""
+    backup_dir = path.with_name(f".{path.name}{archives.KEPT}")
+    backup_dir.mkdir(mode=0o700, exist_ok=True)
+    found = backup_dir.lstat()
+    if backup_dir.is_symlink() or found.st_uid != os.geteuid():
+        raise ClusterError("cannot-keep", f"{backup_dir} was not created by the cluster; move it away")
+    copy = Path(tempfile.mkdtemp(prefix=time.strftime("%Y%m%d-%H%M%S-"), dir=backup_dir), path.name)
     link = ["--link"] if path.lstat().st_dev == found.st_dev and not os.path.ismount(path) else []
-    words = ["cp", "--archive", *link, "--no-target-directory", "--", str(path), str(copy)]
+    argv = ["cp", "--archive", *link, "--no-target-directory", "--", str(path), str(copy)]
     try:
-        subprocess.run(words, capture_output=True, text=True, check=True, timeout=COPY_LIMIT_S)
+        subprocess.run(argv, capture_output=True, text=True, check=True, timeout=COPY_TIMEOUT_S)
     except subprocess.SubprocessError as error:
-        why = getattr(error, "stderr", "") or error
-        raise ClusterError("cannot-keep", f"its local files could not be copied to {copy}: {why}") from error
+        reason = getattr(error, "stderr", "") or error
+        raise ClusterError("cannot-keep", f"its local files could not be copied to {copy}: {reason}") from error
     return copy

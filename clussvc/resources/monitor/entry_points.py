@@ -1,9 +1,10 @@
-"""What workers do with one resource: its entry points in their order, and what makes sure of their word.
+"""Entry point calls: the order in which workers call a resource type, and how its results are verified.
 
-An entry point may be mistaken about its service, or not know. So ending a resource is a round of four steps: its
-``terminate``, the kill of its processes, the undoing of its record, and the question whether its service runs on. The
-round is repeated until it ends well or the time is over, since the kill may be what an unwilling service waited for,
-and who could not be asked may answer again. What the errors mean is told at :mod:`clussvc.resources.types.base`.
+An entry point may be wrong about its service, or unable to tell. Terminating a resource is therefore a round of four
+steps: call ``terminate``, kill the processes, revert the changes in the undo record, and check whether the service
+still runs. The round is repeated until it succeeds or time runs out, because the kill may unblock a service that
+refused to stop, and a service that could not be queried may respond again. :mod:`clussvc.resources.types.base` defines
+the error codes.
 """
 
 from __future__ import annotations
@@ -13,325 +14,344 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Final, TypeVar
 
-from clussvc.model.copies import Standing
+from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitoring import Journey, ResourceSpec
-from clussvc.resources.monitor.checkpoints import Checkpoints
-from clussvc.resources.monitor.kernel import monotonic_ms
-from clussvc.resources.monitor.property_bag import plain_text
-from clussvc.resources.monitor.records import RecordBook
-from clussvc.resources.monitor.schedule import PollKind
-from clussvc.resources.monitor.slot import Catalogue, DrivenType, Slot
-from clussvc.resources.monitor.workers import Call, CallAborted, CallKind, CallPool
+from clussvc.model.monitor_messages import LiveMigration, ResourceSpec
+from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.resources.monitor.calls.workers import Call, CallAborted, CallKind, CallPool
+from clussvc.resources.monitor.checkpoints import CheckpointManager
+from clussvc.resources.monitor.failsafe.undo_log import UndoLog
+from clussvc.resources.monitor.poll_schedule import PollKind
+from clussvc.resources.monitor.resource_slot import ResourceSlot, TypeInstance, TypeRegistry
+from clussvc.resources.sdk.property_bag import plain_text
 from clussvc.resources.types.base import ADOPTS, CANNOT_ASK, STILL_RUNNING
-from clussvc.resources.types.signatures import LATER, takes
+from clussvc.resources.types.signatures import OPTIONAL_METHODS, has_parameters
 
-TERMINATE_LIMIT_MS: Final = 5_000
-"""How long a termination may take before the resource's processes are killed without it."""
-KILL_LIMIT_MS: Final = 2_000
-"""How long killing a tree may take before its remains are reported."""
-SURE_LIMIT_MS: Final = 3_500
-"""For how long a termination is repeated while the service may run on; it has to return within its own limit."""
-ASK_LIMIT_MS: Final = 10_000
-"""For how long an answer is waited for where nothing hurries."""
-ASK_AGAIN_MS: Final = 100
-OPINION_LIMIT_MS: Final = 500
-"""How long a type that has no more than an opinion is waited for. Most that would say no do so at once."""
+TERMINATE_TIMEOUT_MS: Final = 5_000
+"""Timeout of a termination. After it, the resource's processes are killed without the entry point."""
+KILL_TIMEOUT_MS: Final = 2_000
+"""How long killing a process tree may take before the survivors are reported."""
+TERMINATE_RETRY_WINDOW_MS: Final = 3_500
+"""How long a termination is retried while the service may still run. It must fit within TERMINATE_TIMEOUT_MS."""
+QUERY_TIMEOUT_MS: Final = 10_000
+"""How long to retry a query that is not urgent."""
+RETRY_INTERVAL_MS: Final = 100
+HINT_TIMEOUT_MS: Final = 500
+"""Timeout of ``service_runs`` for types whose ``knows_its_service`` is False. Most negative answers come at once."""
 LATE_RETURN_MS: Final = 500
-"""How long a termination waits for an aborted call to return, to undo what its last step may have made."""
+"""How long a termination waits for an aborted call to return, in order to undo what its last step created."""
 LAST_RETURN_MS: Final = 100
-"""The same when everything is terminated, where a node has no more than its release budget."""
-FITNESS_PAUSE_MS: Final = 4_000
-"""A fitness that has changed is an entry of the log."""
+"""Replaces LATE_RETURN_MS during a terminate-all, which must fit within the node's release budget."""
+PROMOTION_SCORE_INTERVAL_MS: Final = 4_000
+"""Interval between promotion score queries. Every changed score becomes an entry in the replicated log."""
 
-UNSURE: Final = frozenset({STILL_RUNNING, CANNOT_ASK})
-"""Codes of errors that mean: the service may run on."""
+MAY_STILL_RUN: Final = frozenset({STILL_RUNNING, CANNOT_ASK})
+"""Error codes that mean that the service may still be running."""
 
 T = TypeVar("T")
 
 
 class EntryPoints:
-    """Calls entry points. May be used from many threads, for one resource from one at a time, ``terminate`` apart."""
+    """Calls entry points. Thread-safe, but only one call per resource may run at a time, apart from ``terminate``."""
 
-    def __init__(self, catalogue: Catalogue, records: RecordBook, pool: CallPool, checkpoints: Checkpoints) -> None:
+    def __init__(
+        self, catalogue: TypeRegistry, undo_log: UndoLog, pool: CallPool, checkpoints: CheckpointManager
+    ) -> None:
         self._catalogue = catalogue
         self._checkpoints = checkpoints
-        self._records = records
+        self._undo_log = undo_log
         self._pool = pool
 
-    def open(self, slot: Slot) -> DrivenType:
-        """Make a new instance of the type and open it."""
-        if slot.driven is not None:
+    def open(self, slot: ResourceSlot) -> TypeInstance:
+        """Create and open a new instance of the type."""
+        if slot.instance is not None:
             self.close(slot)
-        driven = self._catalogue.create(slot.spec.type, slot.handle)
-        slot.driven = driven
-        driven.open()
-        return driven
+        instance = self._catalogue.create(slot.spec.type, slot.handle)
+        slot.instance = instance
+        instance.open()
+        return instance
 
-    def close(self, slot: Slot) -> None:
+    def close(self, slot: ResourceSlot) -> None:
         """Close the instance, if there is one."""
-        driven, slot.driven = slot.driven, None
-        if driven is not None:
-            driven.close()
+        instance, slot.instance = slot.instance, None
+        if instance is not None:
+            instance.close()
 
-    def expect(self, slot: Slot, journey: Journey) -> None:
-        """Have a new instance get ready for what still runs on another node."""
-        driven = self.open(slot)
+    def expect(self, slot: ResourceSlot, migration: LiveMigration) -> None:
+        """Prepare a new instance to receive a live migration from another node."""
+        instance = self.open(slot)
         try:
-            driven.check_again()
-            driven.expect(journey)
+            instance.check_again()
+            instance.expect(migration)
         except Exception as error:  # noqa: BLE001 -- it comes as any other resource then
-            slot.handle.log_warning(f"it cannot be received while it runs: {words(error)}")
+            slot.handle.log_warning(f"it cannot receive a live migration: {describe_error(error)}")
 
-    def arrive(self, slot: Slot) -> None:
-        """Bring that instance online."""
-        self.online(slot, slot.driven)
+    def arrive(self, slot: ResourceSlot) -> None:
+        """Bring online the instance that was prepared for a live migration."""
+        self.online(slot, slot.instance)
 
-    def online(self, slot: Slot, driven: DrivenType | None = None) -> None:
-        """Start it, beside nothing that runs already; raises unless it is alive right afterwards."""
-        slot.turn, slot.leads, slot.followed, slot.fitness_due_ms = threading.Lock(), False, None, 0
+    def online(self, slot: ResourceSlot, instance: TypeInstance | None = None) -> None:
+        """Start the resource, first stopping its service if that runs unmanaged. Raises unless it is alive
+        afterwards.
+        """
+        slot.entry_lock, slot.is_primary, slot.upstream, slot.score_due_ms = threading.Lock(), False, None, 0
         self._checkpoints.restore(slot)
-        driven = self.open(slot) if driven is None else driven
-        driven.check_again()
-        self._make_room(slot, driven)
-        driven.online()
-        if not driven.is_alive():
-            raise ClusterError("not-alive", "online succeeded, but is_alive says no right afterwards")
+        instance = self.open(slot) if instance is None else instance
+        instance.check_again()
+        self._stop_unmanaged_service(slot, instance)
+        instance.online()
+        if not instance.is_alive():
+            raise ClusterError("not-alive", "online succeeded, but is_alive returned false immediately afterwards")
         self._checkpoints.watch(slot)
 
-    def _make_room(self, slot: Slot, driven: DrivenType) -> None:
-        """Stop a service that the cluster has not started: it may run with other settings, or elsewhere as well."""
-        if not self._runs(slot, driven):
+    def _stop_unmanaged_service(self, slot: ResourceSlot, instance: TypeInstance) -> None:
+        """Stop a service that the cluster did not start. It may have other settings, or also run on another node."""
+        if not self._runs(slot, instance):
             return
         if slot.handle.properties.get(ADOPTS) in (1, "1"):
-            slot.handle.log_information(f"the service runs already, and is taken over since {ADOPTS} is 1")
+            slot.handle.log_information(f"the service is already running, and is adopted because {ADOPTS} is 1")
             return
-        slot.handle.log_warning("the service runs already, though the cluster has not started it; it is stopped first")
-        for stop in (driven.offline, driven.terminate):
+        slot.handle.log_warning(
+            "the service is already running but was not started by the cluster; it is stopped first"
+        )
+        for stop in (instance.offline, instance.terminate):
             try:
-                until_known(stop, ASK_LIMIT_MS)
+                retry_until_known(stop, QUERY_TIMEOUT_MS)
             except Exception as error:  # noqa: BLE001 -- the question below does not depend on it
-                slot.handle.log_warning(f"the service that ran already was not stopped: {words(error)}")
-            if not self._runs(slot, driven):
+                slot.handle.log_warning(
+                    f"the service that was already running could not be stopped: {describe_error(error)}"
+                )
+            if not self._runs(slot, instance):
                 return
         raise ClusterError(
             "runs-already",
-            "the service runs already, though the cluster has not started it, and cannot be stopped: stop it, and keep"
-            f" the system from starting it at boot; or have the cluster take it over with /priv {ADOPTS}=1",
+            "the service is already running outside the cluster and cannot be stopped: stop it and disable its start "
+            f"at boot, or let the cluster adopt it with /priv {ADOPTS}=1",
         )
 
-    def offline(self, slot: Slot) -> None:
-        """Stop it in order. Raises when anything of it may be left."""
-        driven = slot.driven
-        if driven is not None:
-            with slot.turn:
-                if slot.leads:
-                    driven.demote()
-                self._prepare(slot, driven)
-                until_known(driven.offline, ASK_LIMIT_MS)
-        slot.handle.end()
+    def offline(self, slot: ResourceSlot) -> None:
+        """Stop the resource cleanly. Raises if any part of it may be left."""
+        instance = slot.instance
+        if instance is not None:
+            with slot.entry_lock:
+                if slot.is_primary:
+                    instance.demote()
+                self._prepare(slot, instance)
+                retry_until_known(instance.offline, QUERY_TIMEOUT_MS)
+        slot.handle.end_run()
         self._kill(slot)
         self.undo_record(slot)
-        if driven is not None and self._runs(slot, driven):
-            raise ClusterError(STILL_RUNNING, "the service runs on although it was stopped")
+        if instance is not None and self._runs(slot, instance):
+            raise ClusterError(STILL_RUNNING, "the service is still running after it was stopped")
         self._checkpoints.save_last(slot)
 
-    def _prepare(self, slot: Slot, driven: DrivenType) -> None:
-        begun_ms = monotonic_ms()
-        if takes(driven.prepare_offline, *LATER["prepare_offline"]):
+    def _prepare(self, slot: ResourceSlot, instance: TypeInstance) -> None:
+        started_ms = monotonic_ms()
+        if has_parameters(instance.prepare_offline, *OPTIONAL_METHODS["prepare_offline"]):
             try:
-                driven.prepare_offline()
+                instance.prepare_offline()
             except Exception as error:  # noqa: BLE001 -- it has to go offline all the same
-                slot.handle.log_warning(f"prepare_offline failed: {words(error)}")
-        if monotonic_ms() - begun_ms >= ASK_AGAIN_MS:
-            # However long that took, offline has all of its time.
+                slot.handle.log_warning(f"prepare_offline failed: {describe_error(error)}")
+        if monotonic_ms() - started_ms >= RETRY_INTERVAL_MS:
+            # Give offline its full timeout, however long the preparation took.
             slot.handle.still_busy()
 
-    def reload(self, slot: Slot, spec: ResourceSpec, changed: Sequence[str]) -> None:
-        """Have an online resource take over changed properties, if it can."""
-        driven, handle = slot.driven, slot.handle
+    def reload(self, slot: ResourceSlot, spec: ResourceSpec, changed: Sequence[str]) -> None:
+        """Apply changed properties to an online resource, if its type can reload them."""
+        instance, handle = slot.instance, slot.handle
         before, done = handle.properties, False
         try:
-            if driven is not None and takes(driven.reload, *LATER["reload"]):
-                handle.take_over(spec, changed)
-                with slot.turn:
-                    done = driven.reload(changed) is not False
+            if instance is not None and has_parameters(instance.reload, *OPTIONAL_METHODS["reload"]):
+                handle.apply_properties(spec, changed)
+                with slot.entry_lock:
+                    done = instance.reload(changed) is not False
         except CallAborted:
             handle.properties = before
             raise
         except Exception as error:
             handle.properties = before
-            handle.reload_failed(spec, changed, words(error))
+            handle.reload_failed(spec, changed, describe_error(error))
             self._roll_back(slot, changed)
             raise
         if not done:
             handle.properties = before
-            changed = before.refuse(spec.private, changed)
+            changed = before.defer(spec.private, changed)
         if done:
-            handle.log_information(f"it took over without going offline: {', '.join(changed)}")
+            handle.log_information(f"reloaded without going offline: {', '.join(changed)}")
         elif changed:
             handle.log_information(f"this takes effect when it is next brought online: {', '.join(changed)}")
 
-    def _roll_back(self, slot: Slot, changed: Sequence[str]) -> None:
+    def _roll_back(self, slot: ResourceSlot, changed: Sequence[str]) -> None:
         """Reload the previous values, since the failed reload may have written the new ones to the server's files."""
         try:
-            with slot.turn:
-                if slot.driven is not None:
-                    slot.driven.reload(changed)
+            with slot.entry_lock:
+                if slot.instance is not None:
+                    slot.instance.reload(changed)
         except Exception as error:  # noqa: BLE001 -- the health check that follows decides whether it has failed
-            slot.handle.log_warning(f"the previous values could not be reloaded either: {words(error)}")
+            slot.handle.log_warning(f"the previous values could not be reloaded either: {describe_error(error)}")
 
-    def _runs(self, slot: Slot, driven: DrivenType) -> bool:
-        if driven.knows_its_service:
-            return until_known(driven.service_runs, ASK_LIMIT_MS)
-        return self.seems_to_run(slot, OPINION_LIMIT_MS)
+    def _runs(self, slot: ResourceSlot, instance: TypeInstance) -> bool:
+        if instance.knows_its_service:
+            return retry_until_known(instance.service_runs, QUERY_TIMEOUT_MS)
+        return self.seems_to_run(slot, HINT_TIMEOUT_MS)
 
-    def seems_to_run(self, slot: Slot, limit_ms: int) -> bool:
-        """Whether a type that only has an opinion says that its service runs; False when it does not say so in time."""
-        driven = slot.driven
-        if driven is None or driven.knows_its_service:
+    def seems_to_run(self, slot: ResourceSlot, limit_ms: int) -> bool:
+        """Call ``service_runs`` of a type whose ``knows_its_service`` is False. Returns False for other types and on
+        timeout.
+        """
+        instance = slot.instance
+        if instance is None or instance.knows_its_service:
             return False
-        # A script that hangs when it is asked must not use up the time of the call that asks.
+        # A script that hangs in this query must not use up the caller's timeout.
         limit_ms = min(limit_ms, slot.spec.pending_timeout_ms // 5)
         answers: list[bool] = []
-        # As a termination, it may run commands although the resource is being stopped.
-        call = Call(CallKind.TERMINATE, slot.spec.resource, lambda: answers.append(driven.service_runs()), limit_ms)
+        # A TERMINATE call may run commands even while the resource is being stopped.
+        call = Call(CallKind.TERMINATE, slot.spec.resource, lambda: answers.append(instance.service_runs()), limit_ms)
         self._pool.submit(call)
         if not call.finished.wait(limit_ms / 1000):
             call.abort()
         return any(answers)
 
-    def poll(self, slot: Slot, kind: PollKind) -> bool:
-        """Whether it is alive."""
-        driven = slot.driven
-        assert driven is not None, f"{slot.spec.resource} is polled and was never opened"
-        turn = slot.turn
+    def poll(self, slot: ResourceSlot, kind: PollKind) -> bool:
+        """Run a health check, and return whether the resource is alive."""
+        instance = slot.instance
+        assert instance is not None, f"{slot.spec.resource} is polled and was never opened"
+        turn = slot.entry_lock
         if not turn.acquire(blocking=False):
-            return True  # It is being promoted or demoted, which has a limit of its own.
+            return True  # A promotion or demotion is running, which has its own timeout.
         try:
             if slot.spec.copies:
-                self._as_copy(slot, driven)
-            return self._is_alive(slot, driven, kind)
+                self._poll_replica(slot, instance)
+            return self._is_alive(slot, instance, kind)
         finally:
             turn.release()
 
-    def _as_copy(self, slot: Slot, driven: DrivenType) -> None:
-        """Have it follow who leads, and say how fit it is. Whether it has failed is not decided by these."""
+    def _poll_replica(self, slot: ResourceSlot, instance: TypeInstance) -> None:
+        """Report the replica's promotion score and point it at the current primary. Errors here do not fail the
+        resource.
+        """
         leader, node = slot.spec.leader, slot.spec.node_name
         try:
-            if monotonic_ms() >= slot.fitness_due_ms:
-                slot.fitness_due_ms = monotonic_ms() + FITNESS_PAUSE_MS
-                if (fitness := driven.fitness()) is not None:
-                    slot.handle.tell_standings([Standing(node=node, fitness=fitness)])
+            if monotonic_ms() >= slot.score_due_ms:
+                slot.score_due_ms = monotonic_ms() + PROMOTION_SCORE_INTERVAL_MS
+                if (fitness := instance.fitness()) is not None:
+                    slot.handle.tell_standings([ReplicaStatus(node=node, fitness=fitness)])
         except Exception as error:  # noqa: BLE001 -- it is asked again
-            slot.handle.log_warning(f"fitness failed: {words(error)}")
+            slot.handle.log_warning(f"fitness failed: {describe_error(error)}")
         try:
-            if leader is not None and leader.node != node and leader != slot.followed and not slot.leads:
-                driven.follow(leader)
-                slot.followed = leader
+            if leader is not None and leader.node != node and leader != slot.upstream and not slot.is_primary:
+                instance.follow(leader)
+                slot.upstream = leader
         except Exception as error:  # noqa: BLE001 -- it is called again
-            slot.handle.log_warning(f"it does not follow its leader yet: {words(error)}")
+            slot.handle.log_warning(f"it does not replicate from the primary yet: {describe_error(error)}")
 
-    def _is_alive(self, slot: Slot, driven: DrivenType, kind: PollKind) -> bool:
+    def _is_alive(self, slot: ResourceSlot, instance: TypeInstance, kind: PollKind) -> bool:
         if kind is PollKind.LOOKS_ALIVE:
             try:
-                if driven.looks_alive():
+                if instance.looks_alive():
                     return True
             except Exception as error:  # noqa: BLE001 -- is_alive decides whether that was serious
-                slot.handle.log_warning(f"looks_alive failed: {words(error)}")
-        return bool(driven.is_alive())
+                slot.handle.log_warning(f"looks_alive failed: {describe_error(error)}")
+        return bool(instance.is_alive())
 
-    def terminate(self, slot: Slot, aborted: Call | None) -> None:
-        """Stop it at once. Raises when something is left; the text says what."""
-        deadline_ms = monotonic_ms() + SURE_LIMIT_MS
-        self._end(slot, lambda: self.sweep(slot), deadline_ms, OPINION_LIMIT_MS)
+    def terminate(self, slot: ResourceSlot, aborted: Call | None) -> None:
+        """Terminate the resource. Raises an error that describes what is left, if anything is."""
+        deadline_ms = monotonic_ms() + TERMINATE_RETRY_WINDOW_MS
+        self._terminate_and_verify(slot, lambda: self.sweep(slot), deadline_ms, HINT_TIMEOUT_MS)
         if _returns_late(aborted, LATE_RETURN_MS):
-            self._end(slot, lambda: self.sweep(slot), deadline_ms, OPINION_LIMIT_MS)
+            self._terminate_and_verify(slot, lambda: self.sweep(slot), deadline_ms, HINT_TIMEOUT_MS)
 
-    def last(self, slot: Slot, aborted: Call | None) -> None:
-        """As ``terminate``, when the processes of all resources are killed together."""
-        deadline_ms = monotonic_ms() + SURE_LIMIT_MS
-        self._end(slot, lambda: self.undo_record(slot), deadline_ms)
+    def terminate_without_kill(self, slot: ResourceSlot, aborted: Call | None) -> None:
+        """Like ``terminate``, for a terminate-all, which kills the processes of all resources together."""
+        deadline_ms = monotonic_ms() + TERMINATE_RETRY_WINDOW_MS
+        self._terminate_and_verify(slot, lambda: self.undo_record(slot), deadline_ms)
         if _returns_late(aborted, LAST_RETURN_MS):
-            self._end(slot, lambda: self.undo_record(slot), deadline_ms)
+            self._terminate_and_verify(slot, lambda: self.undo_record(slot), deadline_ms)
 
-    def _end(self, slot: Slot, sweep: Callable[[], None], deadline_ms: int, opinion_ms: int = 0) -> None:
-        """The round that the module's docstring tells of."""
-        self._checkpoints.leave(slot.spec.resource)
+    def _terminate_and_verify(
+        self, slot: ResourceSlot, sweep: Callable[[], None], deadline_ms: int, hint_timeout_ms: int = 0
+    ) -> None:
+        """Repeat the four-step round described in the module docstring."""
+        self._checkpoints.unwatch(slot.spec.resource)
         while True:
-            trouble = self._ask_to_terminate(slot)
+            problem = self._call_terminate(slot)
             try:
                 sweep()
-                if trouble is None and self._runs_on(slot, opinion_ms):
-                    trouble = ClusterError(STILL_RUNNING, "the service runs on although it was terminated")
+                if problem is None and self._still_runs(slot, hint_timeout_ms):
+                    problem = ClusterError(STILL_RUNNING, "the service is still running after it was terminated")
             except ClusterError as error:
-                if error.code not in UNSURE:
+                if error.code not in MAY_STILL_RUN:
                     raise
-                trouble = error
-            if trouble is None:
+                problem = error
+            if problem is None:
                 return
-            if monotonic_ms() + ASK_AGAIN_MS >= deadline_ms:
-                raise trouble
-            time.sleep(ASK_AGAIN_MS / 1000)
+            if monotonic_ms() + RETRY_INTERVAL_MS >= deadline_ms:
+                raise problem
+            time.sleep(RETRY_INTERVAL_MS / 1000)
 
-    def _runs_on(self, slot: Slot, opinion_ms: int) -> bool:
-        if slot.driven is not None and slot.driven.knows_its_service:
-            return slot.driven.service_runs()
-        return opinion_ms > 0 and self.seems_to_run(slot, opinion_ms)
+    def _still_runs(self, slot: ResourceSlot, hint_timeout_ms: int) -> bool:
+        if slot.instance is not None and slot.instance.knows_its_service:
+            return slot.instance.service_runs()
+        return hint_timeout_ms > 0 and self.seems_to_run(slot, hint_timeout_ms)
 
-    def _ask_to_terminate(self, slot: Slot) -> ClusterError | None:
-        """Call ``terminate``; what it answers when the service may run on."""
-        driven = slot.driven
-        if driven is not None:
+    def _call_terminate(self, slot: ResourceSlot) -> ClusterError | None:
+        """Call ``terminate``, and return its error if that means that the service may still be running."""
+        instance = slot.instance
+        if instance is not None:
             try:
-                driven.terminate()
+                instance.terminate()
             except Exception as error:  # noqa: BLE001 -- the kill that follows does not depend on it
-                if isinstance(error, ClusterError) and error.code in UNSURE:
+                if isinstance(error, ClusterError) and error.code in MAY_STILL_RUN:
                     return error
-                slot.handle.log_error(f"terminate failed: {words(error)}")
+                slot.handle.log_error(f"terminate failed: {describe_error(error)}")
         return None
 
-    def sweep(self, slot: Slot) -> None:
-        """Kill the processes of a resource and undo its record without asking its entry points."""
+    def sweep(self, slot: ResourceSlot) -> None:
+        """Kill the processes of a resource and revert the changes in its undo record, without calling ``terminate``."""
         try:
             self._kill(slot)
         finally:
             self.undo_record(slot)
 
-    def _kill(self, slot: Slot) -> None:
-        left = slot.handle.kill_processes(KILL_LIMIT_MS)
+    def _kill(self, slot: ResourceSlot) -> None:
+        left = slot.handle.kill_processes(KILL_TIMEOUT_MS)
         if left:
             raise ClusterError("not-stopped", f"processes {left} cannot be killed")
 
-    def undo_record(self, slot: Slot) -> None:
-        """Undo what the resource had written down, if anything is."""
-        record = self._records.read(slot.spec.resource)
+    def undo_record(self, slot: ResourceSlot) -> None:
+        """Undo the changes in the resource's undo record, if it has one."""
+        record = self._undo_log.read(slot.spec.resource)
         if record is not None:
             self._catalogue.clean(record.type, record.made)
-            self._records.erase(record.resource)
+            self._undo_log.erase(record.resource)
 
 
-def until_known(ask: Callable[[], T], limit_ms: int) -> T:
-    """What ``ask`` returns, called again as long as it cannot tell; after the limit its ``cannot-ask`` is raised."""
+def retry_until_known(query: Callable[[], T], limit_ms: int) -> T:
+    """Return the result of ``query``, retrying while it raises ``cannot-ask``. That error is raised after the
+    timeout.
+    """
     deadline_ms = monotonic_ms() + limit_ms
     while True:
         try:
-            return ask()
+            return query()
         except ClusterError as error:
-            if error.code != CANNOT_ASK or monotonic_ms() + ASK_AGAIN_MS >= deadline_ms:
+            if error.code != CANNOT_ASK or monotonic_ms() + RETRY_INTERVAL_MS >= deadline_ms:
                 raise
-        time.sleep(ASK_AGAIN_MS / 1000)
+        time.sleep(RETRY_INTERVAL_MS / 1000)
 
 
 def _returns_late(aborted: Call | None, limit_ms: int) -> bool:
-    """Whether an aborted call was still running and returned now; its last step may have made something."""
-    if aborted is None or not aborted.begun or aborted.finished.is_set():
+    """Wait for an aborted call that is still running, and return whether it finished during the wait.
+
+    If it did, its last step may have created something, so the caller must terminate the resource again.
+    """
+    if aborted is None or not aborted.started or aborted.finished.is_set():
         return False
     return aborted.finished.wait(limit_ms / 1000)
 
 
-def words(error: object) -> str:
-    """An exception for people; ClusterErrors speak for themselves."""
+def describe_error(error: object) -> str:
+    """Format an exception for a message. A ClusterError is shown without its class name."""
     if isinstance(error, ClusterError):
         return plain_text(error.message)
     if isinstance(error, CallAborted):

@@ -1,4 +1,4 @@
-"""Limits the warnings and events of one resource, since each of them becomes an entry of the Raft log."""
+"""Rate limits for the warnings and events of one resource, each of which becomes an entry in the Raft log."""
 
 from __future__ import annotations
 
@@ -7,10 +7,17 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final
 
+from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitoring import NOTICE_LENGTH_MAX, WARNINGS_MAX, EventReported, LogLevel, Notice, WarningChanged
-from clussvc.resources.monitor.kernel import monotonic_ms
-from clussvc.resources.monitor.property_bag import plain_text
+from clussvc.model.monitor_messages import (
+    NOTICE_LENGTH_MAX,
+    WARNINGS_MAX,
+    EventReported,
+    LogLevel,
+    ResourceNotice,
+    WarningChanged,
+)
+from clussvc.resources.sdk.property_bag import plain_text
 
 KEY_LENGTH_MAX: Final = 100
 EVENTS_PER_PERIOD: Final = 10
@@ -19,13 +26,13 @@ REWORD_PAUSE_MS: Final = 30_000
 """The text of a raised warning is updated at most this often."""
 
 
-class Notices:
+class NoticeLimiter:
     """The warnings that one resource has raised in its current run. Thread-safe."""
 
     def __init__(
         self,
         resource: ResourceId,
-        report: Callable[[Notice], None],
+        report: Callable[[ResourceNotice], None],
         log: Callable[[LogLevel, str], None],
         clock: Callable[[], int] = monotonic_ms,
     ) -> None:
@@ -59,7 +66,7 @@ class Notices:
                 self._report(WarningChanged(resource=self._resource, key=_key(key), text=""))
 
     def report_event(self, text: str, *, error: bool) -> None:
-        """Log the text, and report it for the event history unless there were too many recently."""
+        """Log the text, and report it for the event history unless the rate limit is exceeded."""
         self._log(LogLevel.ERROR if error else LogLevel.WARNING, plain_text(text))
         now_ms = self._clock()
         with self._lock:

@@ -1,37 +1,37 @@
-"""How commands and reports travel between the service and a monitor: frames on a Unix socket pair.
+"""Monitor protocol: framing of the commands and reports between the service and a monitor on a Unix socket pair.
 
-A frame is four bytes of length (big endian) and one msgpack array ``[tag, fields]``. Each side accepts only the
-classes the other may send; anything else, and any frame above ``FRAME_BYTES_MAX``, is a broken protocol and ends the
-connection. Nothing is ever unpickled. ``Ping`` and ``Pong`` belong to this layer: they show that the monitor's main
-loop still turns.
+Each frame (:mod:`clussvc.framing`) holds one msgpack array ``[tag, fields]``. Each side accepts only the classes
+that the other may send. Anything else, and any frame above ``FRAME_BYTES_MAX``, is a protocol error that closes the
+connection. Nothing is ever unpickled. ``Ping`` and ``Pong`` belong to this layer and show that the monitor's main loop
+is still running.
 """
 
 from __future__ import annotations
 
-import struct
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Any, Final, Generic, TypeVar, get_args
 
 import msgspec
 
+from clussvc.framing import FrameSplitter, FrameTooLongError, frame
 from clussvc.model.errors import ClusterError
-from clussvc.model.monitoring import MonitorCommand, MonitorReport
+from clussvc.model.monitor_messages import MonitorCommand, MonitorReport
 from clussvc.model.tags import tag_of, tagged
 
 FRAME_BYTES_MAX: Final = 5 << 18
-"""The longest frame. Checkpoints take up to 683 KiB of it; private properties are bounded far below the rest."""
+"""Maximum frame size. Checkpoints take up to 683 KiB of it; private properties are limited to far less than
+the rest.
+"""
 
 HUNG_STATUS: Final = 75
-"""Exit status of a monitor that had to terminate everything while an online hung, and ended itself to stop it."""
-
-_LENGTH: Final = struct.Struct(">I")
+"""Exit status of a monitor that exited to stop a hung online call during a terminate-all."""
 
 
 @tagged("Ping")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ping:
-    """The service asks whether the monitor's main loop turns."""
+    """Liveness check of the monitor's main loop."""
 
     number: int
 
@@ -39,7 +39,7 @@ class Ping:
 @tagged("Pong")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pong:
-    """The answer, with the number of the question."""
+    """Reply to the Ping with the same number."""
 
     number: int
 
@@ -52,8 +52,8 @@ class _Envelope(msgspec.Struct, array_like=True):
 _T = TypeVar("_T")
 
 
-class Codec(Generic[_T]):
-    """Encodes what one side says, decodes what it hears; knows only the classes it was given."""
+class MessageCodec(Generic[_T]):
+    """Encodes and decodes the messages of one direction. It accepts only the given classes."""
 
     def __init__(self, classes: Iterable[type[Any]]) -> None:
         self._encoder = msgspec.msgpack.Encoder()
@@ -61,7 +61,7 @@ class Codec(Generic[_T]):
         self._decoders = {tag_of(known): msgspec.msgpack.Decoder(known) for known in classes}
 
     def encode(self, message: _T) -> bytes:
-        """The frame for ``message``. Raises ClusterError(``message-too-large``)."""
+        """Return the frame for ``message``. Raises ClusterError(``message-too-large``)."""
         tag = tag_of(type(message))
         assert tag in self._decoders, f"{tag} does not belong to this side of the protocol"
         body = self._encoder.encode((tag, message))
@@ -71,59 +71,47 @@ class Codec(Generic[_T]):
                 f"a {tag} for the resource monitor takes {len(body)} bytes; at most {FRAME_BYTES_MAX} are allowed:"
                 " shorten the private properties",
             )
-        return _LENGTH.pack(len(body)) + body
+        return frame(body)
 
     def decode(self, body: bytes) -> _T:
-        """The message in the body of one frame. Raises ClusterError(``monitor-protocol``), remote."""
+        """Decode the body of one frame. Raises a remote ClusterError(``monitor-protocol``)."""
         try:
             envelope = self._envelope.decode(body)
             decoder = self._decoders.get(envelope.tag)
             if decoder is None:
-                raise _broken(f"it sent an unknown message {envelope.tag[:60]!r}")
+                raise _protocol_error(f"it sent an unknown message {envelope.tag[:60]!r}")
             message: _T = decoder.decode(envelope.fields)
         except (msgspec.MsgspecError, ValueError, RecursionError) as error:
-            # Text that is not UTF-8 is told by a UnicodeDecodeError, which is a ValueError.
-            raise _broken(f"it sent a malformed message: {error}") from error
+            # Invalid UTF-8 raises UnicodeDecodeError, which is a ValueError.
+            raise _protocol_error(f"it sent a malformed message: {error}") from error
         return message
 
 
-class FrameReader:
-    """Cuts a stream of bytes into the bodies of frames; holds at most one unfinished frame."""
+class FrameReader(FrameSplitter):
+    """Splits the stream of a monitor connection into frame bodies."""
 
     def __init__(self) -> None:
-        self._buffer = bytearray()
-
-    @property
-    def is_empty(self) -> bool:
-        """No frame is begun."""
-        return not self._buffer
+        super().__init__(FRAME_BYTES_MAX)
 
     def feed(self, chunk: bytes) -> Iterator[bytes]:
-        """The bodies completed by ``chunk``, in order. Raises ClusterError(``monitor-protocol``), remote."""
-        self._buffer += chunk
-        while len(self._buffer) >= _LENGTH.size:
-            (length,) = _LENGTH.unpack_from(self._buffer)
-            if length > FRAME_BYTES_MAX:
-                raise _broken(f"it announced a message of {length} bytes; at most {FRAME_BYTES_MAX} are allowed")
-            end = _LENGTH.size + length
-            if len(self._buffer) < end:
-                return
-            body = bytes(self._buffer[_LENGTH.size : end])
-            del self._buffer[:end]
-            yield body
+        """Yield the bodies that ``chunk`` completes, in order. Raises a remote ClusterError(``monitor-protocol``)."""
+        try:
+            yield from super().feed(chunk)
+        except FrameTooLongError as error:
+            raise _protocol_error(str(error)) from error
 
 
-def _broken(why: str) -> ClusterError:
+def _protocol_error(reason: str) -> ClusterError:
     return ClusterError(
-        "monitor-protocol", f"the other end of the monitor connection broke the protocol: {why}", remote=True
+        "monitor-protocol", f"the other end of the monitor connection broke the protocol: {reason}", remote=True
     )
 
 
-def command_codec() -> Codec[MonitorCommand | Ping]:
-    """For what the service says."""
-    return Codec((*get_args(MonitorCommand), Ping))
+def command_codec() -> MessageCodec[MonitorCommand | Ping]:
+    """Return the codec for messages from the service."""
+    return MessageCodec((*get_args(MonitorCommand), Ping))
 
 
-def report_codec() -> Codec[MonitorReport | Pong]:
-    """For what a monitor says."""
-    return Codec((*get_args(MonitorReport), Pong))
+def report_codec() -> MessageCodec[MonitorReport | Pong]:
+    """Return the codec for messages from a monitor."""
+    return MessageCodec((*get_args(MonitorReport), Pong))

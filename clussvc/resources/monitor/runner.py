@@ -1,27 +1,30 @@
-"""The far end: drives resource types as the service commands, and notices failures. It makes no policy decision.
+"""Resource monitor: executes the service's commands and detects resource failures. It makes no policy decisions.
 
-One thread, the *main loop* (``loop``), owns the books and never blocks. In it the service is heard (``link``), its
-commands are judged (``commands``), states and what follows from them are entered (``books``), calls that take too long
-are noticed (``calls``) and descriptors are watched (``watches``). Entry points run in worker threads (``workers``),
-polls are timed by ``schedule``, the deadman and each end of everything (``endings``) run in threads of their own. All
-of them only put notes into the inbox of the main loop.
+One thread, the main loop (``main_loop``), owns the resource states and never blocks. It receives commands
+(``service_link``), validates them (``commands``), updates the states (``state_table``), detects timeouts
+(``calls.timeouts``) and watches descriptors (``fd_watcher``). Entry points run in worker threads (``calls.workers``)
+and polls are timed by ``poll_schedule``. The deadman and each terminate-all (``failsafe``) have their own threads. All
+of these only post callbacks to the main loop.
 
-=============  =====================================================================================
-in state       what happens
-=============  =====================================================================================
-Offline        BringOnline: close the old instance, make and open a new one, online, is_alive -> Online
-Online Pend.   silent for pending_timeout -> terminated, then Failed; own failure -> Failed at once
-Online         looks_alive false -> is_alive; is_alive false, a dead process, failed() -> Failed
-any            TakeOffline: offline, then whatever is left is killed -> Offline; trouble -> terminate
-any            TerminateResource: pending call aborted, terminate, processes killed, records undone -> Offline
-any            the lease ends, or the service is gone: everything is terminated; if an online
-               hangs then, this process ends, since only that stops it for certain
-=============  =====================================================================================
+  =============  =====================================================================================
+  state          transitions
+  =============  =====================================================================================
+  Offline        BringOnline: close the old instance, create and open a new one, online, is_alive -> Online
+  Online Pend.   no progress for pending_timeout -> terminated, then Failed; a failure -> Failed at once
+  Online         looks_alive false -> is_alive; is_alive false, a process exits, failed() -> Failed
+  any            TakeOffline: offline, then kill what is left -> Offline; an error or timeout -> terminate
+  any            TerminateResource: abort the call, terminate, kill processes, undo records -> Offline
+  any            the lease expires or the service is gone: terminate everything; if an online call
+                 hangs, exit the process, since only that stops it for certain
+  =============  =====================================================================================
 
-Invariants: nothing starts without a lease, nor under an epoch older than the newest seen for the group, nor between an
-end of everything for the lease and the word that the service knows of it; one entry point of a resource runs at a time
-(terminate apart); a call that took too long puts its resource into *hang mode*, in which requests are refused until the
-call returns, and what the call did meanwhile is then undone.
+Invariants:
+
+* Nothing starts without a lease, under an epoch older than the newest one seen for the group, or between a lease expiry
+  and the service's acknowledgement of it.
+* Only one entry point of a resource runs at a time, apart from terminate.
+* A call that times out puts its resource into *hang mode*. Requests are refused until the call returns, and whatever it
+  did meanwhile is then undone.
 """
 
 from __future__ import annotations
@@ -35,144 +38,149 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Final, assert_never
 
-from clussvc.model.copies import Position, Standing
+from clussvc.linux.process.tree import children_of_thread
+from clussvc.linux.syscalls import become_subreaper, boottime_ms, monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitoring import (
+from clussvc.model.monitor_messages import (
     BringOnline,
     CloseResource,
-    CopiesAnswered,
-    CopiesTold,
+    CrashCleanupFinished,
     LeaseExtended,
     LoadTypes,
     LogLevel,
     MonitorCommand,
     MonitorStarted,
     NetworkHealed,
-    Notice,
     OpenResource,
     PropertyChanged,
     PropertyValue,
-    RemainsUndone,
+    ReplicaStatusReported,
     ResourceLogged,
+    ResourceNotice,
     ResourceSpec,
-    StandingsTold,
+    SyncSetAnswered,
+    SyncSetRequested,
     TakeOffline,
     TerminateEverything,
     TerminateResource,
 )
+from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
 from clussvc.model.states import ResourceState
-from clussvc.resources.monitor.board import CallBoard
-from clussvc.resources.monitor.books import Books
-from clussvc.resources.monitor.checkpoints import LOOK_INTERVAL_MS, Checkpoints
-from clussvc.resources.monitor.commands import Commands
-from clussvc.resources.monitor.copy_word import CopyWord
-from clussvc.resources.monitor.deadman import Deadman, StartGate
-from clussvc.resources.monitor.ender import Ender
-from clussvc.resources.monitor.endings import Endings, Left
+from clussvc.resources.monitor.calls.active_calls import ActiveCalls
+from clussvc.resources.monitor.calls.workers import STARTS_AT_ONCE, Call, CallKind, CallOutcome, CallPool
+from clussvc.resources.monitor.checkpoints import SCAN_INTERVAL_MS, CheckpointManager
+from clussvc.resources.monitor.commands import CommandHandler
 from clussvc.resources.monitor.entry_points import EntryPoints
-from clussvc.resources.monitor.groups import MonitorGroups
+from clussvc.resources.monitor.failsafe.crash_cleanup import CrashCleanup
+from clussvc.resources.monitor.failsafe.deadman import Deadman, StartGate
+from clussvc.resources.monitor.failsafe.lease_shm import SharedLease
+from clussvc.resources.monitor.failsafe.self_fence import SelfFenceTimer
+from clussvc.resources.monitor.failsafe.terminate_requests import Survivors, TerminateRequests
+from clussvc.resources.monitor.failsafe.terminator import Terminator
+from clussvc.resources.monitor.failsafe.undo_log import UndoLog
+from clussvc.resources.monitor.fd_watcher import FdWatcher
 from clussvc.resources.monitor.handle import HandleSink, ResourceHandle
-from clussvc.resources.monitor.kernel import become_subreaper, boottime_ms, monotonic_ms
-from clussvc.resources.monitor.last_resort import LastResort
-from clussvc.resources.monitor.leading import RunningCopy
-from clussvc.resources.monitor.lease_word import LeaseWord
-from clussvc.resources.monitor.link import ServiceLink
-from clussvc.resources.monitor.loop import MainLoop
-from clussvc.resources.monitor.marks import Marks
-from clussvc.resources.monitor.outputs import Outputs
-from clussvc.resources.monitor.processes import children_of_thread
-from clussvc.resources.monitor.reaper import OrphanReaper
-from clussvc.resources.monitor.records import RecordBook
-from clussvc.resources.monitor.remains import Remains
-from clussvc.resources.monitor.schedule import PollSchedule
-from clussvc.resources.monitor.slot import Catalogue
-from clussvc.resources.monitor.spawner import Spawner
-from clussvc.resources.monitor.watches import Watches
-from clussvc.resources.monitor.workers import STARTS_AT_ONCE, Call, CallKind, CallPool, Outcome
+from clussvc.resources.monitor.local_replica import RunningReplica
+from clussvc.resources.monitor.main_loop import MainLoop
+from clussvc.resources.monitor.poll_schedule import PollSchedule
+from clussvc.resources.monitor.process.cgroups import MonitorCgroups
+from clussvc.resources.monitor.process.output_files import OutputFiles
+from clussvc.resources.monitor.process.reaper import OrphanReaper
+from clussvc.resources.monitor.process.spawner import Spawner
+from clussvc.resources.monitor.process.tags import ProcessTags
+from clussvc.resources.monitor.resource_slot import TypeRegistry
+from clussvc.resources.monitor.service_link import ServiceLink
+from clussvc.resources.monitor.state_table import StateTable
+from clussvc.resources.monitor.sync_set_client import SyncSetClient
 from clussvc.resources.types.base import Copies
 
-LAST_QUESTIONS_MS: Final = 50
-"""How long all scripts together are asked before the last will is sent."""
+FINAL_CHECK_MS: Final = 50
+"""Total time for asking all scripts whether their service still runs, before the monitor tells the other nodes that
+this node is down (``failsafe.last_will``).
+"""
 HOUSEKEEPING_MS: Final = 2_000
 
 
-class Monitor(HandleSink):
-    """A resource monitor on one connection to its service. ``run`` returns when all is over."""
+class ResourceMonitor(HandleSink):
+    """A resource monitor with one connection to its service."""
 
     def __init__(
         self,
         connection: socket.socket,
-        run_folder: Path,
-        catalogue: Catalogue,
+        run_directory: Path,
+        catalogue: TypeRegistry,
         *,
-        lease_word: LeaseWord | None = None,
+        shared_lease: SharedLease | None = None,
         starts_at_once: int = STARTS_AT_ONCE,
-        last_resort: LastResort | None = None,
+        self_fence: SelfFenceTimer | None = None,
         keys: Callable[[], Sequence[bytes]] = lambda: [b""],
     ) -> None:
-        """``starts_at_once`` bounds the entry points that begin together (:mod:`clussvc.resources.monitor.turns`);
-        ``last_resort`` is told of every end that must be over in time; ``keys`` encrypt what follows resources."""
-        self._run_folder = run_folder
+        """``starts_at_once`` limits concurrent starts (:mod:`clussvc.resources.monitor.calls.throttle`). ``self_fence``
+        is armed for every terminate-all that has a deadline. ``keys`` encrypt secret checkpoints.
+        """
+        self._run_dir = run_directory
         self._catalogue = catalogue
-        self._last_resort = last_resort
+        self._self_fence = self_fence
         self._loop = MainLoop()
-        self._link = ServiceLink(connection, self._loop, obey=self._obey, lost=self._lose_service)
+        self._link = ServiceLink(
+            connection, self._loop, on_command=self._handle_command, on_lost=self._handle_service_lost
+        )
         self._gate = StartGate()
-        self._records = RecordBook(run_folder)
-        marks = Marks()
-        self._groups = MonitorGroups(run_folder, marks)
-        self._pool = CallPool(self._returned, CallBoard(run_folder / "calls"), starts_at_once, marks.wear)
-        self._checkpoints = Checkpoints(run_folder, self.property_changed, keys)
-        self._entry = EntryPoints(catalogue, self._records, self._pool, self._checkpoints)
-        self._outputs = Outputs(run_folder)
-        self._spawner = Spawner(self._gate.lock, marks, self._groups.sort_soon)
-        self._schedule = PollSchedule(lambda polls: self._loop.post(lambda: self._books.poll_all(polls)))
-        self._books = Books(
+        self._undo_log = UndoLog(run_directory)
+        tags = ProcessTags()
+        self._cgroups = MonitorCgroups(run_directory, tags)
+        self._pool = CallPool(self._returned, ActiveCalls(run_directory / "calls"), starts_at_once, tags.tag_thread)
+        self._checkpoints = CheckpointManager(run_directory, self.property_changed, keys)
+        self._entry = EntryPoints(catalogue, self._undo_log, self._pool, self._checkpoints)
+        self._outputs = OutputFiles(run_directory)
+        self._spawner = Spawner(self._gate.lock, tags, self._cgroups.sort_soon)
+        self._schedule = PollSchedule(lambda polls: self._loop.post(lambda: self._states.poll_all(polls)))
+        self._states = StateTable(
             pool=self._pool,
             entry=self._entry,
             schedule=self._schedule,
-            marks=marks,
+            marks=tags,
             report=self._link.report,
-            all_ends=lambda: self._endings.under_way > 0,
+            is_terminating_all=lambda: self._terminate_requests.in_progress > 0,
             bring_online=lambda slot, command: self._commands.bring_online(slot, command),
         )
-        self._copy_word = CopyWord(self._tell_copies)
-        self._watches = Watches(self._loop, self._books.ring)
-        self._keep_ends(catalogue, lease_word)
-        self._over = False
-        self._left: Left = ()
+        self._sync_set_client = SyncSetClient(self._send_sync_set_request)
+        self._fd_watcher = FdWatcher(self._loop, self._states.run_event_handler)
+        self._create_failsafes(catalogue, shared_lease)
+        self._done = False
+        self._left: Survivors = ()
 
-    def _keep_ends(self, catalogue: Catalogue, lease_word: LeaseWord | None) -> None:
-        """Make all that ends things, and what may start something as long as they do not."""
-        self._remains = Remains(self._records, catalogue, self._pool, self._undone)
-        ender = Ender(
-            self._run_folder,
+    def _create_failsafes(self, catalogue: TypeRegistry, shared_lease: SharedLease | None) -> None:
+        """Create the components that terminate everything, and the command handler that depends on them."""
+        self._crash_cleanup = CrashCleanup(self._undo_log, catalogue, self._pool, self._report_cleanup)
+        terminator = Terminator(
+            self._run_dir,
             gate=self._gate,
             pool=self._pool,
             entry=self._entry,
-            records=self._records,
-            groups=self._groups,
-            remains=self._remains,
-            slots=lambda: list(self._books.slots.values()),
+            undo_log=self._undo_log,
+            cgroups=self._cgroups,
+            crash_cleanup=self._crash_cleanup,
+            slots=lambda: list(self._states.slots.values()),
             log_left=self._log_left,
         )
-        self._endings = Endings(
-            ender,
-            self._books,
+        self._terminate_requests = TerminateRequests(
+            terminator,
+            self._states,
             self._loop,
             gate=self._gate,
-            remains=self._remains,
-            last_resort=self._last_resort,
+            crash_cleanup=self._crash_cleanup,
+            self_fence=self._self_fence,
             report=self._link.report,
         )
-        self._deadman = Deadman(self._endings.lease_ended, lease_word)
-        self._commands = Commands(
-            self._books,
+        self._deadman = Deadman(self._terminate_requests.handle_lease_expired, shared_lease)
+        self._commands = CommandHandler(
+            self._states,
             gate=self._gate,
             deadman=self._deadman,
-            endings=self._endings,
-            remains=self._remains,
+            terminate_requests=self._terminate_requests,
+            crash_cleanup=self._crash_cleanup,
             make_handle=self._make_handle,
             report=self._link.report,
         )
@@ -180,108 +188,109 @@ class Monitor(HandleSink):
     def _make_handle(self, spec: ResourceSpec) -> ResourceHandle:
         return ResourceHandle(
             spec,
-            run_folder=self._run_folder,
+            run_folder=self._run_dir,
             sink=self,
             gate=self._gate,
             spawner=self._spawner,
             pool=self._pool,
-            records=self._records,
-            groups=self._groups,
+            undo_log=self._undo_log,
+            cgroups=self._cgroups,
             outputs=self._outputs,
         )
 
-    # --- from the start to the end --------------------------------------------------------------------------------
+    # --- Lifecycle ----------------------------------------------------------------------------------------------------
 
     def run(self) -> int:
-        """Serve until the service is gone and everything has been terminated. 0: nothing was left running."""
+        """Serve until the service is gone and everything is terminated. Returns 0 if nothing was left running."""
         become_subreaper()
-        reaper = OrphanReaper(lambda: self._pool.current() is not None or self._spawner.serves_here())
+        reaper = OrphanReaper(lambda: self._pool.current() is not None or self._spawner.is_current_thread())
         signal.signal(signal.SIGCHLD, lambda *_: self._loop.post(reaper.reap))
         signal.siginterrupt(signal.SIGCHLD, False)
         self._spawner.start()
         self._outputs.start()
-        if self._last_resort is not None:
-            self._last_resort.start(then=lambda: self._loop.post(self._leave_if_alone))
+        if self._self_fence is not None:
+            self._self_fence.start(then=lambda: self._loop.post(self._exit_if_service_gone))
         self._deadman.start()
         self._schedule.start()
-        self._schedule.every(HOUSEKEEPING_MS, "housekeeping", lambda: self._loop.post(self._keep_house))
-        self._schedule.every(LOOK_INTERVAL_MS, "checkpoints", lambda: self._loop.post(self._look_at_files))
+        self._schedule.every(HOUSEKEEPING_MS, "housekeeping", lambda: self._loop.post(self._housekeeping))
+        self._schedule.every(SCAN_INTERVAL_MS, "checkpoints", lambda: self._loop.post(self._scan_checkpoints))
         self._link.start()
         self._link.report(MonitorStarted(pid=os.getpid()))
-        # What one before this left runs without a lease, and a service that stands still cannot ask for its end.
-        self._endings.begin("first", "left by an earlier monitor", lambda _: None, piecemeal=True)
-        while not self._over:
-            self._loop.turn(self._books.calls.look_ms)
-            self._books.calls.check()
+        # Clean up without waiting for a command: an earlier monitor's leftovers run without a lease, and a stalled
+        # service cannot request the cleanup.
+        self._terminate_requests.start_in_thread("first", "left by an earlier monitor", lambda _: None, piecemeal=True)
+        while not self._done:
+            self._loop.run_once(self._states.calls.next_check_ms)
+            self._states.calls.check_timeouts()
         self._schedule.stop()
         return 3 if self._left else 0
 
-    def end_after_crash(self) -> None:
-        """The main loop broke, which is a mistake in this program: end what runs, though nobody can be told."""
-        self._over = True
-        self._endings.end("the resource monitor broke", lambda _: None)
+    def terminate_after_crash(self) -> None:
+        """Terminate everything after a bug has broken the main loop. The result cannot be reported."""
+        self._done = True
+        self._terminate_requests.terminate_all("the resource monitor crashed", lambda _: None)
 
     @property
     def service_died(self) -> bool:
-        """Whether the service is gone without having wanted this monitor to end."""
+        """True if the service is gone without having stopped this monitor."""
         return self._link.died
 
     def seems_to_serve(self) -> bool:
-        """Everything was terminated; whether a script says that its service runs all the same.
+        """Return whether a script reports its service as running although everything was terminated.
 
-        Others begin at once when they are told that nothing is left, so that is worth a moment, and no more than one.
+        Other nodes start the groups as soon as they learn that nothing is left, so the check is worth a brief delay.
         """
-        deadline_ms = monotonic_ms() + LAST_QUESTIONS_MS
-        for slot in self._books.slots.values():
+        deadline_ms = monotonic_ms() + FINAL_CHECK_MS
+        for slot in self._states.slots.values():
             if (left_ms := deadline_ms - monotonic_ms()) <= 0:
                 return False
             if slot.epoch and self._entry.seems_to_run(slot, left_ms):
-                print(f"{slot.spec.name!r} seems to run on although it was terminated", file=sys.stderr)
+                print(f"{slot.spec.name!r} seems to be still running after it was terminated", file=sys.stderr)
                 return True
         return False
 
-    def leave_no_trace(self) -> None:
-        """Right before the process ends: remove what it has made in the system for itself."""
-        self._groups.leave()
+    def remove_cgroups(self) -> None:
+        """Remove the monitor's own cgroups just before the process exits."""
+        self._cgroups.leave()
 
-    def _lose_service(self, why: str) -> None:
-        """Nobody commands any more: end everything and leave."""
+    def _handle_service_lost(self, reason: str) -> None:
+        """Terminate everything and exit, because the service is gone."""
 
-        def leave(left: Left) -> None:
+        def leave(left: Survivors) -> None:
             self._left = left
-            # While something is left the last resort is still to come.
-            self._over = not left or self._last_resort is None
+            # If something is left, stay alive for self-fencing.
+            self._done = not left or self._self_fence is None
 
         ends_ms = self._deadman.lease_until_ms() or boottime_ms()
         threading.Thread(
-            target=self._endings.end_in_time,
-            args=(ends_ms, f"the service is gone ({why})", leave),
+            target=self._terminate_requests.terminate_or_fence,
+            args=(ends_ms, f"the service is gone ({reason})", leave),
             name="last",
             daemon=True,
         ).start()
 
-    def _leave_if_alone(self) -> None:
-        """The last resort was used, and this process still lives: without a service there is nothing more to do."""
-        self._over = self._over or self._link.gone
+    def _exit_if_service_gone(self) -> None:
+        """Exit if the process has survived self-fencing and there is no service any more."""
+        self._done = self._done or self._link.gone
 
-    def _keep_house(self) -> None:
+    def _housekeeping(self) -> None:
         orphans = children_of_thread(threading.get_native_id())
 
         def work() -> None:
-            self._groups.sort()
-            self._groups.note_strays(orphans)
+            self._cgroups.sort()
+            self._cgroups.record_escaped(orphans)
 
         self._pool.submit(Call(CallKind.INTERNAL, None, work, HOUSEKEEPING_MS))
 
-    def _look_at_files(self) -> None:
-        slots = [each for each in self._books.slots.values() if self._checkpoints.concerns(each)]
-        slots = [each for each in slots if each.state is ResourceState.ONLINE and each.ending is None]
+    def _scan_checkpoints(self) -> None:
+        slots = [each for each in self._states.slots.values() if self._checkpoints.concerns(each)]
+        slots = [each for each in slots if each.state is ResourceState.ONLINE and each.termination is None]
         if slots:
-            self._pool.submit(Call(CallKind.INTERNAL, None, lambda: self._checkpoints.look(slots), LOOK_INTERVAL_MS))
+            self._pool.submit(Call(CallKind.INTERNAL, None, lambda: self._checkpoints.scan(slots), SCAN_INTERVAL_MS))
 
-    # --- who is told what -----------------------------------------------------------------------------------------
+    # --- Routing of commands and results ------------------------------------------------------------------------------
 
-    def _obey(self, command: MonitorCommand) -> None:
+    def _handle_command(self, command: MonitorCommand) -> None:
         match command:
             case LeaseExtended(until_ms=until_ms):
                 self._deadman.extend(until_ms)
@@ -292,88 +301,90 @@ class Monitor(HandleSink):
             case BringOnline() | TakeOffline() | TerminateResource():
                 self._commands.change(command)
             case TerminateEverything():
-                self._endings.obey(command)
+                self._terminate_requests.handle_command(command)
             case NetworkHealed():
                 self._commands.announce_again()
             case LoadTypes(names=names):
                 threading.Thread(target=self._catalogue.preload, args=(names,), name="preload", daemon=True).start()
-            case CopiesAnswered():
-                self._copy_word.answered(command)
+            case SyncSetAnswered():
+                self._sync_set_client.handle_reply(command)
             case _:
                 assert_never(command)
 
-    def _returned(self, call: Call, outcome: Outcome) -> None:
-        self._loop.post(lambda: self._books.finish(call, outcome))
+    def _returned(self, call: Call, outcome: CallOutcome) -> None:
+        self._loop.post(lambda: self._states.finish(call, outcome))
 
     def _log_left(self, resource: ResourceId, text: str) -> None:
         self.logged(resource, LogLevel.SEVERE, text)
 
-    def _undone(self, resource: ResourceId, trouble: str) -> None:
-        """Something is known of what a dead monitor has left. May be called from any thread."""
-        if trouble:
-            self._log_left(resource, f"what it made cannot be undone: {trouble}")
-        self._loop.post(lambda: self._link.report(RemainsUndone(resource=resource, trouble=trouble)))
+    def _report_cleanup(self, resource: ResourceId, problem: str) -> None:
+        """Report the result of a crash cleanup. May be called from any thread."""
+        if problem:
+            self._log_left(resource, f"its changes cannot be undone: {problem}")
+        self._loop.post(lambda: self._link.report(CrashCleanupFinished(resource=resource, trouble=problem)))
 
-    # --- what handles tell (any thread) ---------------------------------------------------------------------------
+    # --- HandleSink (any thread) --------------------------------------------------------------------------------------
 
     def logged(self, resource: ResourceId, level: LogLevel, text: str) -> None:
-        """See HandleSink."""
         self._loop.post(lambda: self._link.report(ResourceLogged(resource=resource, level=level, text=text)))
 
-    def noticed(self, notice: Notice) -> None:
-        """See HandleSink."""
+    def noticed(self, notice: ResourceNotice) -> None:
         self._loop.post(lambda: self._link.report(notice))
 
     def lease_runs(self) -> bool:
-        """See HandleSink."""
         return self._deadman.lease_runs()
 
     def progressed(self, resource: ResourceId, checkpoint: int) -> None:
-        """See HandleSink."""
         call = self._pool.current()
-        self._loop.post(lambda: self._books.progressed(resource, checkpoint, call))
+        self._loop.post(lambda: self._states.progressed(resource, checkpoint, call))
 
-    def failed(self, resource: ResourceId, run: int, why: str) -> None:
-        """See HandleSink."""
-        self._loop.post(lambda: self._books.failed(resource, run, why))
+    def failed(self, resource: ResourceId, run: int, reason: str) -> None:
+        self._loop.post(lambda: self._states.failed(resource, run, reason))
 
     def property_changed(self, resource: ResourceId, name: str, value: PropertyValue | None) -> None:
-        """See HandleSink."""
         self._loop.post(lambda: self._link.report(PropertyChanged(resource=resource, name=name, value=value)))
 
-    def tell_copies(self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0) -> Copies:
-        """See HandleSink."""
-        return self._copy_word.ask(resource, term, nodes, timeline)
+    def request_sync_set(
+        self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0
+    ) -> Copies:
+        return self._sync_set_client.request(resource, term, nodes, timeline)
 
-    def _tell_copies(
+    def _send_sync_set_request(
         self, resource: ResourceId, ticket: int, term: int, nodes: tuple[str, ...] | None, timeline: int
     ) -> None:
-        def tell() -> None:
-            slot = self._books.slots.get(resource)
+        def notify() -> None:
+            slot = self._states.slots.get(resource)
             epoch = slot.epoch if slot is not None else 0
             self._link.report(
-                CopiesTold(resource=resource, epoch=epoch, ticket=ticket, term=term, nodes=nodes, timeline=timeline)
+                SyncSetRequested(
+                    resource=resource, epoch=epoch, ticket=ticket, term=term, nodes=nodes, timeline=timeline
+                )
             )
 
-        self._loop.post(tell)
+        self._loop.post(notify)
 
-    def tell_standings(
-        self, resource: ResourceId, standings: tuple[Standing, ...], position: Position | None = None, term: int = 0
+    def report_replica_status(
+        self,
+        resource: ResourceId,
+        statuses: tuple[ReplicaStatus, ...],
+        position: WalPosition | None = None,
+        term: int = 0,
     ) -> None:
-        """See HandleSink."""
-        report = StandingsTold(resource=resource, standings=standings, position=position, term=term)
+        report = ReplicaStatusReported(resource=resource, standings=statuses, position=position, term=term)
         self._loop.post(lambda: self._link.report(report))
 
-    def local_copy(self, name: str) -> RunningCopy:
-        """See HandleSink."""
-        for slot in list(self._books.slots.values()):
+    def local_copy(self, name: str) -> RunningReplica:
+        for slot in list(self._states.slots.values()):
             if slot.spec.base_name.casefold() == name.casefold() and slot.state is ResourceState.ONLINE:
-                return RunningCopy(slot, self._entry, self._records, lambda: self._endings.under_way > 0)
+                return RunningReplica(
+                    slot, self._entry, self._undo_log, lambda: self._terminate_requests.in_progress > 0
+                )
         raise ClusterError(
-            "no-copy", f"no copy of {name!r} is online here: bring its group online, and give neither a SeparateMonitor"
+            "no-copy",
+            f"no replica of {name!r} is online on this node: bring its group online, and set SeparateMonitor "
+            "on neither resource",
         )
 
     def watch(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
-        """See HandleSink."""
-        if not self._over:  # Else nobody listens any more.
-            self._watches.set(resource, fd, handler)
+        if not self._done:  # Once ``_done`` is set, the main loop no longer runs.
+            self._fd_watcher.set(resource, fd, handler)

@@ -1,25 +1,25 @@
-"""The programming interface of resource types.
+"""Resource type API (plugin interface): the base class ``ResourceType`` and the ``Resource`` handle that it uses.
 
-A *type* is a class with entry points; the monitor makes one instance for each resource and calls it from worker
-threads, never two entry points of one resource at a time, with one exception: ``terminate`` may come at any moment and
-from another thread, also while ``online`` or ``offline`` still run. Each call has a time limit. A type decides nothing;
-it does what it is told and says what it sees.
+A *type* is a class with entry points. The resource monitor creates one instance for each resource and calls it from
+worker threads. It never calls two entry points of one resource at a time, with one exception: ``terminate`` may be
+called at any moment from another thread, even while ``online`` or ``offline`` is running. Each call has a timeout. A
+type makes no decisions: it carries out commands and reports state.
 
-**Gone means gone.** A group may start elsewhere as soon as its resources count as stopped here, so a type has to
-know, and not to hope, that its service is gone. ``offline``, ``terminate`` and ``clean`` return only when it is; else
-they raise a ClusterError with one of two codes:
+**A stop must be confirmed.** A group may start elsewhere as soon as its resources count as stopped here. ``offline``,
+``terminate`` and ``clean`` must therefore return only when the service is known to be stopped. Otherwise they raise a
+ClusterError with one of two codes:
 
-=================  =================================================================================================
-``still-running``  The service is known to run on. After ``offline`` it is terminated; after ``terminate`` and ``clean``
-                   the resource counts as left: it is ended again and again, and its group stays where it is.
-``cannot-ask``     Nobody can say at this moment (the one to ask is being restarted, say). The monitor calls the same
-                   entry point again, for a few seconds at most, and only then takes it for ``still-running``.
-=================  =================================================================================================
+- ``still-running``: the service is known to be running. After ``offline`` it is terminated. After ``terminate`` or
+  ``clean`` this is a stop failure: the termination is retried, and the group stays on this node.
+- ``cannot-ask``: the state cannot be determined now, for example because systemd is restarting. The monitor retries the
+  same entry point for a few seconds at most, and then treats the error as ``still-running``.
 
-A service that the system does not know is a stopped one. Whatever runs without belonging to the resource's processes is
-asked for by ``service_runs``, before the cluster starts it and after it has stopped it.
+A service that is unknown to the system counts as stopped. A service that runs outside the resource's processes is
+detected by ``service_runs``, before the cluster starts it and after the cluster has stopped it.
 
 Types are found by name (:mod:`clussvc.resources.types.catalogue`).
+
+A custom resource type subclasses ``ResourceType``.
 """
 
 from __future__ import annotations
@@ -30,15 +30,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar, Final, Protocol, TypeVar
 
-from clussvc.model.copies import History, Leader, Position, Standing
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitoring import Journey, PropertyValue
-from clussvc.model.probes import Activity, Evidence
+from clussvc.model.monitor_messages import LiveMigration, PropertyValue
+from clussvc.model.resources.probes import Activity, Evidence
+from clussvc.model.resources.replicas import Primary, ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.type_info import ResourceTypeInfo, check_private, complete_private
-from clussvc.resources.types.signatures import VALUES, takes
-from clussvc.resources.types.trial import Trial
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.signatures import VALUES, has_parameters
 
 T = TypeVar("T")
 
@@ -50,29 +50,29 @@ class Process(Protocol):
 
     @property
     def ended(self) -> int | None:
-        """None while it runs; else its exit status, or minus the number of the signal that ended it."""
+        """The exit status, or the negated number of the signal that killed the process. None while it runs."""
 
     def wait(self, limit_ms: int) -> int | None:
-        """Wait for its end; None when the limit passed first."""
+        """Wait for the process to exit, and return ``ended``. Return None on timeout."""
 
     def describe_end(self) -> str:
-        """How it ended, in words."""
+        """Describe how the process exited."""
 
 
 class Finished(Protocol):
-    """What a command did that was run to its end."""
+    """Result of a command that ran to completion."""
 
     @property
     def status(self) -> int:
-        """Exit status, or minus the number of the signal that ended it."""
+        """The exit status, or the negated number of the signal that killed the command."""
 
     @property
     def output(self) -> str:
-        """What it wrote, standard output and error together; the end of it when there was much."""
+        """Standard output and standard error together. Only the end is kept of a long output."""
 
 
 class Properties(Protocol):
-    """Private properties by name, whatever the case of its letters."""
+    """Private properties by case-insensitive name."""
 
     def __getitem__(self, name: str) -> PropertyValue: ...
 
@@ -87,87 +87,91 @@ class Properties(Protocol):
         """Remove the property from the configuration of the cluster."""
 
     def get(self, name: str, default: PropertyValue | None = None) -> PropertyValue | None:
-        """The value, or ``default`` when there is none."""
+        """Return the value, or ``default`` if the property is not set."""
 
     def latest(self, name: str) -> PropertyValue | None:
-        """The value that the cluster has now, though the resource may not have taken it over."""
+        """Return the value in the current cluster configuration, which the resource may not have applied yet."""
 
     def is_stored(self, name: str) -> bool:
-        """Whether the cluster has the value that the resource itself gave the property last. It may have refused it."""
+        """Return whether the cluster has stored the value that the resource last set. The cluster may have
+        refused it.
+        """
 
 
 class Provider(Protocol):
-    """Something that a resource depends on. Its properties are attributes as well: ``provider.Address``."""
+    """A resource that this one depends on. Its properties are also attributes: ``provider.Address``."""
 
     name: str
     type: str
 
     @property
     def properties(self) -> Mapping[str, PropertyValue]:
-        """What its type declares and is no secret, by name, whatever the case of the letters."""
+        """The declared properties that are not secret, by case-insensitive name."""
 
     def __getattr__(self, name: str) -> Any: ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Copies:
-    """What the log says of the copies that a resource leads."""
+    """State of a replica set as recorded in the replicated log."""
 
     nodes: frozenset[str]
-    """The nodes that may lead, by name; none: nobody has led yet."""
+    """Names of the in-sync nodes, which may be promoted. Empty if there has been no primary yet."""
     term: int
     down: frozenset[str] = frozenset()
-    """Those of them that do not run, as the log has it."""
-    history: History | None = None
+    """The in-sync nodes that the replicated log records as down."""
+    history: WalHistory | None = None
     """The recorded position and timelines; None below functional level 2, where nothing is recorded."""
 
 
 class LocalCopy(Protocol):
-    """The copy on this node, for the resource that leads it."""
+    """The replica on this node, as seen by the resource that promotes it."""
 
     @property
     def runs(self) -> bool:
-        """Whether it has been online ever since it was found."""
+        """Whether the replica has been online continuously since it was looked up."""
 
     @property
     def remains(self) -> Mapping[str, Any]:
-        """Its ``type`` and what it has ``made``, for that type's ``clean``; empty: it has nothing but processes."""
+        """The replica's ``type`` and its undo record (``made``), for that type's ``clean``. Empty if it has only
+        processes.
+        """
 
     def promotion_obstacle(self) -> str:
-        """Why it must not be promoted now; empty if it may be."""
+        """Return why the replica must not be promoted now; empty if it may be."""
 
     def promote(self) -> None:
-        """Call that entry point of it, when no other one runs."""
+        """Call the replica's ``promote``, once none of its other entry points is running."""
 
     def demote(self) -> None:
-        """The same."""
+        """Call the replica's ``demote``, once none of its other entry points is running."""
 
     def terminate(self) -> None:
-        """End it, which is a failure of it. Raises when something may be left."""
+        """Terminate the replica, which counts as its failure. Raises an error if anything may still be running."""
 
 
 class Resource(Protocol):
-    """What a type can know and do about its resource. All methods may be called from any thread."""
+    """Handle through which a type inspects and controls its resource. All methods are thread-safe."""
 
     @property
     def id(self) -> ResourceId:
-        """The identifier; never changes."""
+        """The identifier, which never changes."""
 
     @property
     def name(self) -> str:
-        """The name that people gave it."""
+        """The name that the administrator gave the resource."""
 
     @property
     def group_name(self) -> str:
-        """The name of its group."""
+        """The name of the resource's group."""
 
     @property
     def node_name(self) -> str:
-        """The name of the node on which it runs."""
+        """The name of the node on which the resource runs."""
 
     @property
     def instance(self) -> int:
-        """The number of its instance of a parallel group, from 1 on; 0: its group runs on one node."""
+        """The instance number in a parallel group, starting at 1. It is 0 if the group runs on one node."""
 
     @property
     def instances(self) -> int:
@@ -175,15 +179,15 @@ class Resource(Protocol):
 
     @property
     def copies(self) -> int:
-        """How many instances of it there are, if another resource is there to lead one of them; else 0."""
+        """The number of replicas if this is a replica resource, one of whose instances is promoted; otherwise 0."""
 
     @property
     def base_name(self) -> str:
-        """The name that its resource has in the parallel group, without the number; else the name."""
+        """The name without the instance number of a parallel group."""
 
     @property
     def peer_addresses(self) -> Sequence[tuple[str, str]]:
-        """For address resources: the addresses of the other nodes, each preceded by the name of its node."""
+        """For address resources: the addresses of the other nodes, as pairs of node name and address."""
 
     @property
     def may_serve(self) -> bool:
@@ -191,36 +195,41 @@ class Resource(Protocol):
 
     @property
     def run_folder(self) -> Path:
-        """A folder of its monitor, for files that need not outlive it; beside it are those of other monitors."""
+        """The monitor's directory for files that need not outlive it. Its siblings belong to the other monitors."""
 
     @property
     def reason(self) -> StateChangeReason:
-        """Why the present or latest online, offline or terminate was asked for."""
+        """The reason for the current or most recent online, offline or terminate."""
 
     @property
-    def journey(self) -> Journey | None:
-        """For a type that ``travels``: the planned move by which it is leaving, or has come directly to this node."""
+    def journey(self) -> LiveMigration | None:
+        """The live migration by which the resource is leaving or has just arrived. Only for types that declare
+        ``travels``.
+        """
 
     @property
     def pending_timeout_ms(self) -> int:
-        """The longest silence while pending."""
+        """The longest time that the resource may stay pending without reporting progress."""
 
     @property
     def properties(self) -> Properties:
         """The private properties, as they were when the resource was last told to come online."""
 
     def log_information(self, text: str) -> None:
-        """Write to the cluster log."""
+        """Write an informational message to the service log."""
 
     def log_warning(self, text: str) -> None:
-        """Write to the cluster log."""
+        """Write a warning to the service log."""
 
     def log_error(self, text: str) -> None:
-        """Write to the cluster log."""
+        """Write an error to the service log."""
 
     def raise_warning(self, key: str, text: str) -> None:
-        """Report a lasting condition that needs attention. It becomes an event, and shows in status and validation
-        until it is cleared or the resource is started again. Repeating the call costs nothing."""
+        """Report a lasting condition that needs attention.
+
+        The warning becomes an event, and shows in status and validation until it is cleared or the resource is started
+        again. Repeating the call has no further effect.
+        """
 
     def clear_warning(self, key: str) -> None:
         """Withdraw the warning with this key, if it is raised."""
@@ -229,27 +238,28 @@ class Resource(Protocol):
         """Add a warning or an error to the event history. More than ten a minute go to the service log only."""
 
     def report_progress(self, checkpoint: int) -> None:
-        """While pending: a checkpoint that differs from the last one restarts the pending timeout."""
+        """Report progress while pending. ``checkpoint`` is a progress counter: a new value restarts the pending
+        timeout.
+        """
 
     def failed(self, why: str) -> None:
         """Report that the resource, online or coming online, has failed."""
 
     def provider(self, type_name: str) -> Provider:
-        """The resource of that type on which this one depends, directly or through others; of several the nearest.
+        """Return the nearest resource of that type on which this one depends, directly or indirectly.
 
-        Where there is no IP Address, an IPv6 Address is one, too.
-        Raises ClusterError(``no-provider``).
+        An IPv6 Address is returned for IP Address if there is no IPv4 one. Raises ClusterError(``no-provider``).
         """
 
     def providers(self, type_name: str) -> Sequence[Provider]:
-        """All of that type, the nearest first; for IP Address those of IPv6 follow."""
+        """Return all dependencies of that type, nearest first. For IP Address, the IPv6 addresses come last."""
 
     def wait_until(self, question: Callable[[], T], *, limit_ms: int | None = None, every_ms: int = 100) -> T:
-        """Ask until the answer is true, and return it. An error counts as a no.
+        """Call ``question`` until it returns a true value, and return that. An exception counts as false.
 
-        While the resource is pending, its pending timeout does not pass meanwhile. ``limit_ms`` is the pending timeout
-        unless given; then ClusterError(``not-in-time``) is raised, with the last answer or error. It ends at once when
-        the resource has failed or is to stop.
+        The pending timeout does not expire during the wait. ``limit_ms`` defaults to the pending timeout. When it has
+        passed, ClusterError(``not-in-time``) is raised with the last result or error. The wait ends at once if the
+        resource fails or is told to stop.
         """
 
     def start_process(
@@ -264,21 +274,21 @@ class Resource(Protocol):
         limits: Mapping[str, int | str] | None = None,
         host_name: str = "",
     ) -> Process:
-        """Start a program of the resource in a session of its own.
+        """Start a process of the resource in a session of its own.
 
-        It runs as ``user``, with the groups of that user and nothing of root's, or as the monitor does. ``group`` takes
-        the place of the user's first group. ``limits`` are numbers or ``unlimited`` by these names: ``nofile``,
-        ``nproc``, ``memlock``, ``core``, ``stack``. It takes ``host_name`` for the name of the machine, where the
-        system permits that; the variables HOSTNAME and COMPUTERNAME say it in any case.
+        It runs as ``user``, with that user's groups and none of root's privileges; by default it runs as the monitor
+        does. ``group`` replaces the user's primary group. ``limits`` maps ``nofile``, ``nproc``, ``memlock``, ``core``
+        or ``stack`` to a number or ``unlimited``. ``host_name`` becomes the host name of the process where the system
+        permits that, and is always passed in the variables HOSTNAME and COMPUTERNAME.
 
-        When an ``essential`` process ends while the resource is online or pending, the resource has failed at that
-        moment. Output goes to a bounded file in the monitor's run folder. Raises ClusterError: ``program-not-found``,
-        ``folder-not-found``, ``user-not-found``, ``bad-limit``, ``start-failed``, or ``not-permitted`` when the
-        resource may not start anything, or not so.
+        If an ``essential`` process exits while the resource is online or pending, the resource fails immediately.
+        Output goes to a file of bounded size in the monitor's run directory. Raises ClusterError:
+        ``program-not-found``, ``folder-not-found``, ``user-not-found``, ``bad-limit``, ``start-failed``, or
+        ``not-permitted`` if the resource may not start a process now or with these options.
         """
 
     def need_process(self, process: Process) -> None:
-        """One that was started as not essential is so from now on."""
+        """Make a process essential that was started as not essential."""
 
     def run(
         self,
@@ -292,159 +302,177 @@ class Resource(Protocol):
         limits: Mapping[str, int | str] | None = None,
         host_name: str = "",
     ) -> Finished:
-        """Run a command to its end; it may leave processes behind, which then belong to the resource.
+        """Run a command to completion. Processes that it leaves behind belong to the resource.
 
-        Raises what ``start_process`` raises, and ClusterError(``command-stuck``) when the limit passed; the command has
-        been killed then.
+        Raises the errors of ``start_process``, and ClusterError(``command-stuck``) after killing the command on
+        timeout.
         """
 
     def last_output(self, limit_bytes: int = 4_096) -> str:
-        """The end of what its processes printed, in this and earlier runs; nothing when there is none."""
+        """Return the end of the output of the resource's processes, from this and earlier runs; empty if
+        there is none.
+        """
 
     def stop_processes(self, grace_ms: int) -> None:
-        """Ask all processes of the resource to end (SIGTERM), and kill what is left of them after ``grace_ms``."""
+        """Send SIGTERM to all processes of the resource, and kill those that remain after ``grace_ms``."""
 
     def watch_fd(self, fd: int, handler: Callable[[], None]) -> None:
         """Call ``handler`` whenever ``fd`` becomes readable, until ``unwatch_fd`` or the end of the resource."""
 
     def unwatch_fd(self, fd: int) -> None:
-        """Watch ``fd`` no more; afterwards it may be closed. A handler that runs just now is not waited for."""
+        """Stop watching ``fd``, after which it may be closed. Does not wait for a handler that is running."""
 
     def tell_copies(self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0) -> Copies:
-        """Have the log know which nodes may lead what this resource leads (:mod:`clussvc.resources.copies`).
+        """Record the synchronous set, the nodes that may be promoted (:mod:`clussvc.resources.replicas.sync_set`).
 
-        None: begin a term, before anything is written; the answer says who is in step, and the term that is to be given
-        from then on. Returns when the log has taken it. Raises ClusterError: ``copies-refused`` (nothing was changed;
-        another node leads by now, say), ``outcome-unknown`` (ask for the same once more).
+        ``nodes=None`` begins a new term, and must precede any write. The result holds the in-sync nodes and the term to
+        pass in later calls. ``timeline`` reserves that number for a promotion, so that no later primary uses it again.
 
-        ``timeline`` reserves that number for a promotion, so that no later primary takes it again.
+        Returns once the replicated log has accepted the change. Raises ClusterError: ``copies-refused`` (nothing was
+        changed, for example because another node is now the primary), ``outcome-unknown`` (repeat the same call).
         """
 
-    def tell_standings(self, standings: Iterable[Standing], *, position: Position | None = None, term: int = 0) -> None:
-        """Say how the copies stand that it leads. What is new becomes an entry of the log, so every few seconds.
+    def tell_standings(
+        self, standings: Iterable[ReplicaStatus], *, position: WalPosition | None = None, term: int = 0
+    ) -> None:
+        """Report replica statuses. Each change becomes a log entry, so call this only every few seconds.
 
-        ``position`` is what all in-sync nodes have reached. It is recorded if ``term`` is still the current one.
+        ``position`` is the position that all in-sync nodes have reached. It is recorded if ``term`` is still current.
         """
 
     def local_copy(self, name: str) -> LocalCopy:
-        """The instance of that resource which is online here. Raises ClusterError(``no-copy``)."""
+        """Return the instance of the named resource that is online on this node. Raises ClusterError(``no-copy``)."""
 
     def remember(self, record: Mapping[str, Any]) -> None:
-        """Write down what is about to be made in the system, so that ``clean`` can undo it after a crash.
+        """Write an undo record before changing the system, so that ``clean`` can undo the change after a crash.
 
-        Raises ClusterError(``not-permitted``) when the resource may not make anything (any more).
+        Raises ClusterError(``not-permitted``) if the resource may not change the system now.
         """
 
     def forget(self) -> None:
-        """What was written down has been undone."""
+        """Delete the undo record, after the change has been undone."""
 
 
 class ResourceType(ABC):
-    """One resource of a type. Entry points raise to fail; ClusterError is shown by its message alone."""
+    """Base class of resource types, with one instance for each resource.
+
+    An entry point fails by raising an exception. Of a ClusterError only the message is shown.
+    """
 
     info: ClassVar[ResourceTypeInfo]
-    """What it declares: name, properties and intervals. The log carries it to all nodes (see ``Config.types``)."""
+    """The declaration: name, properties and intervals. It is replicated to all nodes (see ``Config.types``)."""
 
     knows_its_service: ClassVar[bool] = True
-    """False: ``service_runs`` is an opinion. It is waited for only a moment, and not asked when a lease has ended."""
+    """False if ``service_runs`` is unreliable. That method then gets a short timeout, and is not called after a lease
+    expires.
+    """
 
     runs_foreign_code: ClassVar[bool] = False
-    """True: ``check`` may run what administrators wrote, and is asked in a process of its own. Those of packages are
-    anyway."""
+    """True if ``check`` may run code that administrators wrote. It then runs in a separate process, as it always does
+    for the types of installed packages.
+    """
 
     def __init__(self, resource: Resource) -> None:
         self.resource = resource
 
     def check_again(self) -> None:
-        """Before ``online``: whether the private properties may be used here. Raises ClusterError(``bad-property``)."""
+        """Validate the private properties on this node before ``online``. Raises ClusterError(``bad-property``)."""
         values = {name: self.resource.properties[name] for name in self.resource.properties}
-        wrong = check_private(self.info, values)
-        if not wrong and takes(self.check, VALUES):  # Else it is a method of the type's own.
-            wrong = tuple(self.check(complete_private(self.info, values)) or ())
-        if wrong:
-            raise ClusterError("bad-property", "; ".join(wrong))
+        problems = check_private(self.info, values)
+        # A ``check`` with other parameters is not the entry point.
+        if not problems and has_parameters(self.check, VALUES):
+            problems = tuple(self.check(complete_private(self.info, values)) or ())
+        if problems:
+            raise ClusterError("bad-property", "; ".join(problems))
 
     def open(self) -> None:  # noqa: B027 -- optional, unlike the others
-        """Get ready; check what can be checked. Must start nothing, since the group may run elsewhere."""
+        """Prepare the resource and check what can be checked. Must start nothing, since the group may run elsewhere."""
 
     def close(self) -> None:  # noqa: B027 -- optional, unlike the others
-        """Give back what ``open`` took."""
+        """Release what ``open`` acquired."""
 
     def online(self) -> None:  # noqa: B027 -- optional, for a type that only monitors something
-        """Start, and return when it serves. ``is_alive`` is asked right afterwards."""
+        """Start the service, and return when it is ready. ``is_alive`` is called right afterwards."""
 
     def offline(self) -> None:
-        """Stop gracefully; the default calls ``terminate``. Whatever processes are left are killed afterwards.
+        """Stop gracefully. The default calls ``terminate``. Remaining processes are killed afterwards.
 
-        Raises ClusterError ``still-running`` or ``cannot-ask``; after these and after any other error the resource is
+        Raises ClusterError ``still-running`` or ``cannot-ask``. After these and any other error the resource is
         terminated.
         """
         self.terminate()
 
-    def expect(self, journey: Journey) -> None:  # noqa: B027 -- optional
-        """For a type that ``travels``: it still runs elsewhere, and is to come here. Processes may be started that take
-        its state; they must not serve, nor write anything shared. ``online`` of this instance follows, or their end.
+    def expect(self, journey: LiveMigration) -> None:  # noqa: B027 -- optional
+        """Prepare to receive a live migration (types that declare ``travels``). The service still runs on another node.
+
+        The type may start processes that receive the state. They must not serve clients or write to anything shared.
+        Either ``online`` is called on this instance next, or the processes are killed.
         """
 
     def prepare_offline(self) -> None:  # noqa: B027 -- optional
-        """Do what can be done while the service still serves; ``offline`` follows, also when this fails.
+        """Prepare for ``offline`` while the service still runs. ``offline`` follows even if this fails.
 
-        What depends on the resource is stopped by then. Not called before ``terminate``.
+        Dependent resources have already stopped. Not called before ``terminate``.
         """
 
     def reload(self, changed: Sequence[str]) -> bool | None:
-        """Take over changed private properties without going offline: those of these names have their new values now.
+        """Apply changed private properties while the resource stays online. Those named in ``changed`` have new values.
 
-        False: they take effect when the resource is next brought online, and until then have their old values. After an
-        error it is called again with the old values, which stay in effect on every node until the properties are set
-        again. Called while the resource is online.
+        Return False to keep the old values until the resource is next brought online. If this method raises an error,
+        it is called again with the old values, which stay in effect on every node until the properties are set again.
         """
         return False
 
     def terminate(self) -> None:  # noqa: B027 -- optional, unlike the others
-        """Stop at once; whatever processes are left are killed. Also called when ``online`` failed halfway, when
-        nothing runs, and again after the kill when it could not say that the service is gone.
+        """Stop immediately. Remaining processes are killed afterwards.
 
-        Raises ClusterError ``still-running`` or ``cannot-ask``; any other error is logged, and the resource counts as
-        terminated when its processes are gone and ``service_runs`` does not say otherwise.
+        Also called when ``online`` failed halfway, when nothing runs, and again after the kill if it could not confirm
+        the stop. Raises ClusterError ``still-running`` or ``cannot-ask``. Any other error is logged, and the resource
+        counts as terminated once its processes are gone and ``service_runs`` returns False.
         """
 
     def promotion_obstacle(self) -> str:
-        """Why this copy must not be promoted now, such as stale data; empty if it may be. Asked before ``promote``."""
+        """Return why this replica must not be promoted now, such as stale data, or "". Called before ``promote``."""
         return ""
 
     def promote(self) -> None:
-        """Lead the other copies from now on. For types whose ``online`` starts a copy that does not lead."""
+        """Promote this replica to primary. For types whose ``online`` starts a standby."""
         raise ClusterError("cannot-lead", f"the type {self.info.name} cannot be promoted by a Leadership")
 
     def demote(self) -> None:
-        """Lead no more, and run on as a copy; return only when that is so. After an error it is terminated."""
+        """Demote the primary to a standby, and return only when that is done. On error the resource is terminated."""
         raise ClusterError("cannot-lead", f"the type {self.info.name} cannot be demoted")
 
-    def follow(self, leader: Leader) -> None:  # noqa: B027 -- optional
-        """Another copy has begun to lead, or led when this one came online. After an error it is called again."""
+    def follow(self, leader: Primary) -> None:  # noqa: B027 -- optional
+        """Replicate from the primary ``leader``. Called after ``online``, when the primary changes, and again after an
+        error.
+        """
 
     def fitness(self) -> int | None:
-        """How fit this copy is to lead; the greatest is chosen. Asked every few seconds. None: all are alike."""
+        """Return the promotion score; the highest wins. Called every few seconds. None means that all replicas are
+        equal.
+        """
         return None
 
     def service_runs(self) -> bool:
-        """Whether the service runs, whoever started it and whatever its processes belong to.
+        """Return whether the service runs, whoever started it and wherever its processes belong.
 
-        Asked before ``online``: what runs then was not started by the cluster, and is stopped first (``offline``, then
-        ``terminate``) unless the private property AdoptRunning is 1; if it cannot be stopped, the online is refused.
-        Asked again after ``offline`` and ``terminate``, when the processes of the resource are gone. Raises
-        ClusterError ``cannot-ask``. False, the default, suits types whose processes are all that there is.
+        Called before ``online``. A service that runs then was not started by the cluster, and is stopped first
+        (``offline``, then ``terminate``) unless the private property AdoptRunning is 1. If it cannot be stopped, the
+        online is refused. Called again after ``offline`` and ``terminate``, once the resource's processes are gone.
+
+        Raises ClusterError ``cannot-ask``. The default, False, suits types that consist only of their processes.
         """
         return False
 
     def find_running(self) -> str | Activity:
-        """The probe: how the service is active on this node, as a clause such as "the unit is running"; or empty.
+        """Probe for the service on this node. Return a clause such as "the unit is running", or "" if it is not active.
 
         Called on every possible owner before an administrator's start and in validation, outside the monitor and
-        without ``open``. It must change nothing: the resource offers only properties, providers and ``run``. Any
-        result refuses the start on other nodes, unless it is an ``Activity`` with weaker evidence. If the type has
-        ``service_runs``, a text also means that the monitor can stop or adopt the service. The default calls it.
+        without ``open``. It must change nothing: the resource offers only properties, providers and ``run``. A
+        non-empty result prevents the start on other nodes, unless it is an ``Activity`` with weaker evidence. If the
+        type defines ``service_runs``, a string result also means that the monitor can stop or adopt the service. The
+        default calls ``service_runs``.
         """
         self.open()
         try:
@@ -456,72 +484,85 @@ class ResourceType(ABC):
 
     @abstractmethod
     def looks_alive(self) -> bool:
-        """A quick look; False leads to ``is_alive`` at once."""
+        """Run the quick health check. False triggers ``is_alive`` at once."""
 
     @abstractmethod
     def is_alive(self) -> bool:
-        """A thorough look; False means that the resource has failed."""
+        """Run the thorough health check. False means that the resource has failed."""
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """What is wrong with these values, a sentence each: rules that need code and hold on every node.
+        """Validate properties by rules that need code and hold on every node. Return one sentence for each problem.
 
-        ``values`` are all private properties, of the right kinds and with the defaults filled in. Asked before they are
-        stored, and not of a resource: there may be none yet. Asked again before ``online``.
+        ``values`` holds all private properties, of the right kinds and with defaults filled in. Called before they are
+        stored, when the resource may not exist yet, and again before ``online``.
         """
         return ()
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Run the server's own checker on these values and return its objections, which refuse the change.
+        """Run the server's own configuration checker on these values, and return the problems. Any problem refuses the
+        change.
 
         Called after ``check`` has passed, in a separate process on the owner of the group or on a possible owner. It
-        must change nothing outside ``trial.folder``. Raises ClusterError(``cannot-check``) if it cannot judge.
+        must change nothing outside ``trial.folder``. Raises ClusterError(``cannot-check``) if it cannot check the
+        values.
         """
         return ()
 
     @classmethod
     def has_config_checker(cls, values: Mapping[str, PropertyValue]) -> bool:
-        """Whether it is worth asking another node to run ``check_config``."""
+        """Return whether the type implements ``check_config``, so that it is worth requesting the check from a node."""
         return any("check_config" in vars(each) for each in cls.__mro__ if each is not ResourceType)
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """What keeps this node from running a resource with these values now, a sentence each, or raised.
+        """Check the prerequisites on this node. Return one sentence for each problem, or raise an error.
 
-        Asked of nodes that do not run it, so it may look (is the program there, the user, is the port free?) and must
-        change nothing. :func:`clussvc.resources.types.needs.missing` looks for most of what services need.
+        Called on nodes that do not run the resource. It may inspect the node (programs, users, free ports) and must
+        change nothing. :func:`clussvc.resources.types.needs.missing` covers most prerequisites.
         """
         return ()
 
     @classmethod
     def fingerprint(cls, values: Mapping[str, PropertyValue]) -> str:
-        """Something short that must be equal on all nodes that may run it, such as the checksum of a script."""
+        """Return a short text that must be equal on all possible owners, such as the checksum of a script."""
         return ""
 
     @classmethod  # noqa: B027 -- optional
     def clean(cls, record: Mapping[str, Any]) -> None:
-        """Undo what ``remember`` wrote down, by a process that is dead now. Must bear that it was never made.
+        """Undo the changes in an undo record that a dead monitor left. Must tolerate changes that were never made.
 
-        It is as urgent as ``terminate``, and called from a thread of its own. Raises ClusterError ``still-running`` or
-        ``cannot-ask``; after any error the resource counts as left, and it is called again.
+        It is as urgent as ``terminate``, and runs in a thread of its own. Raises ClusterError ``still-running`` or
+        ``cannot-ask``. Any error counts as a stop failure, and the call is retried.
         """
 
     def resource_control(self, code: str, argument: str) -> str:
-        """Answer a control of the type's own."""
+        """Handle a type-specific control code.
+
+        The cluster never calls this method. It remains because it is part of the public interface, and types may
+        override or call it.
+        """
         raise ClusterError(
-            "control-unknown", f"the type {self.info.name} of {self.resource.name!r} knows no control {code!r}"
+            "control-unknown",
+            f"the type {self.info.name} of {self.resource.name!r} does not support the control {code!r}",
         )
 
 
 STILL_RUNNING: Final = "still-running"
 CANNOT_ASK: Final = "cannot-ask"
-"""Codes of the errors that say whether a service is gone; see the module's docstring."""
+"""Error codes for a stop that cannot be confirmed; see the module's docstring."""
 
 ADOPTS: Final = "AdoptRunning"
-"""The private property by which an administrator says that a service that runs already is the one that is wanted: 1."""
+"""The private property that, if 1, makes the cluster adopt a service that is already running."""
 
 
 def text_property(resource: Resource, name: str) -> str:
-    """A property as a text, empty when it is not set."""
+    """Return a property as stripped text; empty if it is not set."""
     return str(resource.properties.get(name) or "").strip()
+
+
+# The names under which release 0.2.0 offered these classes to resource types from packages.
+Journey = LiveMigration
+Leader = Primary
+Standing = ReplicaStatus

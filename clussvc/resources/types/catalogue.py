@@ -1,7 +1,7 @@
-"""Finds resource types by their names: the built-in ones by their modules, others by what installed packages say.
+"""Catalogue (registry) of resource types: finds the class of a type by its name.
 
-A built-in type is one file here, named as its type is: ``ip_address.py`` holds *IP Address*. A package names its types
-in the entry point group ``clussvc.resource_types`` (see the page on writing resources).
+Built-in types are listed in ``BUILT_IN``. An installed package registers its types in the entry point group
+``clussvc.resource_types`` (see docs/reference/writing-resources.md).
 """
 
 from __future__ import annotations
@@ -9,27 +9,56 @@ from __future__ import annotations
 import contextlib
 import importlib
 import inspect
-import pkgutil
-import re
 from collections.abc import Iterable, Mapping
-from functools import cache
 from importlib.metadata import EntryPoint, entry_points
 from typing import Any, Final
 
+from clussvc.model.aliases import resolve_alias
 from clussvc.model.errors import ClusterError
-from clussvc.model.resource_type import TypeDeclaration, problem_with
-from clussvc.resources import types
+from clussvc.model.resources.resource_type import TypeDeclaration, declaration_problem
 from clussvc.resources.type_info import declaration_of
 from clussvc.resources.types.base import Resource, ResourceType
 
 ENTRY_POINT_GROUP: Final = "clussvc.resource_types"
+BUILT_IN: Final[Mapping[str, str]] = {
+    "Container": "container.container:Container",
+    "DHCP Service": "network.dhcp_service:DHCPService",
+    "Distributed Transaction Coordinator": (
+        "transactions.distributed_transaction_coordinator:DistributedTransactionCoordinator"
+    ),
+    "File Server": "shares.file_server:FileServer",
+    "File Share": "shares.file_share:FileShare",
+    "Generic Application": "application.generic_application:GenericApplication",
+    "Generic Script": "script.generic_script:GenericScript",
+    "Generic Service": "service.generic_service:GenericService",
+    "IP Address": "network.ip_address:IPAddress",
+    "IPv6 Address": "network.ipv6_address:IPv6Address",
+    "Kernel NFS Share": "shares.kernel_nfs_share:KernelNFSShare",
+    "Leadership": "leadership:Leadership",
+    "Message Queuing": "messaging.message_queuing:MessageQueuing",
+    "Message Trigger": "messaging.message_trigger:MessageTrigger",
+    "Network Load Balancing": "network.network_load_balancing:NetworkLoadBalancing",
+    "Network Name": "network.network_name:NetworkName",
+    "NFS Share": "shares.nfs_share:NFSShare",
+    "OCF Agent": "ocf.ocf_agent:OcfAgent",
+    "Physical Disk": "disk.physical_disk:PhysicalDisk",
+    "PostgreSQL": "postgresql.shared_disk:PostgreSQL",
+    "PostgreSQL Copy": "postgresql.replica:PostgreSQLReplica",
+    "PostgreSQL Leader": "postgresql.primary:PostgreSQLPrimary",
+    "PostgreSQL Reader": "postgresql.reader:PostgreSQLReader",
+    "Print Spooler": "printing.print_spooler:PrintSpooler",
+    "Scheduled Task": "application.scheduled_task:ScheduledTask",
+    "Virtual Machine": "vm.virtual_machine:VirtualMachine",
+}
+"""The built-in types by stored name, as ``module:class`` below this package. A module is imported on first use."""
+_BY_FOLDED_NAME: Final = {name.casefold(): target for name, target in BUILT_IN.items()}
 
 
 class TypeCatalogue:
-    """Finds types by name and makes their instances; what the monitor is given."""
+    """Finds types by name and creates their instances for the resource monitor."""
 
     def find(self, name: str) -> type[ResourceType]:
-        """The class of that type. Raises ClusterError: ``type-not-installed``, ``type-broken``."""
+        """Return the class of a type by name or alias. Raises ClusterError: ``type-not-installed``, ``type-broken``."""
         try:
             found = _built_in(name)
             if found is not None:
@@ -37,77 +66,67 @@ class TypeCatalogue:
             for point in _points():
                 if point.name.casefold() == name.casefold():
                     return _checked(name, point.load())
+            if (found := _built_in(resolve_alias("type", name))) is not None:
+                return found
         except ClusterError:
             raise
         except Exception as error:
             raise _broken(name, error) from error
         raise ClusterError(
             "type-not-installed",
-            f"the resource type {name!r} is not installed on this node; install the package that brings it",
+            f"the resource type {name!r} is not installed on this node; install the package that provides it",
         )
 
     def preload(self, names: Iterable[str]) -> None:
-        """Import the built-in ones of these ahead. Errors are left to ``find``."""
+        """Import the built-in types among ``names`` in advance. Errors are reported later, by ``find``."""
         for name in names:
             with contextlib.suppress(Exception):
                 _built_in(name)
 
     def create(self, name: str, resource: Resource) -> ResourceType:
-        """An instance for ``resource``. Raises what ``find`` raises, and what the constructor does."""
+        """Create an instance for ``resource``. Raises the errors of ``find`` and of the constructor."""
         return self.find(name)(resource)
 
     def clean(self, name: str, record: Mapping[str, Any]) -> None:
-        """Let the type undo what a dead process wrote down."""
+        """Call the type's ``clean`` with the undo record that a dead monitor left."""
         self.find(name).clean(record)
 
 
 def built_in_declarations() -> tuple[TypeDeclaration, ...]:
-    """What the types declare that come with the product, in the order of their names."""
-    found = (_type_in(module) for module in _modules())
-    declared = (declaration_of(known.info) for known in found if known is not None)
-    return tuple(sorted(declared, key=lambda each: each.name.casefold()))
+    """Return the declarations of the built-in types, sorted by name."""
+    return tuple(declaration_of(_load(target).info) for _, target in sorted(_BY_FOLDED_NAME.items()))
 
 
 def package_declarations() -> tuple[tuple[TypeDeclaration, ...], Mapping[str, str]]:
-    """What the types of installed packages declare, and for those that cannot be used, why not, by their names."""
+    """Return the declarations of the types of installed packages, and the error of each unusable type by name."""
     declared: list[TypeDeclaration] = []
-    troubles: dict[str, str] = {}
+    errors: dict[str, str] = {}
     for point in _points():
         package = point.dist.name if point.dist is not None else "an installed package"
         try:
             declaration = declaration_of(_checked(point.name, point.load()).info, package=package)
         except Exception as error:  # noqa: BLE001 -- a package may do anything when it is imported
             broken = error if isinstance(error, ClusterError) else _broken(point.name, error)
-            troubles[point.name] = broken.message
+            errors[point.name] = broken.message
             continue
         if declaration.name.casefold() != point.name.casefold():
-            troubles[point.name] = f"the package {package} calls it {point.name!r}, and its class {declaration.name!r}"
-        elif problem := problem_with(declaration):
-            troubles[point.name] = f"the declaration of {point.name!r} in the package {package} is wrong: {problem}"
+            errors[point.name] = f"the package {package} calls it {point.name!r}, and its class {declaration.name!r}"
+        elif problem := declaration_problem(declaration):
+            errors[point.name] = f"the declaration of {point.name!r} in the package {package} is wrong: {problem}"
         else:
             declared.append(declaration)
-    return tuple(declared), troubles
-
-
-@cache
-def _modules() -> tuple[str, ...]:
-    return tuple(f"{types.__name__}.{module.name}" for module in pkgutil.iter_modules(types.__path__))
+    return tuple(declared), errors
 
 
 def _built_in(name: str) -> type[ResourceType] | None:
-    module = f"{types.__name__}.{re.sub('[^a-z0-9]+', '_', name.casefold()).strip('_')}"
-    found = _type_in(module) if module in _modules() else None
-    return found if found is not None and found.info.name.casefold() == name.casefold() else None
+    target = _BY_FOLDED_NAME.get(name.casefold())
+    return _load(target) if target else None
 
 
-def _type_in(module: str) -> type[ResourceType] | None:
-    """The type that has given the module its name; None: the module helps others."""
-    for found in vars(importlib.import_module(module)).values():
-        if isinstance(found, type) and issubclass(found, ResourceType) and found.__module__ == module:
-            info: TypeDeclaration | None = getattr(found, "info", None)
-            if info is not None and module.endswith(f".{re.sub('[^a-z0-9]+', '_', info.name.casefold())}"):
-                return found
-    return None
+def _load(target: str) -> type[ResourceType]:
+    module, _, name = target.partition(":")
+    found: type[ResourceType] = getattr(importlib.import_module(f"{__package__}.{module}"), name)
+    return found
 
 
 def _points() -> tuple[EntryPoint, ...]:

@@ -1,14 +1,17 @@
-"""Leadership: online means that the copy on this node is promoted.
+"""Leadership resource type: promotes the replica on this node.
 
-The copies are the instances of a resource of a parallel group, whose type, script or agent can ``promote`` and
-``demote``. This one belongs into an ordinary group, below the address and whatever else needs the leader; so there are
-no more leaders than that group has owners.
+It corresponds to the promoted role of Pacemaker's promotable clone (formerly multi-state or master/slave resource).
 
-A copy leads no more when its ``demote`` has succeeded, or when it is gone. So where there is no time to ask, or it does
-not obey, it is terminated; it has failed then, and is started again as any copy is.
+The replicas are the instances of a resource in a parallel group whose type, script or agent has ``promote`` and
+``demote``. A Leadership belongs in an ordinary group, as a dependency of the address and anything else that needs the
+primary. That group has one owner at a time, so there is at most one primary.
 
-A copy that is not a candidate is promoted only after ``/forceleader``. The planner avoids such copies, but the scores
-in the Raft log are a few seconds old, so the copy is asked again here immediately before its promotion.
+A replica stops being the primary when its ``demote`` has succeeded or when it is gone. If there is no time to demote
+it, or the demotion fails, it is terminated. It then counts as failed and is restarted like any replica.
+
+A replica is a *candidate* unless its ``promotion_obstacle`` reports a reason such as stale data. Other replicas are
+promoted only after ``/forceleader``. The planner avoids them, but the promotion scores in the Raft log are a few
+seconds old, so the replica is queried again immediately before its promotion.
 """
 
 from __future__ import annotations
@@ -22,65 +25,66 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, LocalCopy, Resource, ResourceType, text_property
 from clussvc.resources.types.catalogue import TypeCatalogue
 
-LOOK_EVERY_MS: Final = 20
-ASK_EVERY_MS: Final = 1_000
-"""The pause between queries to a copy that is not a candidate; each one runs its health check."""
+POLL_INTERVAL_MS: Final = 20
+CANDIDATE_POLL_MS: Final = 1_000
+"""The pause between queries to a replica that is not a candidate. Each query runs its health check."""
 
 
 class Leadership(ResourceType):
-    """See the module."""
+    """The primary role of a replica set."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="Leadership",
-        description="Promotes the copy on its node: a script, an OCF agent or a type that runs in a parallel group.",
+        description="Promotes the replica on its node: a script, an OCF agent or a type that runs in a parallel group.",
         private=(
-            PropertyInfo(name="Of", kind="S", required=True, doc="The resource whose copies it leads, by name."),
+            PropertyInfo(name="Of", kind="S", required=True, doc="The name of the resource whose replica is promoted."),
             PropertyInfo(
                 name="CopyTimeout",
                 kind="D",
                 default=30,
                 minimum=1,
-                doc="For how many seconds it waits for the copy on its node to come online.",
+                doc="Seconds to wait for the replica on this node to come online.",
             ),
         ),
         looks_alive_interval_ms=250,
         leads="Of",
+        version=2,
     )
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
-        self._copy: LocalCopy | None = None
+        self._replica: LocalCopy | None = None
 
     def online(self) -> None:
-        """Promote it, in a new term: by that the others know that there is somebody new to follow."""
+        """Promote the replica in a new term, by which the other replicas learn that there is a new primary."""
         name, limit_s = text_property(self.resource, "Of"), int(text_property(self.resource, "CopyTimeout") or 30)
-        copy = self._wait_for(lambda: self.resource.local_copy(name), limit_s, LOOK_EVERY_MS)
+        replica = self._wait_for(lambda: self.resource.local_copy(name), limit_s, POLL_INTERVAL_MS)
         copies = self.resource.tell_copies(None)
         if self.resource.node_name in copies.nodes:
-            # An administrator forced this node. That permits one promotion, so withdraw it first.
+            # An administrator chose this node with /forceleader. That permits only one promotion, so clear it first.
             self.resource.tell_copies((), term=copies.term)
         else:
-            copy = self._wait_for(lambda: self._candidate(name), limit_s, ASK_EVERY_MS)
-        self._copy = copy
-        self.resource.remember(copy.remains)
-        copy.promote()
-        self.resource.remember(copy.remains)
+            replica = self._wait_for(lambda: self._candidate(name), limit_s, CANDIDATE_POLL_MS)
+        self._replica = replica
+        self.resource.remember(replica.remains)
+        replica.promote()
+        self.resource.remember(replica.remains)
 
     def _candidate(self, name: str) -> LocalCopy:
-        """The local copy, if it may be promoted. Raises ClusterError: ``no-copy``, ``not-a-candidate``."""
-        copy = self.resource.local_copy(name)
-        if obstacle := copy.promotion_obstacle():
+        """Return the local replica if it may be promoted. Raises ClusterError: ``no-copy``, ``not-a-candidate``."""
+        replica = self.resource.local_copy(name)
+        if obstacle := replica.promotion_obstacle():
             node = self.resource.node_name
             force = shlex.join(["cluster", "res", self.resource.name, f"/forceleader:{node}"])
             raise ClusterError(
                 "not-a-candidate",
-                f"the copy of {name!r} on {node} is not a candidate for promotion: {obstacle}."
-                f" Bring back a node with current data, or accept the loss of data with: {force}",
+                f"the replica of {name!r} on {node} is not a candidate for promotion: {obstacle}. Bring back a node "
+                f"with current data, or accept the loss of data with: {force}",
             )
-        return copy
+        return replica
 
     def _wait_for(self, find: Callable[[], LocalCopy], limit_s: int, every_ms: int) -> LocalCopy:
-        """Retry ``find`` until it succeeds. After the limit, its own error is raised instead of a timeout."""
+        """Retry ``find`` until it succeeds. On timeout, raise its own error instead of a timeout error."""
         try:
             return self.resource.wait_until(find, limit_ms=limit_s * 1000, every_ms=every_ms)
         except ClusterError as error:
@@ -89,34 +93,34 @@ class Leadership(ResourceType):
         return find()
 
     def offline(self) -> None:
-        """Demote it."""
-        if self._copy is not None:
-            self._copy.demote()
-        self._copy = None
+        """Demote the replica."""
+        if self._replica is not None:
+            self._replica.demote()
+        self._replica = None
         self.resource.forget()
 
     def terminate(self) -> None:
-        """End it."""
-        if (copy := self._copy) is not None:
+        """Terminate the replica."""
+        if (replica := self._replica) is not None:
             try:
-                copy.terminate()
+                replica.terminate()
             except Exception as error:
-                raise ClusterError(STILL_RUNNING, f"the copy that leads cannot be ended: {error}") from error
-        self._copy = None
+                raise ClusterError(STILL_RUNNING, f"the primary cannot be terminated: {error}") from error
+        self._replica = None
         self.resource.forget()
 
     def looks_alive(self) -> bool:
-        """Whether the copy that was promoted runs; its own polls look at its health."""
-        return self._copy is not None and self._copy.runs
+        """Check that the promoted replica is online. Its own health checks cover the rest."""
+        return self._replica is not None and self._replica.runs
 
     def is_alive(self) -> bool:
-        """The same, with the reason."""
+        """Check as ``looks_alive`` does, and raise an error with the reason."""
         if not self.looks_alive():
-            raise ClusterError("no-copy", "the copy that it has promoted has failed or was stopped")
+            raise ClusterError("no-copy", "the promoted replica has failed or was stopped")
         return True
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
-        """The monitor has died: nobody else may lead before what the copy had made is undone."""
+        """Undo the replica's changes after the monitor has died. No other replica may be promoted before that."""
         if record:
             TypeCatalogue().clean(record["type"], record["made"])

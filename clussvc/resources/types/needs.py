@@ -1,4 +1,4 @@
-"""What a service needs of the node that is to run it, for the entry point ``ready`` of types and scripts."""
+"""Prerequisite checks (programs, files, users, free ports) for the entry point ``ready`` of types and scripts."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ import socket
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
-from clussvc.linux.sockets import bind_early
+from clussvc.linux.net.freebind import bind_early
 
-_OF_THE_NODE: Final = ("/usr/", "/bin/", "/sbin/", "/lib", "/etc/")
-_PASSING: Final = ("/proc/", "/sys/", "/dev/", "/run/", "/var/run/", "/tmp/")  # noqa: S108 -- nothing is made there
+_SYSTEM_PREFIXES: Final = ("/usr/", "/bin/", "/sbin/", "/lib", "/etc/")
+_VOLATILE_PREFIXES: Final = ("/proc/", "/sys/", "/dev/", "/run/", "/var/run/", "/tmp/")  # noqa: S108 -- nothing is made there
 
 
 def missing(
@@ -26,31 +26,40 @@ def missing(
     ports: Iterable[int] = (),
     address: str = "",
 ) -> tuple[str, ...]:
-    """What is not there on this node, a sentence each.
+    """Return one sentence for each prerequisite that this node does not meet.
 
-    ``ports`` are those of TCP that must be free at ``address``, which the node need not have yet, or at any address.
-    Programs and files below folders that may come with a disk of the group are not looked for, as nobody can tell.
+    ``ports`` are TCP ports that must be free at ``address``, which the node need not have yet, or by default at all
+    addresses. Programs and files outside the system directories are not checked, since they may be on a disk of the
+    group.
     """
     return (
         *(f"there is no program {name} on this node" for name in programs if not _has_program(name)),
-        *(f"there is no file {path} on this node" for path in files if _is_of_node(path) and not os.path.exists(path)),
+        *(
+            f"there is no file {path} on this node"
+            for path in files
+            if _is_system_path(path) and not os.path.exists(path)
+        ),
         *_unknown("user", users, pwd.getpwnam),
-        *_unknown("group of users", groups, grp.getgrnam),
+        *_unknown("user group", groups, grp.getgrnam),
         *(f"port {port} is taken on this node" for port in ports if _is_taken(port, address)),
     )
 
 
 def may_come_with_a_disk(path: str) -> bool:
-    """Whether it is the path of something that is not here, and need not be before a disk of the group is."""
-    return path.startswith("/") and not path.startswith((*_OF_THE_NODE, *_PASSING)) and not os.path.exists(path)
+    """Return whether the path is missing here but could be on a disk of the group that is not mounted yet."""
+    return (
+        path.startswith("/")
+        and not path.startswith((*_SYSTEM_PREFIXES, *_VOLATILE_PREFIXES))
+        and not os.path.exists(path)
+    )
 
 
-def _is_of_node(path: str) -> bool:
-    return path.startswith(_OF_THE_NODE)
+def _is_system_path(path: str) -> bool:
+    return path.startswith(_SYSTEM_PREFIXES)
 
 
 def _has_program(name: str) -> bool:
-    if "/" in name and not _is_of_node(name):
+    if "/" in name and not _is_system_path(name):
         return True
     return shutil.which(name) is not None
 

@@ -1,10 +1,9 @@
-"""Resource types that can be the quorum of a cluster (in MSCS: the quorum-capable characteristic).
+"""Quorum resource type API: types that can be the quorum of a cluster (quorum-capable, in MSCS).
 
-Such a type has two entry points more, ``arbitrate`` and ``release``, and says so in its ``info``
-(``quorum_capable=True``). Whoever wins the arbitration gets a *storage*, on which the cluster keeps its log; the format
-is the cluster's own affair. The type runs in a process of its own, one for the quorum of a node, and is never called
-from two threads at a time. It is found by its name, as all types are, and written as a place:
-``TYPE://ARGUMENT?Property=value``.
+Such a type has two more entry points, ``arbitrate`` and ``release``, and declares ``quorum_capable=True`` in its
+``info``. The node that wins the arbitration gets a *storage*, on which the cluster keeps its replicated log in a
+private format. The type runs in a dedicated process on each node, and is never called from two threads at a time. It is
+found by name like all types, and is specified as a URL: ``TYPE://ARGUMENT?Property=value``.
 """
 
 from __future__ import annotations
@@ -17,56 +16,63 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import ResourceType
 
 Lost = Callable[[str], None]
-"""To be called, from any thread and in a sentence, when this node has lost what it had won."""
+"""Callback for the loss of the quorum that this node had won. It takes the reason, and may be called from any
+thread.
+"""
 
 
 class OwnedElsewhere(Exception):
-    """Another node has the quorum just now; raised by ``arbitrate``."""
+    """Raised by ``arbitrate`` if another node owns the quorum now."""
 
 
 class Storage(Protocol):
-    """What a node may read and write while it has won. Every call raises OSError when it fails."""
+    """The storage that a node may read and write while it owns the quorum. Every call raises OSError if it fails."""
 
     @property
     def size_bytes(self) -> int:
-        """How much can be kept there; 50 MB at least."""
+        """The capacity, which must be at least 50 MB."""
 
     def read(self, at: int, size: int) -> bytes:
-        """What stands there: what any node has written last, from wherever it was asked. ``at`` and ``size`` are
-        multiples of 4096; ``size`` is 262144 at most."""
+        """Return the data that any node last wrote there, regardless of which node reads it.
+
+        ``at`` and ``size`` are multiples of 4096, and ``size`` is at most 262144.
+        """
 
     def write(self, at: int, data: bytes) -> None:
-        """Keep it. It must outlive the end of every node and of the power when this returns; a piece of 4096 bytes is
-        written as a whole or damaged, and no other piece is."""
+        """Write durably: when this returns, the data must survive the loss of power on all nodes.
+
+        An interrupted write may damage a block of 4096 bytes that it was writing, but no other block.
+        """
 
 
 class QuorumType(ResourceType):
-    """A type that is a quorum and nothing else, so it is never online in a group."""
+    """Base class of types that serve only as a quorum, and are never online in a group."""
 
     @abstractmethod
     def arbitrate(self, lost: Lost) -> Storage:
         """Win the quorum for this node, defend it from now on, and return its storage.
 
-        At most one node may have won at any moment. Raises OwnedElsewhere when another one has, and anything else when
-        it cannot be told. Returns within 20 s, or the process is ended. Call ``lost`` if this node has the quorum no
-        longer; nothing is read or written afterwards.
+        At most one node may own it at any moment. Raises OwnedElsewhere if another node does, and any other exception
+        if that cannot be determined. It must return within 20 s, or the process is killed. Call ``lost`` if this node
+        loses the quorum; nothing is read or written afterwards.
         """
 
     @abstractmethod
     def release(self) -> None:
-        """Let another node have the quorum. Also called after ``lost``, and when ``arbitrate`` failed halfway."""
+        """Release the quorum for other nodes. Also called after ``lost``, and when ``arbitrate`` failed halfway."""
 
     def online(self) -> None:
-        """See ResourceType."""
+        """Refuse, because a quorum type cannot run in a group."""
         raise ClusterError(
-            "not-supported", f"{self.info.name} is a quorum and not for groups: choose it with cluster /quorum"
+            "not-supported",
+            f"{self.info.name} is a quorum type and cannot run in a group: select it with cluster /quorum",
         )
 
     def offline(self) -> None:
-        """See ResourceType."""
+        """Do nothing."""
 
     def looks_alive(self) -> bool:
-        """See ResourceType."""
+        """Return False, because the resource is never online."""
         return False
 
     is_alive = looks_alive

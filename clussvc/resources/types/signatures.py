@@ -1,7 +1,8 @@
-"""Which functions are entry points. The first seven are known by their names alone.
+"""Signatures of the optional entry points of types and scripts.
 
-A script or a type may have a function of its own that is called like an entry point which came later. So those count
-only when their parameters bear the names that are documented, in their order.
+The seven basic entry points (open, online, offline, terminate, looks_alive, is_alive, close) are recognised by name
+alone. An existing script or type may have a helper with the same name as an optional entry point. Optional entry points
+are therefore recognised only if their parameters have the documented names, in the documented order.
 """
 
 from __future__ import annotations
@@ -11,12 +12,12 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 VALUES: Final = "values"
-"""The parameter of the questions that concern no running resource: ``check`` and ``ready``."""
+"""The parameter of ``check`` and ``ready``, which run without a resource."""
 
 CHECK_CONFIG: Final = (VALUES, "trial")
 """The parameters of ``check_config``."""
 
-LATER: Final[Mapping[str, tuple[str, ...]]] = {
+OPTIONAL_METHODS: Final[Mapping[str, tuple[str, ...]]] = {
     "reload": ("changed",),
     "prepare_offline": (),
     "promote": (),
@@ -25,19 +26,19 @@ LATER: Final[Mapping[str, tuple[str, ...]]] = {
     "fitness": (),
     "find_running": (),
 }
-"""Methods of types and their parameters."""
+"""The optional methods of types, with their parameters."""
 
-LATER_FUNCTIONS: Final[Mapping[str, tuple[str, ...]]] = {
-    **{name: ("resource", *parameters) for name, parameters in LATER.items()},
+OPTIONAL_FUNCTIONS: Final[Mapping[str, tuple[str, ...]]] = {
+    **{name: ("resource", *parameters) for name, parameters in OPTIONAL_METHODS.items()},
     "check": (VALUES,),
     "ready": (VALUES,),
     "check_config": CHECK_CONFIG,
 }
-"""Functions of scripts."""
+"""The optional functions of scripts, with their parameters."""
 
 
-def takes(function: Callable[..., Any], *parameters: str) -> bool:
-    """Whether the function has exactly these parameters."""
+def has_parameters(function: Callable[..., Any], *parameters: str) -> bool:
+    """Return whether the function has exactly these parameters."""
     try:
         return tuple(inspect.signature(function).parameters) == parameters
     except (TypeError, ValueError):

@@ -1,7 +1,7 @@
-// The page New service, and the properties of a resource: forms that are made of what templates and types declare.
+// The New service page and the resource property editor: forms generated from template and type declarations.
 
-import { ask, confirm, may, named, post } from "./cluster.js";
-import { button, card, choice, dialog, field, fill, findings, form, groupLink, h, show } from "./parts.js";
+import { query, confirm, may, named, post } from "./api.js";
+import { button, card, choice, dialog, field, fill, findings, form, groupLink, h, show } from "./widgets.js";
 
 const MASK = "***";
 const written = (value) => (Array.isArray(value) ? value.map((each) => (each.includes(",") ? `"${each}"` : each)).join(",") : `${value ?? ""}`);
@@ -10,7 +10,7 @@ export function edit(resource) {
   const content = h("div");
   const open = dialog(`Properties of ${resource.name}`, content);
   show(content, async () => {
-    const [[type], lines] = await Promise.all([ask("ResourceType", "types", resource.type), ask("Resource", "private", resource.name)]);
+    const [[type], lines] = await Promise.all([query("ResourceType", "types", resource.type), query("Resource", "private", resource.name)]);
     const known = new Map(type.private.map((each) => [each.name, { ...each, value: null }]));
     for (const line of lines) known.set(line.name, { ...known.get(line.name), ...line });
     const all = [...known.values()].map((each) => ({
@@ -33,8 +33,8 @@ export function newService() {
   const [content, values, name] = [h("section"), h("div"), h("input", { required: "" })];
   const made = () => {
     const checked = h("div");
-    content.replaceWith(card(["Created, and offline: ", groupLink(name.value)], checked));
-    show(checked, async () => findings(await ask("Insight", "validate", [name.value])));
+    content.replaceWith(card(["Created (offline): ", groupLink(name.value)], checked));
+    show(checked, async () => findings(await query("Insight", "validate", [name.value])));
   };
   show(content, async () => {
     if (!may("administrator")) return h("p", "Only an administrator can create a service.");
@@ -47,10 +47,10 @@ export function newService() {
       fill(values, h("p", chosen.description), Object.entries(chosen.values).map(([key, value]) => field(key, input(key, value), value.help)));
     };
     kind.onchange();
-    const said = () => [...values.querySelectorAll("input")].filter((each) => each.value).map((each) => `${each.name}=${each.value}`);
-    const words = () => ["group", named(name.value), "/create", `/template:${kind.value}`, ...said()];
+    const assignments = () => [...values.querySelectorAll("input")].filter((each) => each.value).map((each) => `${each.name}=${each.value}`);
+    const words = () => ["group", named(name.value), "/create", `/template:${kind.value}`, ...assignments()];
     return form(() => confirm(`Create ${name.value}`, words, { then: made }),
-      field("Name of the group", name), field("Kind", kind), values, h("button.first", "Review"));
+      field("Group name", name), field("Template", kind), values, h("button.first", "Review"));
   });
-  return { content: [h("h1", "New service"), h("p.quiet", "It is made offline, and checked on every node."), content] };
+  return { content: [h("h1", "New service"), h("p.quiet", "The service is created offline and validated on every node."), content] };
 }

@@ -14,24 +14,24 @@ from types import SimpleNamespace
 import pytest
 
 from clussvc.admin.client import CommandRefused, certificate_end
-from clussvc.global_update.update import ExchangeKeys
+from clussvc.global_update.updates import RotateKeys
 from clussvc.linux.connection_table import ConnectionTable
 from clussvc.model.records import Author
-from clussvc.service.audit import BURST_MAX, AuditTrail
-from clussvc.service.clocks import NodeClocks
-from clussvc.service.issuing import Issuer
+from clussvc.service.pki.issuer import Issuer
+from clussvc.service.queries.clocks import NodeClocks
 from clussvc.service.runtime import SystemClock
-from cluster_cli.console.doors import Pass
+from clussvc.service.workers.audit import BURST_MAX, AuditTrail
 from cluster_cli.console.main import Console
+from cluster_cli.console.tokens import Grant
 from cluster_cli.execution import execute
-from tests.adapters.admin.conftest import write_folder
+from tests.adapters.admin.conftest import write_certificate_directory
 from tests.waiting import wait_until
 
 YEAR_MS = 365 * 86_400_000
 
 
 def set_clocks(place, *years):
-    place.access.says = {f"NODE{at}": {"ahead_ms": each * YEAR_MS} for at, each in enumerate(years, 1)}
+    place.access.replies = {f"NODE{at}": {"ahead_ms": each * YEAR_MS} for at, each in enumerate(years, 1)}
 
 
 def test_a_certificate_expires_by_the_clocks_of_a_majority(place, remote):
@@ -47,23 +47,23 @@ def test_a_certificate_expires_by_the_clocks_of_a_majority(place, remote):
 def test_an_expired_certificate_does_not_renew_itself(place, remote, monkeypatch):
     with monkeypatch.context() as past:
         past.setattr("clussvc.comms.authority.today", lambda: datetime(2001, 1, 1, tzinfo=UTC))
-        folder = place.administrator("operator")
+        directory = place.administrator("operator")
     place.access.renewed = lambda old: {"certificate": place.authority.renew(old.encode()).decode(), "ca": ""}
     with pytest.raises(CommandRefused, match="expired on 2011-01-01"):
-        remote(folder).call("Cluster", "status")
-    assert certificate_end(folder) == "2011-01-01"
+        remote(directory).call("Cluster", "status")
+    assert certificate_end(directory) == "2011-01-01"
 
 
 def test_a_node_with_a_slow_clock_issues_a_certificate_that_the_others_accept(place):
     set_clocks(place, 0, 20, 20)
     made = Issuer(place.access, place.authority, None).administrator(name="ann", role="operator")
-    folder = write_folder(place.folder / "new", made["certificate"].encode(), b"", place.authority)
-    assert certificate_end(folder) > f"{datetime.now(UTC) + timedelta(days=29 * 365):%Y-%m-%d}"
+    directory = write_certificate_directory(place.directory / "new", made["certificate"].encode(), b"", place.authority)
+    assert certificate_end(directory) > f"{datetime.now(UTC) + timedelta(days=29 * 365):%Y-%m-%d}"
 
 
 def test_the_clock_of_an_unreachable_node_is_carried_forward():
     now = SimpleNamespace(boot=0, wall=1_000)
-    answers = {"A": {"ahead_ms": 0}, "B": {"ahead_ms": 50}, "C": {"silent": "it is not heard"}}
+    answers = {"A": {"ahead_ms": 0}, "B": {"ahead_ms": 50}, "C": {"silent": "it is unreachable"}}
     clocks = NodeClocks(lambda: answers, SimpleNamespace(now_ms=lambda: now.boot, wall_ms=lambda: now.wall))
     assert clocks.read("A", "ABC", 5) == [1_000, 1_050]
     answers["B"], now.boot, now.wall = answers["C"], 10, 9_000
@@ -82,7 +82,7 @@ def test_the_clock_of_an_unreachable_node_is_carried_forward():
 def test_without_quorum_no_keys_leave_the_machine(place, remote, call):
     client = remote(place.administrator("administrator"))
     place.access.quorum = False
-    with pytest.raises(CommandRefused, match="only given to another machine by a node that has quorum"):
+    with pytest.raises(CommandRefused, match="only issued to a remote client by a node that has quorum"):
         client.call(*call)
 
 
@@ -103,7 +103,7 @@ def test_the_audit_trail_catches_up_after_a_loss_of_quorum_and_cannot_be_flooded
     trail.record("backup", "A backup was made.", Author(who="ann", place="192.0.2.7"))
     assert ([each.message for each in logged], recorded("audit.backup")) == (["A backup was made (ann)."], [])
     access.quorum = True
-    trail.follow(access.config())
+    trail.update_config(access.config())
     wait_until(lambda: recorded("audit.backup"))
     assert recorded("audit.backup")[0].author.place == "192.0.2.7"
     for _ in range(BURST_MAX + 5):
@@ -114,26 +114,26 @@ def test_the_audit_trail_catches_up_after_a_loss_of_quorum_and_cannot_be_flooded
 @pytest.fixture
 def console(place):
     """The console in this process, on a free port."""
-    keys = place.folder / "node-1"
+    keys = place.directory / "node-1"
     shutil.copy(keys / "certificate.pem", keys / "node.pem")
     shutil.copy(keys / "key.pem", keys / "node.key")
     settings = {"ConsoleCertificate": "", "ConsolePasswords": "", "host": "127.0.0.1", "port": "0"}
     made = Console({**settings, "keys": str(keys), "socket": place.socket, "cluster": place.authority.cluster_id})
 
     def console_link(link_id, who):
-        return {"link": made.links.give(Pass(link_id, who))}
+        return {"link": made.links.issue(Grant(link_id, who))}
 
     place.access.console_link = console_link
     with contextlib.closing(made):
         yield made
 
 
-def post(console, path, body, visit="", certificate=None):
+def post(console, path, body, session="", certificate=None):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     if certificate:
         context.load_cert_chain(certificate / "certificate.pem", certificate / "key.pem")
-    headers = {"Origin": f"https://127.0.0.1:{console.port}", "Authorization": f"Bearer {visit}"}
+    headers = {"Origin": f"https://127.0.0.1:{console.port}", "Authorization": f"Bearer {session}"}
     with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", console.port, timeout=4, context=context)) as to:
         to.request("POST", path, json.dumps(body), headers)
         return json.load(to.getresponse())
@@ -143,46 +143,46 @@ def sign_in(console, client):
     return post(console, "/enter", {"ticket": client.call("Insight", "console_link")["link"]})["ok"]
 
 
-def works(console, visit):
-    return "ok" in post(console, "/ask", {"ask": ["Node", "status"]}, visit["pass"])
+def works(console, session):
+    return "ok" in post(console, "/ask", {"ask": ["Node", "status"]}, session["pass"])
 
 
 @pytest.mark.parametrize("ending", ["revoke", "rotate", "endsession"])
-def test_what_ends_a_session_and_an_unused_link(place, local, console, ending):
+def test_revocation_rotation_and_endsession_end_sessions_and_links(place, local, console, ending):
     local.change("Group", "create", "G")
     for _ in range(2):  # The second revocation of a name changes nothing in the configuration.
-        visit, unused = sign_in(console, local), local.call("Insight", "console_link")["link"]
-        assert works(console, visit)
+        session, unused = sign_in(console, local), local.call("Insight", "console_link")["link"]
+        assert works(console, session)
         if ending == "revoke":
-            local.change("Upkeep", "revoke", visit["who"])
+            local.change("Upkeep", "revoke", session["who"])
         elif ending == "rotate":
-            place.access.execute(ExchangeKeys(number=place.access.config().key_exchanges + 1))
+            place.access.execute(RotateKeys(number=place.access.config().key_exchanges + 1))
         else:
-            assert execute((f"/endsession:{visit['who']}",), json=False, socket_path=place.socket) == 0
-        assert not works(console, visit)
+            assert execute((f"/endsession:{session['who']}",), json=False, socket_path=place.socket) == 0
+        assert not works(console, session)
         assert "ok" not in post(console, "/enter", {"ticket": unused})
 
 
 def test_sessions_are_listed_and_recorded(place, local, console, capsys):
-    visit = sign_in(console, local)
+    session = sign_in(console, local)
     assert execute(("/sessions",), json=False, socket_path=place.socket) == 0
     (listed,) = local.call("Upkeep", "sessions")["sessions"]
     assert (listed["address"], listed["method"], listed["id"] in capsys.readouterr().out) == ("127.0.0.1", "link", True)
-    post(console, "/ask", {"leave": True}, visit["pass"])
+    post(console, "/ask", {"leave": True}, session["pass"])
     post(console, "/enter", {"ticket": "guess"})
     assert local.call("Upkeep", "sessions")["sessions"] == []
     assert [each[0] for each in place.access.audited] == ["console_link", "sign_in", "sign_out", "sign_in_refused"]
 
 
 def test_the_console_refuses_an_expired_certificate(place, console, remote):
-    folder = place.administrator("administrator")
-    visits = [post(console, "/enter", {}, certificate=folder)["ok"], sign_in(console, remote(folder))]
+    directory = place.administrator("administrator")
+    visits = [post(console, "/enter", {}, certificate=directory)["ok"], sign_in(console, remote(directory))]
     assert all(works(console, each) for each in visits)
     with pytest.raises(CommandRefused, match="Only the console"):
-        remote(folder).call("Upkeep", "sign_in", "192.0.2.1", who="root", role="administrator")
+        remote(directory).call("Upkeep", "sign_in", "192.0.2.1", who="root", role="administrator")
     set_clocks(place, 0, 20, 20)
     assert not any(works(console, each) for each in visits)
-    assert "expired" in post(console, "/enter", {}, certificate=folder)["error"]
+    assert "expired" in post(console, "/enter", {}, certificate=directory)["error"]
 
 
 @contextlib.contextmanager
@@ -194,17 +194,17 @@ def silent_connections(port, count=200):
         yield
 
 
-def test_silent_connections_block_neither_administration_nor_the_console(place, remote, console):
-    folder = place.administrator("operator")
+def test_idle_connections_block_neither_administration_nor_the_console(place, remote, console):
+    directory = place.administrator("operator")
     with silent_connections(place.server.tcp_port):
-        assert remote(folder).call("Cluster", "version")
+        assert remote(directory).call("Cluster", "version")
     with silent_connections(console.port):
-        assert "ok" in post(console, "/enter", {}, certificate=folder)
+        assert "ok" in post(console, "/enter", {}, certificate=directory)
 
 
-def test_one_certificate_cannot_hold_every_place(place, remote):
+def test_one_certificate_cannot_occupy_every_connection_slot(place, remote):
     pair = place.authority.issue_administrator(name="boss", role="administrator")
-    boss = write_folder(place.folder / "boss", pair.certificate, pair.key, place.authority)
+    boss = write_certificate_directory(place.directory / "boss", pair.certificate, pair.key, place.authority)
     early, greedy = remote(boss), place.administrator("read-only")
     for _ in range(66):
         remote(greedy).call("Cluster", "version")

@@ -1,4 +1,4 @@
-"""The configuration as a document: there and back, in parts, and while others change it."""
+"""Export, apply and restore: round trips, partial documents and concurrent changes."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from clussvc.admin.client import ClusterClient, CommandRefused
-from clussvc.global_update.forms import form_of
-from tests.adapters.admin.conftest import Place
+from clussvc.global_update.format_versions import format_of
+from tests.adapters.admin.conftest import AdminFixture
 from tests.cli.fake_access import FakeAccess, marker
 
 
@@ -17,8 +17,8 @@ def assigned(**values: object) -> list[dict[str, Any]]:
 
 
 @pytest.fixture
-def cluster(place: Place, local: ClusterClient) -> ClusterClient:
-    """With all that a document can say."""
+def cluster(place: AdminFixture, local: ClusterClient) -> ClusterClient:
+    """A client of a cluster that uses every part of the document format."""
     place.access.packages.append(marker("Marker", "a-package"))
     local.change("ResourceType", "create", "Marker", 30)
     local.change("Group", "create", "WEB")
@@ -45,7 +45,7 @@ def apply(cluster: ClusterClient, document: dict[str, Any], *, prune: bool = Fal
     return dict(found)
 
 
-def test_nothing_differs_from_what_was_exported(cluster: ClusterClient) -> None:
+def test_an_export_does_not_differ_from_the_cluster(cluster: ClusterClient) -> None:
     document = cluster.call("Configuration", "export")
 
     assert "hunter2" not in repr(document)
@@ -55,7 +55,7 @@ def test_nothing_differs_from_what_was_exported(cluster: ClusterClient) -> None:
         assert not cluster.call("Configuration", "compare", document, prune)["changed"]
 
 
-def test_what_was_destroyed_comes_back(cluster: ClusterClient) -> None:
+def test_applying_an_export_recreates_deleted_objects(cluster: ClusterClient) -> None:
     document = cluster.call("Configuration", "export")
     for name in ("B", "A"):
         cluster.change("Resource", "delete", name)
@@ -68,12 +68,12 @@ def test_what_was_destroyed_comes_back(cluster: ClusterClient) -> None:
     again = cluster.call("Configuration", "export")
     for resource in document["groups"]["WEB"]["Resources"].values():
         del resource["SecretsLeftOut"]
-        # Without its secret it waits for somebody.
+        # It stays offline because its secret is missing.
         resource["PersistentState"] = 0
     assert again == document
 
 
-def test_a_part_changes_only_what_it_says(cluster: ClusterClient) -> None:
+def test_a_partial_document_changes_only_what_it_specifies(cluster: ClusterClient) -> None:
     members = {"b": {"Dependencies": [], "RestartPeriod": None}}
     part = {"groups": {"web": {"FailoverThreshold": 2, "Resources": members}}}
     values = apply(cluster, part)["values"]
@@ -86,7 +86,7 @@ def test_a_part_changes_only_what_it_says(cluster: ClusterClient) -> None:
     assert not apply(cluster, part)["changed"]
 
 
-def test_prune_deletes_what_is_not_named(cluster: ClusterClient) -> None:
+def test_prune_deletes_unlisted_objects(cluster: ClusterClient) -> None:
     apply(cluster, {"groups": {"WEB": {"Resources": {"A": {"Parameters": {"Path": "/a"}}}}}}, prune=True)
 
     groups = cluster.call("Configuration", "export")["groups"]
@@ -95,7 +95,7 @@ def test_prune_deletes_what_is_not_named(cluster: ClusterClient) -> None:
     assert groups["WEB"]["Resources"]["A"]["SecretsLeftOut"] == ["Password"]
 
 
-def test_another_change_meanwhile_is_noticed(cluster: ClusterClient) -> None:
+def test_a_concurrent_change_is_detected(cluster: ClusterClient) -> None:
     document = {"groups": {"WEB": {"FailoverThreshold": 2}}}
     found = cluster.call("Configuration", "compare", document, False)
     cluster.change("Group", "set_properties", "WEB", assigned(FailoverThreshold=3), [])
@@ -111,22 +111,22 @@ def test_another_change_meanwhile_is_noticed(cluster: ClusterClient) -> None:
     ("document", "words"),
     [
         ({"group": {}}, "the sections are"),
-        ({"groups": ["WEB"]}, "names no objects"),
+        ({"groups": ["WEB"]}, "must list objects"),
         ({"groups": {"WEB": "x"}}, "'NAME: VALUE' lines"),
         ({"groups": {"WEB": {"Resources": {"A": 5}}}}, "'NAME: VALUE' lines"),
         ({"groups": {"WEB": {"Resources": ["A"]}}}, "'NAME: VALUE' lines"),
         ({"groups": {"WEB": {"Colour": "red"}}}, "Colour"),
         ({"groups": {"WEB": {"FailoverThreshold": "no"}}}, "FailoverThreshold"),
-        ({"groups": {"WEB": {"FailoverThreshold": {"a": 1}}}}, "one value is expected"),
+        ({"groups": {"WEB": {"FailoverThreshold": {"a": 1}}}}, "a single value is expected"),
         ({"groups": {"WEB": {"PreferredOwners": ["NODE9"]}}}, "NODE9"),
         ({"groups": {"WEB": {"Resources": {"A": {"Type": "IP Address"}}}}}, "is of type Marker"),
         ({"groups": {"WEB": {"Resources": {"C": {}}}}}, "has no Type"),
-        ({"nodes": {"NODE9": {}}}, "cannot make one"),
+        ({"nodes": {"NODE9": {}}}, "cannot create one"),
         ({"fence devices": {"F": {}}}, "needs a Node"),
         ({"cluster": {"FailoverThreshold": 1}}, "FailoverThreshold"),
     ],
 )
-def test_what_no_document_says_is_refused(cluster: ClusterClient, document: dict[str, Any], words: str) -> None:
+def test_invalid_documents_are_refused(cluster: ClusterClient, document: dict[str, Any], words: str) -> None:
     before = cluster.call("Configuration", "export")
     with pytest.raises(CommandRefused) as refused:
         apply(cluster, document)
@@ -134,8 +134,8 @@ def test_what_no_document_says_is_refused(cluster: ClusterClient, document: dict
     assert cluster.call("Configuration", "export") == before
 
 
-def test_nothing_is_done_in_thought(place: Place, cluster: ClusterClient) -> None:
-    """Some commands act before they propose anything: choosing a disk, switching a machine off."""
+def test_a_preview_has_no_side_effects(place: AdminFixture, cluster: ClusterClient) -> None:
+    """Some commands act before they propose anything, such as preparing a disk or a witness."""
     made = len(place.access.executed)
     for change in (
         ["Cluster", "set_quorum", ["quorum disk", 0, 0, "/dev/sdx"], {}],
@@ -147,8 +147,8 @@ def test_nothing_is_done_in_thought(place: Place, cluster: ClusterClient) -> Non
     assert (made, [], []) == (len(place.access.executed), place.access.witnesses, place.access.switched)
 
 
-def test_more_than_one_step_holds_is_shown_as_a_whole(cluster: ClusterClient) -> None:
-    """Each step is one entry of the log, and what is left is found by comparing again."""
+def test_a_change_of_several_steps_is_previewed_as_a_whole(cluster: ClusterClient) -> None:
+    """Each step is one log entry, and comparing again finds what is left."""
     document = {"groups": {f"G{number}": {"FailoverThreshold": 2} for number in range(300)}}
     found = cluster.call("Configuration", "compare", document, False)
     assert (2, 300) == (found["steps"], len({each["object"] for each in found["values"]}))
@@ -168,7 +168,7 @@ def test_a_secret_that_is_written_into_the_file_brings_the_resource_online(clust
 
 
 def restored(cluster: ClusterClient, cursor: int) -> list[str]:
-    """Go back; what should be known of it."""
+    """Restore to an event, and return the notes."""
     found = cluster.call("Configuration", "compare", {}, False, cursor)
     if found["changed"]:
         cluster.change("Configuration", "apply", {}, found["digest"], False, cursor)
@@ -179,8 +179,8 @@ def newest(cluster: ClusterClient) -> int:
     return int(cluster.call("EventStream", "newest", 1)["cursor"])
 
 
-def test_the_way_back_undoes_all_that_was_changed(cluster: ClusterClient) -> None:
-    """Values, names, links, what was made and what was deleted; and from there the way forth again."""
+def test_a_restore_undoes_every_kind_of_change(cluster: ClusterClient) -> None:
+    """Values, names, links, creations and deletions are undone, and the restore itself can be undone."""
     cluster.change("Group", "offline", "WEB")
     then, before = newest(cluster), cluster.call("Configuration", "export")
     cluster.change("Group", "rename", "WEB", "SHOP")
@@ -208,7 +208,7 @@ def test_the_way_back_undoes_all_that_was_changed(cluster: ClusterClient) -> Non
     assert cluster.call("Configuration", "export") == after
 
 
-def test_what_was_deleted_comes_back_without_its_secret(cluster: ClusterClient) -> None:
+def test_a_deleted_resource_is_restored_without_its_secret(cluster: ClusterClient) -> None:
     then = newest(cluster)
     cluster.change("Resource", "delete", "B")
     cluster.change("Resource", "create", "B", "Generic Application", "ALL")
@@ -221,7 +221,7 @@ def test_what_was_deleted_comes_back_without_its_secret(cluster: ClusterClient) 
     assert resource["PersistentState"] == 0
 
 
-def test_back_over_a_group_that_was_made_anew_and_renamed(cluster: ClusterClient) -> None:
+def test_a_restore_across_a_recreated_and_renamed_group(cluster: ClusterClient) -> None:
     def make() -> None:
         cluster.change("Group", "create", "OLD")
         cluster.change("Resource", "create", "R", "Generic Application", "OLD")
@@ -238,15 +238,15 @@ def test_back_over_a_group_that_was_made_anew_and_renamed(cluster: ClusterClient
     assert cluster.call("Configuration", "export") == before
 
 
-def test_there_is_no_way_back_over_a_gap(place: Place, cluster: ClusterClient) -> None:
-    """As on a node that was away while something was changed."""
+def test_a_restore_across_a_gap_in_the_history_is_refused(place: AdminFixture, cluster: ClusterClient) -> None:
+    """A node has such a gap if it was down during a change."""
     then = newest(cluster)
     for threshold in (1, 2, 3):
         cluster.change("Group", "set_properties", "WEB", assigned(FailoverThreshold=threshold), [])
     changed = [entry for entry in place.access._history if entry.cursor > then]
     for missing in changed:
         place.access._history.remove(missing)
-        with pytest.raises(CommandRefused, match="does not hold all"):
+        with pytest.raises(CommandRefused, match="lacks some of the later changes"):
             restored(cluster, then)
         place.access._history.append(missing)
         place.access._history.sort(key=lambda each: each.cursor)
@@ -255,14 +255,14 @@ def test_there_is_no_way_back_over_a_gap(place: Place, cluster: ClusterClient) -
 
 @pytest.fixture
 def older(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The cluster has nodes of the first release still."""
+    """Put the cluster at functional level 0, as if it still had nodes of release 0.1.0."""
     monkeypatch.setattr("tests.cli.fake_access.LEVEL_MAX", 0)
     monkeypatch.setattr("tests.adapters.admin.conftest.FakeAccess", lambda: FakeAccess(types=()))
 
 
 @pytest.mark.usefixtures("older")
-def test_beside_nodes_of_the_first_release(place: Place, local: ClusterClient) -> None:
-    """Files can be used; nothing is told of which the others know nothing, so there is no way back."""
+def test_at_level_0_apply_works_but_restore_does_not(place: AdminFixture, local: ClusterClient) -> None:
+    """Authors and changed values are not recorded at that level, because the older nodes do not know them."""
     local.change("Group", "create", "WEB", reason="CHG-17")
     then = newest(local)
     local.change("Resource", "create", "A", "Generic Application", "WEB", False, [], assigned(CommandLine="/bin/true"))
@@ -272,8 +272,8 @@ def test_beside_nodes_of_the_first_release(place: Place, local: ClusterClient) -
     apply(local, document, prune=True)
     assert local.call("Configuration", "export") == document
 
-    assert {form_of(update) for update, _ in place.access.executed} <= {*range(13)}
+    assert {format_of(update) for update, _ in place.access.executed} <= {*range(13)}
     events = local.call("EventStream", "newest", 100)["events"]
     assert {(each["who"], each["reason"], len(each["changes"])) for each in events} == {("", "", 0)}
-    with pytest.raises(CommandRefused, match="no way back"):
+    with pytest.raises(CommandRefused, match="cannot be restored"):
         restored(local, then)

@@ -1,4 +1,4 @@
-"""Requests whose mistakes cannot be taken back or go unnoticed: fencing, reused request ids, the identity of agents."""
+"""Requests whose mistakes are irreversible or go unnoticed: fencing, reused request ids and OCF agent identities."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def add_device(local, name, **common):
     return local.change("Fence", "create", name, "NODE2", "fence_apc", assigned(**common), private)
 
 
-def test_nothing_is_switched_without_quorum_or_within_a_batch(place, local):
+def test_no_node_is_fenced_without_quorum_or_within_a_batch(place, local):
     add_device(local, "PDU")
     refusal(local.change_many, [("Node", "fence", "NODE2"), ("Group", "delete", "no such group")])
     place.access.quorum = False
@@ -27,7 +27,7 @@ def test_nothing_is_switched_without_quorum_or_within_a_batch(place, local):
     assert [] == place.access.switched
 
 
-def test_a_fence_that_costs_the_quorum_is_admitted(place, local, monkeypatch):
+def test_fencing_that_costs_quorum_is_reported_as_done(place, local, monkeypatch):
     add_device(local, "PDU")
     switch = place.access.fence_level
 
@@ -38,11 +38,11 @@ def test_a_fence_that_costs_the_quorum_is_admitted(place, local, monkeypatch):
     monkeypatch.setattr(place.access, "fence_level", switch_and_lose_quorum)
     report = refusal(local.change, "Node", "fence", "NODE2")
 
-    assert "PDU switched node NODE2 off" in report.message and "Nothing was changed" not in report.message
+    assert "PDU powered off node NODE2" in report.message and "Nothing was changed" not in report.message
     assert "fence.requested" in [entry.record.name for entry in place.access.history(after=0, limit=1000)]
 
 
-def test_a_fence_by_hand_uses_all_devices_of_the_first_level(place, local):
+def test_manual_fencing_uses_all_devices_of_the_first_level(place, local):
     for name, order in (("LEFT", 100), ("RIGHT", 100), ("SPARE", 200)):
         add_device(local, name, Order=order)
     local.change("Node", "fence", "NODE2")
@@ -58,6 +58,13 @@ def test_a_request_id_belongs_to_one_change(place, local):
     assert "request-id-reused" == refusal(local.change_many, [("Group", "create", "A")], request="the-same-id").code
     assert place.access.config().group_named("A") and not place.access.config().group_named("B")
     local.change("Group", "create", "B", request="the-same")
+
+
+def test_the_stored_request_id_does_not_depend_on_class_names(place, local):
+    """A retry may reach a node of another release, which must compute the same digest."""
+    local.change("Group", "create", "A", request="the-same-id")
+
+    assert "the-same-id§78d573e9204d" in place.access.config().recent
 
 
 def test_an_agent_keeps_its_name_at_creation_as_its_identity(place, local):

@@ -1,4 +1,4 @@
-"""Administrators' certificates: renewed by their use."""
+"""Automatic renewal of administrators' certificates."""
 
 from __future__ import annotations
 
@@ -10,48 +10,48 @@ import pytest
 
 from clussvc.admin.client import ClusterClient, certificate_end
 from clussvc.comms.authority import VALID_DAYS
-from tests.adapters.admin.conftest import Place
+from tests.adapters.admin.conftest import AdminFixture
 
 Remote = Callable[[Path], ClusterClient]
 SOON = datetime.now(UTC) + timedelta(days=30)
 
 
 @pytest.fixture
-def ending(place: Place, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A certificate that ends in a month."""
+def expiring(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A certificate directory whose certificate expires in a month."""
     monkeypatch.setattr("clussvc.comms.authority.today", lambda: SOON - timedelta(days=VALID_DAYS))
-    folder = place.administrator("operator")
+    directory = place.administrator("operator")
     monkeypatch.undo()
-    assert certificate_end(folder) == f"{SOON:%Y-%m-%d}"
-    return folder
+    assert certificate_end(directory) == f"{SOON:%Y-%m-%d}"
+    return directory
 
 
-def test_it_is_renewed_by_its_use(place: Place, ending: Path, remote: Remote) -> None:
-    """With the same key and role; the next connection uses the new one."""
+def test_connecting_renews_the_certificate(place: AdminFixture, expiring: Path, remote: Remote) -> None:
+    """The key stays the same, and the next connection uses the new certificate."""
     place.access.renewed = lambda old: {
         "certificate": place.authority.renew(old.encode()).decode(),
         "ca": place.authority.pair.certificate.decode(),
     }
-    key = (ending / "key.pem").read_bytes()
-    first = remote(ending)
-    until = certificate_end(ending)
+    key = (expiring / "key.pem").read_bytes()
+    first = remote(expiring)
+    until = certificate_end(expiring)
 
     assert until > f"{datetime.now(UTC) + timedelta(days=3_000):%Y-%m-%d}"
-    assert (first.notes, (ending / "key.pem").read_bytes()) == ([], key)
-    second = remote(ending)
+    assert (first.notes, (expiring / "key.pem").read_bytes()) == ([], key)
+    second = remote(expiring)
     assert second.call("Cluster", "status")["name"] == "DEMO"
-    assert certificate_end(ending) == until
+    assert certificate_end(expiring) == until
 
 
-def test_one_that_cannot_be_renewed_works_and_says_so(place: Place, ending: Path, remote: Remote) -> None:
-    """As with a node that does not know how."""
+def test_a_failed_renewal_only_adds_a_note(place: AdminFixture, expiring: Path, remote: Remote) -> None:
+    """This happens with a node that cannot renew certificates."""
 
     def refuse(_: str) -> dict[str, str]:
         raise KeyError("certificate")
 
     place.access.renewed = refuse
-    client = remote(ending)
+    client = remote(expiring)
 
     assert client.call("Cluster", "status")["name"] == "DEMO"
-    assert f"ends on {SOON:%Y-%m-%d}" in client.notes[0]
+    assert f"expires on {SOON:%Y-%m-%d}" in client.notes[0]
     assert "admincert" in client.notes[0]

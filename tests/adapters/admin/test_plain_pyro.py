@@ -1,4 +1,4 @@
-"""Pyro5 with its own TLS settings, which verify the host name, against a node whose stored certificate has none."""
+"""Plain Pyro5 TLS clients verify the host name, although the node's stored certificate has none."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ from clussvc.comms.named_certificate import load_named_certificate
 @pytest.fixture
 def keys(place, tmp_path, monkeypatch):
     """A key directory as 0.2.0 wrote it, and Pyro5 configured with an administrator's certificate."""
-    folder, own = tmp_path / "keys", place.administrator("operator")
-    folder.mkdir()
+    directory, own = tmp_path / "keys", place.administrator("operator")
+    directory.mkdir()
     key, request = new_signing_request("NODE1")
     certificate = place.authority.sign_node_request(request, node_id=1, node_name="NODE1")
     files = {"node.pem": certificate, "node.key": key, "heartbeat.key": bytes(16)}
@@ -31,12 +31,12 @@ def keys(place, tmp_path, monkeypatch):
         "ca.pem": place.authority.pair.certificate,
         "ca.key": place.authority.pair.key,
     }.items():
-        (folder / name).write_bytes(content)
+        (directory / name).write_bytes(content)
     for name, file in (("CACERTS", "ca.pem"), ("CLIENTCERT", "certificate.pem"), ("CLIENTKEY", "key.pem")):
         monkeypatch.setattr(Pyro5.config, f"SSL_{name}", str(own / file))
     monkeypatch.setattr(Pyro5.config, "SSL", True)
     monkeypatch.setattr(Pyro5.socketutil, "__ssl_client_context", None)  # Pyro5 caches it for the whole process.
-    return folder
+    return directory
 
 
 def serving(place, keys, host):
@@ -51,7 +51,7 @@ def node_names(host, server, serializer="json"):
         return [node["name"] for node in nodes.status()["ok"]]
 
 
-def test_it_connects_also_after_a_change_of_address_and_of_keys(place, keys):
+def test_a_proxy_connects_after_a_change_of_address_and_of_keys(place, keys):
     with serving(place, keys, "127.0.0.1") as server:
         assert "NODE1" in node_names("127.0.0.1", server)
     with serving(place, keys, "127.0.0.2") as server:

@@ -1,4 +1,4 @@
-"""The question how far an operation is, held open by the service until there is an answer that lasts."""
+"""``Cluster.progress``: a long poll that returns when an operation has a final result."""
 
 from __future__ import annotations
 
@@ -25,8 +25,7 @@ def text(name, value):
     return {"name": name, "text": value, "parts": [], "format": None}
 
 
-def test_who_waits_is_told_at_once(place, local, group):
-    """Not at the end of a pause between two questions."""
+def test_a_wait_returns_when_the_operation_finishes(place, local, group):
     place.access.hold = True
     local.change("Group", "online", group)
     assert local.wait_for("group online", group, limit_s=0)["progress"] == "pending"
@@ -41,29 +40,28 @@ def test_who_waits_is_told_at_once(place, local, group):
     timer = threading.Timer(0.3, settle)
     timer.start()
     answer = local.wait_for("group online", group)
-    told_s = time.monotonic()
+    returned_s = time.monotonic()
     timer.join()
 
     assert (answer["progress"], answer["final"], answer["open"]) == ("done", True, [])
-    assert told_s >= ended_s[0]
+    assert returned_s >= ended_s[0]
 
 
-def test_a_failure_counts_when_it_stands(place, local, group):
-    """A restart may follow at once. Whoever does not wait for that is told how it looks."""
+def test_a_failure_is_final_only_after_it_persists(place, local, group):
+    """A restart may follow at once. A client that does not wait gets the current state, marked as not final."""
     place.access.failing = {"R"}
     local.change("Group", "online", group)
-    looks = local.wait_for("group online", group, limit_s=0)
+    early = local.wait_for("group online", group, limit_s=0)
     begun_s = time.monotonic()
-    stands = local.wait_for("group online", group)
+    final = local.wait_for("group online", group)
 
-    assert (looks["progress"], looks["final"]) == ("failed", False)
-    assert (stands["progress"], stands["final"]) == ("failed", True)
+    assert (early["progress"], early["final"]) == ("failed", False)
+    assert (final["progress"], final["final"]) == ("failed", True)
     assert time.monotonic() - begun_s >= FAILURE_STANDS_MS / 1_000
-    assert stands["why"] == "In group 'G' on NODE1 failed: R (it was told to fail)."
+    assert final["why"] == "Group 'G' on NODE1 has failed resources: R (it was told to fail)."
 
 
-def test_several_groups_and_one_that_was_deleted(place, local, group):
-    """It is left out; one that is asked for alone has to exist."""
+def test_a_deleted_group_is_skipped_unless_it_is_the_only_one(place, local, group):
     local.change("Group", "create", "H")
     local.change("Group", "delete", "H")
 
@@ -76,12 +74,12 @@ def test_several_groups_and_one_that_was_deleted(place, local, group):
 @pytest.mark.parametrize(
     ("operation", "names", "why"),
     [
-        ("group dance", ["G"], "choose one of group online, "),
-        ("group online", [], "Name what"),
-        ("quorum change", ["G"], "Name what"),
+        ("group dance", ["G"], "use one of group online, "),
+        ("group online", [], "Give the names"),
+        ("quorum change", ["G"], "Give the names"),
     ],
 )
-def test_what_cannot_be_waited_for_is_named(local, operation, names, why):
+def test_invalid_operations_are_refused(local, operation, names, why):
     with pytest.raises(CommandRefused, match=why):
         local.wait_for(operation, *names, limit_s=0)
 
@@ -94,20 +92,20 @@ def test_what_cannot_be_waited_for_is_named(local, operation, names, why):
         ("resource online", ("Resource", "online"), ["R"]),
     ],
 )
-def test_other_operations(local, group, operation, change, names):
+def test_node_quorum_and_resource_operations_finish(local, group, operation, change, names):
     local.change(*change, *names)
 
     assert local.wait_for(operation, *names, limit_s=20)["progress"] == "done"
 
 
-def test_an_evicted_node_is_gone(place, local):
+def test_an_eviction_finishes_when_the_node_is_gone(place, local):
     place.access.kill("NODE3")
     local.change("Node", "evict", "NODE3")
 
     assert local.wait_for("node evict", "NODE3", limit_s=20)["progress"] == "done"
 
 
-def test_a_node_of_an_earlier_release_cannot_be_asked(place):
+def test_waiting_on_an_earlier_release_raises_older_release(place):
     with (
         earlier_release(),
         connect(socket_path=place.socket) as client,

@@ -1,4 +1,4 @@
-"""Secrets as users meet them: commands against the administration server, with each role."""
+"""Secrets in commands against the administration server, for each role."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def run(place):
 
 @pytest.fixture
 def secrets(run):
-    """One secret of every kind; each contains the word hunter."""
+    """Store one secret of every kind. Each contains the word hunter."""
     run("res", "R", *SCRIPT, "replication_passwd=hunter-1", "Url=postgres://app:hunter-2@db/shop")
     run("res", "R", "/priv", "Env=TZ=UTC,API_TOKEN=hunter 3:multistring", "Licence=hunter-4", "/secret:Licence")
     run("res", "R", "/priv", "replication_passwd=hunter-5")
@@ -94,11 +94,11 @@ def test_export_and_apply_neither_lose_nor_overwrite_a_secret(run, place, tmp_pa
 
 
 @pytest.mark.usefixtures("secrets")
-def test_going_back_keeps_secrets_and_marks(run, place):
+def test_a_restore_keeps_secrets_and_marks(run, place):
     run("res", "R", "/priv", "Plain=1", "Late=hunter-late")
     cursor = place.access.history(after=0, limit=1_000)[-1].cursor
     run("res", "R", "/priv", "Plain=2", "Url=postgres://app:hunter-new@db/shop", "/secret:Late")
-    assert "does not hold Url of R" in run(f"/restore:{cursor}", "/yes")
+    assert "does not store the secret Url of R" in run(f"/restore:{cursor}", "/yes")
     assert (stored(place)["R"]["Plain"], stored(place)["R"]["Url"]) == ("1", "postgres://app:hunter-new@db/shop")
     assert "hunter" not in run("res", "R", "/priv")
 
@@ -127,14 +127,14 @@ def test_a_lower_role_cannot_tell_a_right_guess_from_a_wrong_one(place, remote, 
 
 def test_a_preview_by_a_lower_role_runs_no_program(run, place, monkeypatch):
     run(*FENCE, "password=x")
-    asked = []
+    calls = []
     for name in ("value_problems", "check_config", "use_fence_device"):
-        monkeypatch.setattr(place.access, name, lambda *_, name=name: asked.append(name))
+        monkeypatch.setattr(place.access, name, lambda *_, name=name: calls.append(name))
     assert "R" in run("res", "R", *SCRIPT, "/whatif", role="read-only")
     run("fence", "F", "/priv", "username=other", "/whatif", role="read-only")
     other = ("fence", "X", "/create", "/node:NODE3", "/agent:/srv/program", "/whatif")
     assert "needs the role administrator" in run(*other, role="read-only", code=1)
-    assert (asked, place.access.config().resource_named("R")) == ([], None)
+    assert (calls, place.access.config().resource_named("R")) == ([], None)
 
 
 @pytest.mark.usefixtures("secrets")
@@ -179,7 +179,7 @@ def test_a_refused_value_is_not_quoted(run, place, monkeypatch):
     assert "cannot use ***" in run("res", "R", *SCRIPT, "/secretfile:Licence=-", given="hunter-1", code=87)
 
 
-def test_values_come_whole_from_files_and_standard_input(run, place, tmp_path):
+def test_values_are_read_unchanged_from_files_and_standard_input(run, place, tmp_path):
     (tmp_path / "key").write_text(' "a,b":dword \nsecond line\n')
     run("res", "R", *SCRIPT, f"/secretfile:One={tmp_path}/key,Two=-", given="=x\r\n")
     assert (stored(place)["R"]["One"], stored(place)["R"]["Two"]) == (' "a,b":dword \nsecond line', "=x")
@@ -190,7 +190,7 @@ def test_values_come_whole_from_files_and_standard_input(run, place, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("option", "code", "said"),
+    ("option", "code", "message"),
     [
         ("/secretfile:Password=hunter", 2, "cannot be read"),
         ("/secretfile:Password=-", 87, "is empty"),
@@ -200,9 +200,9 @@ def test_values_come_whole_from_files_and_standard_input(run, place, tmp_path):
         ("/secret:Misspelled", 87, "which is not set"),
     ],
 )
-def test_mistakes_change_nothing(run, place, option, code, said):
+def test_mistakes_change_nothing(run, place, option, code, message):
     before, output = stored(place), run("group", "G", option, code=code)
-    assert (said in output, "hunter" in output, stored(place)) == (True, False, before)
+    assert (message in output, "hunter" in output, stored(place)) == (True, False, before)
 
 
 def test_below_level_2_only_recognised_secrets_are_accepted(run, place):

@@ -1,4 +1,4 @@
-"""What the listeners survive, and what they answer to those who speak badly."""
+"""Robustness of the administration server against bad clients, retries of changes, and the event stream."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from clussvc.admin.client import ATTEMPTS_MAX, ClusterClient, CommandRefused, co
 from clussvc.admin.server import AdminServer
 from clussvc.admin.wire import MESSAGE_BYTES_MAX, SERIALIZER_ID
 from clussvc.model.errors import ClusterError
-from tests.adapters.admin.conftest import Place
+from tests.adapters.admin.conftest import AdminFixture
 from tests.cli.fake_access import FakeAccess
 from tests.waiting import wait_until
 
@@ -37,18 +37,18 @@ def message(
     flags: int = 0,
     size: int | None = None,
 ) -> bytes:
-    """A Pyro message, as right or wrong as asked for."""
+    """Build a Pyro5 message, optionally with wrong header fields."""
     stated = len(payload) if size is None else size
     return struct.pack(HEADER, b"PYRO", 502, kind, serializer, flags, 1, stated, 0, bytes(16), 0, 0x4DC5) + payload
 
 
 def call(object_: str, method: str, *args: object) -> bytes:
-    """The content of a call."""
+    """Build the body of a call."""
     return json.dumps({"object": object_, "method": method, "params": args, "kwargs": {}}).encode()
 
 
 @pytest.fixture
-def raw(place: Place) -> Iterator[socket.socket]:
+def raw(place: AdminFixture) -> Iterator[socket.socket]:
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
         connection.settimeout(20)
         connection.connect(place.socket)
@@ -56,13 +56,13 @@ def raw(place: Place) -> Iterator[socket.socket]:
 
 
 def read_answer(connection: socket.socket) -> tuple[int, bytes]:
-    """Flags and content of the next message; empty content if the server closed."""
+    """Read the flags and body of the next message. The body is empty if the server closed the connection."""
     header = b""
     while len(header) < 40:
         try:
             chunk = connection.recv(40 - len(header))
         except ConnectionResetError:
-            chunk = b""  # Closed as well: there was something that the server did not care to read.
+            chunk = b""  # Also a close: the server left data unread.
         if not chunk:
             return 0, b""
         header += chunk
@@ -74,8 +74,8 @@ def read_answer(connection: socket.socket) -> tuple[int, bytes]:
     return flags, content
 
 
-def test_an_idle_tls_client_holds_nobody_up(place: Place, remote: Remote) -> None:
-    """Clients that connect and say nothing: the next one is served at once, and the silent ones are still there."""
+def test_idle_tls_clients_do_not_block_others(place: AdminFixture, remote: Remote) -> None:
+    """The next client is served at once, while the idle ones are still connected."""
     assert place.server.tcp_port is not None
     idle = [socket.create_connection(("127.0.0.1", place.server.tcp_port)) for _ in range(8)]
     try:
@@ -90,8 +90,7 @@ def test_an_idle_tls_client_holds_nobody_up(place: Place, remote: Remote) -> Non
             silent.close()
 
 
-def test_a_client_that_stops_in_its_handshake_is_let_go(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Its thread and its place are free again."""
+def test_a_stalled_handshake_times_out(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admin_server, "HANDSHAKE_S", 0.3)
     assert place.server.tcp_port is not None
     with socket.create_connection(("127.0.0.1", place.server.tcp_port), timeout=20) as silent:
@@ -99,19 +98,17 @@ def test_a_client_that_stops_in_its_handshake_is_let_go(place: Place, monkeypatc
     wait_until(lambda: 1 == place.server.statistics()["admin_tcp_failed_handshakes"])
 
 
-def test_plain_text_on_the_tls_port(place: Place) -> None:
-    """Nothing is served without TLS."""
+def test_plain_text_on_the_tls_port_gets_no_answer(place: AdminFixture) -> None:
     assert place.server.tcp_port is not None
     with socket.create_connection(("127.0.0.1", place.server.tcp_port), timeout=20) as plain:
         plain.sendall(message(call("Cluster", "status")))
         assert b"" == read_answer(plain)[1]
 
 
-def test_no_certificate_on_the_tls_port(place: Place) -> None:
-    """A client without a certificate gets no answer."""
+def test_a_client_without_a_certificate_gets_no_answer(place: AdminFixture) -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
-    context.load_verify_locations(cafile=place.folder / "node-1" / "ca.pem")
+    context.load_verify_locations(cafile=place.directory / "node-1" / "ca.pem")
 
     def ask() -> bytes:
         assert place.server.tcp_port is not None
@@ -125,20 +122,21 @@ def test_no_certificate_on_the_tls_port(place: Place) -> None:
                 raise ConnectionError("closed without an answer")
             return answer
 
-    # With TLS 1.3 the client learns of it while it writes or when it reads, whichever comes first.
+    # With TLS 1.3 the client sees the refusal when it writes or when it reads, whichever comes first.
     with pytest.raises((ssl.SSLError, ConnectionError)):
         ask()
 
 
-def test_both_listeners_at_once(place: Place, local: ClusterClient, remote: Remote) -> None:
-    """Plain on the Unix socket and TLS on the port, in one process, side by side."""
+def test_the_unix_socket_and_the_tls_port_work_side_by_side(
+    place: AdminFixture, local: ClusterClient, remote: Remote
+) -> None:
     far = remote(place.administrator("operator"))
 
     assert local.call("Node", "status") == far.call("Node", "status")
 
 
-def test_a_message_that_is_too_large_is_not_read(place: Place, raw: socket.socket) -> None:
-    """Its header is enough to end the conversation; the others go on."""
+def test_a_message_that_is_too_large_is_not_read(place: AdminFixture, raw: socket.socket) -> None:
+    """Its header alone closes the connection, and other clients are unaffected."""
     raw.sendall(message(b"", size=MESSAGE_BYTES_MAX + 1))
 
     assert (0, b"") == read_answer(raw)
@@ -147,9 +145,8 @@ def test_a_message_that_is_too_large_is_not_read(place: Place, raw: socket.socke
         assert client.call("Cluster", "status")
 
 
-def test_a_command_that_is_too_large_is_named(place: Place, local: ClusterClient, monkeypatch) -> None:
-    """The client says so before it sends, and nothing changes."""
-    monkeypatch.setattr("clussvc.admin.pieces.TRANSFER_BYTES_MAX", MESSAGE_BYTES_MAX)
+def test_the_client_refuses_a_command_that_is_too_large(place: AdminFixture, local: ClusterClient, monkeypatch) -> None:
+    monkeypatch.setattr("clussvc.admin.chunking.TRANSFER_BYTES_MAX", MESSAGE_BYTES_MAX)
     before = place.access.config()
     with pytest.raises(ClusterError, match="too large") as problem:
         local.change("Group", "create", "x" * MESSAGE_BYTES_MAX)
@@ -158,28 +155,26 @@ def test_a_command_that_is_too_large_is_named(place: Place, local: ClusterClient
 
 
 @pytest.mark.parametrize("serializer", [1, 2, 4, 9])
-def test_only_json_is_decoded(place: Place, raw: socket.socket, serializer: int) -> None:
-    """Serpent, marshal, msgpack, unknown: the connection ends unread."""
+def test_only_json_is_decoded(place: AdminFixture, raw: socket.socket, serializer: int) -> None:
     raw.sendall(message(b"\x00" * 50, serializer=serializer))
 
     assert (0, b"") == read_answer(raw)
 
 
 @pytest.mark.parametrize("flags", [1 << 1, 1 << 2, 1 << 3, 1 << 5])
-def test_no_compression_and_no_one_way_calls(place: Place, raw: socket.socket, flags: int) -> None:
-    """What could grow without bound is refused."""
+def test_no_compression_and_no_one_way_calls(place: AdminFixture, raw: socket.socket, flags: int) -> None:
+    """Both could use resources without limit."""
     raw.sendall(message(call("Cluster", "status"), flags=flags))
 
     assert (0, b"") == read_answer(raw)
 
 
 @pytest.mark.parametrize(
-    "rubbish",
+    "garbage",
     [b"GET / HTTP/1.1\r\n\r\n" * 4, b"\x00" * 64, b"PYRO" + b"\xff" * 60],
 )
-def test_rubbish_ends_the_connection(place: Place, raw: socket.socket, rubbish: bytes) -> None:
-    """And only that connection."""
-    raw.sendall(rubbish)
+def test_garbage_closes_only_its_own_connection(place: AdminFixture, raw: socket.socket, garbage: bytes) -> None:
+    raw.sendall(garbage)
 
     assert (0, b"") == read_answer(raw)
     with connect(socket_path=place.socket) as client:
@@ -202,8 +197,7 @@ def test_rubbish_ends_the_connection(place: Place, raw: socket.socket, rubbish: 
         json.dumps({"object": "Cluster"}).encode(),
     ],
 )
-def test_senseless_requests_get_an_error_without_internals(raw: socket.socket, content: bytes) -> None:
-    """Neither names of files nor of modules or variables leave the service."""
+def test_invalid_requests_get_an_error_without_internals(raw: socket.socket, content: bytes) -> None:
     raw.sendall(message(content))
 
     flags, answer = read_answer(raw)
@@ -211,7 +205,7 @@ def test_senseless_requests_get_an_error_without_internals(raw: socket.socket, c
     assert flags & Pyro5.protocol.FLAGS_EXCEPTION
     text = answer.decode().replace('"_pyroTraceback": []', "")
     assert "not understood" in text
-    for internal in (".py", "Traceback", "File ", "line ", "servant", "object has no"):
+    for internal in (".py", "Traceback", "File ", "line ", "handler", "object has no"):
         assert internal not in text
     raw.sendall(message(call("Cluster", "status")))
     assert b"DEMO" in read_answer(raw)[1]
@@ -232,10 +226,9 @@ def test_senseless_requests_get_an_error_without_internals(raw: socket.socket, c
         ("EventStream", "poll", (0, "ten", 0)),
     ],
 )
-def test_wrong_arguments_are_reports(
-    place: Place, raw: socket.socket, object_: str, method: str, args: tuple[object, ...]
+def test_wrong_arguments_are_refused_and_nothing_is_proposed(
+    place: AdminFixture, raw: socket.socket, object_: str, method: str, args: tuple[object, ...]
 ) -> None:
-    """Whatever types arrive, the answer is a refusal in words and nothing was proposed."""
     before = place.access.config()
     raw.sendall(message(call(object_, method, *args)))
 
@@ -246,10 +239,9 @@ def test_wrong_arguments_are_reports(
     assert before is place.access.config()
 
 
-def test_a_defect_tells_the_client_where_to_look(
-    place: Place, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
+def test_an_internal_error_does_not_reveal_the_exception(
+    place: AdminFixture, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """An exception nobody foresaw goes into the log; its text stays here."""
 
     def broken() -> None:
         raise ZeroDivisionError("secret detail")
@@ -262,10 +254,10 @@ def test_a_defect_tells_the_client_where_to_look(
     assert "secret" not in refused.value.report.message
 
 
-def test_connections_are_bounded(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
-    """One more than allowed displaces the one that has been idle longest, whose client connects again unnoticed."""
+def test_connections_are_bounded(place: AdminFixture, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A connection over the limit evicts the one that has been idle longest, whose client reconnects transparently."""
     monkeypatch.setattr(admin_server, "CONNECTIONS_MAX", 2)
-    path = place.folder / "small.sock"
+    path = place.directory / "small.sock"
     with (
         AdminServer(place.access, path) as server,
         connect(socket_path=str(path)) as first,
@@ -279,8 +271,8 @@ def test_connections_are_bounded(place: Place, monkeypatch: pytest.MonkeyPatch) 
         assert first.call("Cluster", "version")["cluster"] == "DEMO"
 
 
-def test_any_pyro_proxy_can_call(place: Place) -> None:
-    """The usual handshake of a proxy that makes its own connection."""
+def test_any_pyro_proxy_can_call(place: AdminFixture) -> None:
+    """A proxy that opens its own connection starts with the Pyro5 handshake."""
     Pyro5.config.SERIALIZER = "json"
     with Pyro5.client.Proxy(f"PYRO:Group@./u:{place.socket}") as proxy:
         assert "Cluster Group" == proxy.status()["ok"][0]["name"]
@@ -288,8 +280,7 @@ def test_any_pyro_proxy_can_call(place: Place) -> None:
             proxy.access  # noqa: B018
 
 
-def test_stop_ends_everything(tmp_path: Path) -> None:
-    """Connections are closed and the socket file is gone."""
+def test_stop_closes_connections_and_removes_the_socket(tmp_path: Path) -> None:
     path = tmp_path / "a.sock"
     server = AdminServer(FakeAccess(), path)
     server.start()
@@ -304,7 +295,7 @@ def test_stop_ends_everything(tmp_path: Path) -> None:
 
 
 def test_stop_does_not_wait_for_polls(tmp_path: Path) -> None:
-    """A poll that is held open for long ends with its connection, not the other way round."""
+    """Stopping closes the connection of a long poll instead of waiting for it."""
     path = tmp_path / "a.sock"
     server = AdminServer(FakeAccess(), path)
     server.start()
@@ -329,8 +320,8 @@ def test_stop_does_not_wait_for_polls(tmp_path: Path) -> None:
     assert ended in (["connection-lost"], ["service-not-running"])
 
 
-def test_a_leftover_socket_is_replaced(tmp_path: Path) -> None:
-    """A service that was killed leaves its file behind."""
+def test_a_stale_socket_file_is_replaced(tmp_path: Path) -> None:
+    """A service that was killed leaves its socket file behind."""
     path = tmp_path / "a.sock"
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as dead:
         dead.bind(str(path))
@@ -338,8 +329,7 @@ def test_a_leftover_socket_is_replaced(tmp_path: Path) -> None:
         assert client.call("Cluster", "version")
 
 
-def test_a_file_in_the_way_is_left_alone(tmp_path: Path) -> None:
-    """It is somebody's; the message names it."""
+def test_a_regular_file_at_the_socket_path_is_kept(tmp_path: Path) -> None:
     path = tmp_path / "a.sock"
     path.write_text("mine")
     with pytest.raises(ClusterError, match=r"a\.sock"):
@@ -347,25 +337,23 @@ def test_a_file_in_the_way_is_left_alone(tmp_path: Path) -> None:
     assert "mine" == path.read_text()
 
 
-def test_a_path_that_is_too_long(tmp_path: Path) -> None:
-    """The kernel's limit is named before it bites."""
+def test_a_socket_path_over_the_kernel_limit_is_refused(tmp_path: Path) -> None:
     with pytest.raises(ClusterError, match="too long"):
         AdminServer(FakeAccess(), tmp_path / ("x" * 120)).start()
 
 
-# --- changes that are repeated ---------------------------------------------------------------------------------------
+# --- retried changes --------------------------------------------------------------------------------------------------
 
 
-def test_a_repeated_change_is_made_once(place: Place, local: ClusterClient) -> None:
-    """The same request id twice: one group, one answer."""
+def test_a_retried_change_is_made_once(place: AdminFixture, local: ClusterClient) -> None:
     local.change("Group", "create", "SQL", request="request-0001")
     local.change("Group", "create", "SQL", request="request-0001")
 
     assert ["Cluster Group", "SQL"] == [group.name for group in place.access.config().groups.values()]
 
 
-def test_a_repeated_deletion_gets_the_first_answer(local: ClusterClient) -> None:
-    """Although the name is gone by then."""
+def test_a_retried_deletion_gets_the_first_answer(local: ClusterClient) -> None:
+    """The name no longer exists at the time of the retry."""
     local.change("Group", "create", "SQL")
     local.change("Group", "delete", "SQL", request="request-0002")
     local.change("Group", "delete", "SQL", request="request-0002")
@@ -375,8 +363,8 @@ def test_a_repeated_deletion_gets_the_first_answer(local: ClusterClient) -> None
     assert "group-not-found" == refused.value.report.code
 
 
-def test_a_repeated_eviction_gets_the_first_answer(place: Place, local: ClusterClient) -> None:
-    """The node may be gone when the client asks again."""
+def test_a_retried_eviction_gets_the_first_answer(place: AdminFixture, local: ClusterClient) -> None:
+    """The node may no longer exist at the time of the retry."""
     place.access.kill("NODE3")
     local.change("Node", "evict", "NODE3", request="request-0003")
     local.change("Node", "evict", "NODE3", request="request-0003")
@@ -385,8 +373,8 @@ def test_a_repeated_eviction_gets_the_first_answer(place: Place, local: ClusterC
     assert ["NODE1", "NODE2"] == local.call("Cluster", "quorum")["voters"]
 
 
-def test_an_unknown_outcome_is_asked_for_again(place: Place, local: ClusterClient) -> None:
-    """Under the same request id, so that the change is not made twice."""
+def test_an_unknown_outcome_is_retried(place: AdminFixture, local: ClusterClient) -> None:
+    """The retry uses the same request id, so the change is not made twice."""
     place.access.unknown_outcomes = 1
     local.change("Group", "create", "SQL")
 
@@ -395,15 +383,14 @@ def test_an_unknown_outcome_is_asked_for_again(place: Place, local: ClusterClien
 
 
 def test_an_outcome_that_stays_unknown_is_reported(
-    place: Place, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
+    place: AdminFixture, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """After a bounded number of attempts."""
     from clussvc.model import reports
 
-    asked: list[object] = []
+    requests: list[object] = []
 
     def execute(update: object, *, request: object = None, **_: object) -> object:
-        asked.append(request)
+        requests.append(request)
         return reports.outcome_unknown("no majority")
 
     monkeypatch.setattr(place.access, "execute", execute)
@@ -411,21 +398,21 @@ def test_an_outcome_that_stays_unknown_is_reported(
         local.change("Group", "create", "SQL")
 
     assert "outcome-unknown" == refused.value.report.code
-    assert ATTEMPTS_MAX == len(asked)
-    assert 1 == len(set(asked))
+    assert ATTEMPTS_MAX == len(requests)
+    assert 1 == len(set(requests))
 
 
 def test_a_change_is_not_sent_again_when_the_cluster_may_have_forgotten_it(
-    place: Place, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
+    place: AdminFixture, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The first answer comes after the time within which a repetition is certain to be recognised."""
+    """The first answer arrives after the time within which a retry is certain to be recognised."""
     from clussvc.model import reports
 
     monkeypatch.setattr("clussvc.admin.client.REPEAT_WITHIN_S", 0.0)
-    asked: list[object] = []
+    requests: list[object] = []
 
     def execute(update: object, *, request: object = None, **_: object) -> object:
-        asked.append(request)
+        requests.append(request)
         return reports.outcome_unknown("no majority")
 
     monkeypatch.setattr(place.access, "execute", execute)
@@ -433,13 +420,13 @@ def test_a_change_is_not_sent_again_when_the_cluster_may_have_forgotten_it(
         local.change("Group", "create", "SQL")
 
     assert "outcome-unknown" == refused.value.report.code
-    assert 1 == len(asked)
+    assert 1 == len(requests)
 
 
-def test_what_may_have_been_done_is_not_called_undone(
-    place: Place, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
+def test_an_unknown_outcome_stays_unknown_after_a_loss_of_quorum(
+    place: AdminFixture, local: ClusterClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The first attempt has an unknown outcome, the node has lost its quorum at the next ones."""
+    """The first attempt has an unknown outcome, and the retries are refused for lack of quorum."""
     from clussvc.model import reports
 
     answers = iter([reports.outcome_unknown("no majority"), *[reports.no_quorum("NODE1", "1 of 2 votes")] * 10])
@@ -454,16 +441,16 @@ def test_what_may_have_been_done_is_not_called_undone(
     assert "no-quorum" == refused.value.report.code, "nothing but refusals: certainly nothing was done"
 
 
-def test_a_service_that_ends_during_a_change_leaves_it_unknown(tmp_path: Path) -> None:
-    """Nobody answers any more at the next attempts, which does not mean that nothing was done."""
+def test_a_service_that_stops_during_a_change_leaves_the_outcome_unknown(tmp_path: Path) -> None:
+    """The retries reach no service, which does not mean that the first attempt had no effect."""
     path, access = tmp_path / "a.sock", FakeAccess()
     server = AdminServer(access, path)
     server.start()
-    asked = threading.Event()
+    requests = threading.Event()
     released = threading.Event()
 
     def execute(*_: object, **__: object) -> None:
-        asked.set()
+        requests.set()
         released.wait(20)
 
     access.execute = execute  # type: ignore[method-assign]
@@ -477,7 +464,7 @@ def test_a_service_that_ends_during_a_change_leaves_it_unknown(tmp_path: Path) -
     thread = threading.Thread(target=change)
     thread.start()
     try:
-        assert asked.wait(20)
+        assert requests.wait(20)
         server.stop()
     finally:
         thread.join(20)
@@ -486,8 +473,7 @@ def test_a_service_that_ends_during_a_change_leaves_it_unknown(tmp_path: Path) -
     assert "unknown whether" in ended[0].message
 
 
-def test_one_attempt_is_one_attempt(place: Place, local: ClusterClient) -> None:
-    """For callers with rules of their own."""
+def test_call_once_does_not_retry(place: AdminFixture, local: ClusterClient) -> None:
     place.access.unknown_outcomes = 1
     with pytest.raises(CommandRefused) as refused:
         local.call_once("Group", "create", "request-0004", "SQL")
@@ -495,8 +481,7 @@ def test_one_attempt_is_one_attempt(place: Place, local: ClusterClient) -> None:
     assert 1 == len(place.access.executed)
 
 
-def test_without_quorum_nothing_changes_and_answers_say_so(place: Place, local: ClusterClient) -> None:
-    """Reads carry a note that they may be old."""
+def test_without_quorum_changes_are_refused_and_reads_have_a_note(place: AdminFixture, local: ClusterClient) -> None:
     place.access.quorum = False
     before = place.access.config()
 
@@ -506,14 +491,14 @@ def test_without_quorum_nothing_changes_and_answers_say_so(place: Place, local: 
 
     assert "no-quorum" == refused.value.report.code
     assert before is place.access.config()
-    assert any("may be old" in note for note in local.notes)
+    assert any("may be out of date" in note for note in local.notes)
 
 
 # --- events ----------------------------------------------------------------------------------------------------------
 
 
-def test_events_resume_at_the_cursor(place: Place, local: ClusterClient) -> None:
-    """Across a reconnect nothing is lost and nothing is seen twice."""
+def test_events_resume_at_the_cursor(place: AdminFixture, local: ClusterClient) -> None:
+    """No event is lost or repeated across a reconnect."""
     local.change("Group", "create", "A")
     first, cursor = local.events(0, limit=5)
     seen = [event["cursor"] for event in first]
@@ -530,8 +515,7 @@ def test_events_resume_at_the_cursor(place: Place, local: ClusterClient) -> None
     assert stored == seen
 
 
-def test_a_poll_is_answered_when_something_happens(place: Place, local: ClusterClient) -> None:
-    """A long poll that is open when a change comes ends with it."""
+def test_a_long_poll_returns_when_an_event_occurs(place: AdminFixture, local: ClusterClient) -> None:
     cursor = place.access.history(after=0, limit=10_000)[-1].cursor
 
     def create() -> None:
@@ -548,8 +532,7 @@ def test_a_poll_is_answered_when_something_happens(place: Place, local: ClusterC
     assert any("LATE" in event["message"] for event in events)
 
 
-def test_the_newest_events(local: ClusterClient) -> None:
-    """Exactly as many as asked for, the last one last."""
+def test_newest_returns_the_requested_number_of_events_in_order(local: ClusterClient) -> None:
     for number in range(30):
         local.change("Group", "create", f"G{number}")
 

@@ -1,4 +1,4 @@
-"""Whatever arrives at the sockets: each datagram and each frame is taken, or dropped and counted under its reason."""
+"""Fuzz tests of the sockets: every datagram and frame is either accepted, or dropped and counted by reason."""
 
 from __future__ import annotations
 
@@ -14,20 +14,20 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from clussvc.comms.heartbeats import HeartbeatNetwork
-from clussvc.comms.wire import FRAME_BYTES_MAX, STRANGER_FRAME_BYTES_MAX, FrameDecoder, Kind, encode_frame
+from clussvc.comms.wire import ANONYMOUS_FRAME_BYTES_MAX, FRAME_BYTES_MAX, FrameDecoder, FrameKind, encode_frame
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.native import Heartbeats
-from tests.unit.native.twin import CONTENT, DATAGRAM_BYTES_MAX, HEADER, HEARING, Twin, signed
+from tests.unit.native.reference import CONTENT, DATAGRAM_BYTES_MAX, HEADER, PEER_REPORT, ReferenceHeartbeats, signed
 
 KEY = b"k" * 16
 TIMEOUT_S = 30.0
-BODY = CONTENT.pack(2, 0, 0, 7, 1, 2) + HEARING.pack(1, 1, 5, 10, 0) + HEARING.pack(3, 1, 5, 0, 0)
+BODY = CONTENT.pack(2, 0, 0, 7, 1, 2) + PEER_REPORT.pack(1, 1, 5, 10, 0) + PEER_REPORT.pack(3, 1, 5, 0, 0)
 BODY_BYTES_MAX = DATAGRAM_BYTES_MAX - HEADER.size - 16
 
 
 def datagram(seq: int, body: bytes = BODY, *, sender: int = 2) -> bytes:
-    """An authentic one."""
+    """Return a correctly signed datagram."""
     return signed(KEY, HEADER.pack(b"CLHB", 2, 0, sender, 1, 1, seq) + body)
 
 
@@ -36,7 +36,7 @@ def datagram(seq: int, body: bytes = BODY, *, sender: int = 2) -> bytes:
 
 @st.composite
 def bent_bodies(draw: st.DrawFn) -> bytes:
-    """A body with changed, missing or additional bytes, or just bytes; the tag will fit."""
+    """Draw a body with changed, missing or extra bytes, or random bytes. It is signed afterwards."""
     body = bytearray(BODY)
     place = draw(st.integers(0, len(body) - 1))
     match draw(st.sampled_from(("change", "cut", "insert", "rubbish"))):
@@ -53,7 +53,7 @@ def bent_bodies(draw: st.DrawFn) -> bytes:
 
 @st.composite
 def broken_datagrams(draw: st.DrawFn) -> bytes:
-    """A good datagram with changed, missing or additional bytes, or just bytes."""
+    """Draw a valid datagram with changed, missing or extra bytes, or random bytes."""
     data = bytearray(datagram(2**40))
     place = draw(st.integers(0, len(data) - 1))
     match draw(st.sampled_from(("change", "cut", "insert", "rubbish", "long"))):
@@ -79,7 +79,6 @@ def fresh() -> Heartbeats:
 @settings(max_examples=100, deadline=None)
 @given(broken_datagrams())
 def test_a_broken_datagram_is_dropped_with_a_reason(data: bytes) -> None:
-    """Never taken, and nothing is raised."""
     native = fresh()
     outcome, news, answer = native.receive(data, 1)
 
@@ -90,10 +89,10 @@ def test_a_broken_datagram_is_dropped_with_a_reason(data: bytes) -> None:
 
 @settings(max_examples=100, deadline=None)
 @given(bent_bodies())
-def test_an_authentic_datagram_with_an_odd_body(body: bytes) -> None:
-    """A key that leaked, or a mistake of a peer: it is read as what it says, or dropped as the twin drops it."""
+def test_a_signed_datagram_with_a_corrupted_body_is_handled_like_the_reference(body: bytes) -> None:
+    """A leaked key or a bug in a peer could produce one."""
     data = datagram(1, body[:BODY_BYTES_MAX])
-    native, twin = fresh(), Twin(node=4, boot=1, key=KEY)
+    native, twin = fresh(), ReferenceHeartbeats(node=4, boot=1, key=KEY)
     twin.set_peers((1, 2, 3), 0)
 
     assert native.receive(data, 1)[::2] == twin.receive(data, 1, 0, False)
@@ -101,7 +100,7 @@ def test_an_authentic_datagram_with_an_odd_body(body: bytes) -> None:
 
 
 class Listener:
-    """A real socket with the native thread behind it."""
+    """A real socket served by the native thread."""
 
     def __init__(self) -> None:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
@@ -119,7 +118,7 @@ class Listener:
         self.sender.sendto(data, ("127.0.0.1", self.port))
 
     def send_good(self) -> None:
-        """Send a good heartbeat of node 1 and wait until it was heard: what was sent before has then been seen."""
+        """Send a valid heartbeat of node 1 and wait for it, so that all earlier datagrams have been processed."""
         self.seq += 1
         self.send(datagram(self.seq, sender=1))
         deadline_s = time.monotonic() + TIMEOUT_S
@@ -140,7 +139,7 @@ def listener() -> Iterator[Listener]:
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large])
 @given(broken=st.lists(broken_datagrams(), max_size=20), bodies=st.lists(bent_bodies(), max_size=10))
 def test_every_datagram_is_counted(listener: Listener, broken: list[bytes], bodies: list[bytes]) -> None:
-    """Received or dropped under a reason, none twice, and good ones are heard in between."""
+    """Each is counted once, as received or under a drop reason, and valid ones still arrive."""
     before = Counter(listener.native.statistics())
     for data in broken:
         listener.send(data)
@@ -157,13 +156,13 @@ def test_every_datagram_is_counted(listener: Listener, broken: list[bytes], bodi
 
 # --- streams ---------------------------------------------------------------------------------------------------------
 
-kinds = st.sampled_from(list(Kind))
+kinds = st.sampled_from(list(FrameKind))
 honest = st.tuples(kinds, st.binary(max_size=300))
 
 
-def fed(decoder: FrameDecoder, data: bytes, cuts: list[int]) -> tuple[list[tuple[Kind, bytes]], str]:
-    """What a decoder makes of bytes that arrive in pieces, and the code with which it refused."""
-    found: list[tuple[Kind, bytes]] = []
+def fed(decoder: FrameDecoder, data: bytes, cuts: list[int]) -> tuple[list[tuple[FrameKind, bytes]], str]:
+    """Feed data in pieces, and return the frames and the error code."""
+    found: list[tuple[FrameKind, bytes]] = []
     places = sorted({cut % (len(data) + 1) for cut in cuts} | {0, len(data)})
     try:
         for begin, end in itertools.pairwise(places):
@@ -175,8 +174,7 @@ def fed(decoder: FrameDecoder, data: bytes, cuts: list[int]) -> tuple[list[tuple
 
 @settings(max_examples=100, deadline=None)
 @given(frames=st.lists(honest, max_size=6), cuts=st.lists(st.integers(0, 10**6), max_size=30))
-def test_frames_arrive_whatever_the_pieces(frames: list[tuple[Kind, bytes]], cuts: list[int]) -> None:
-    """Cut at any places, within the head too."""
+def test_frames_survive_any_fragmentation(frames: list[tuple[FrameKind, bytes]], cuts: list[int]) -> None:
     data = b"".join(encode_frame(*frame) for frame in frames)
     assert (frames, "") == fed(FrameDecoder(), data, cuts)
 
@@ -189,14 +187,14 @@ def test_frames_arrive_whatever_the_pieces(frames: list[tuple[Kind, bytes]], cut
     rest=st.binary(max_size=200),
     cuts=st.lists(st.integers(0, 10**6), max_size=10),
 )
-def test_a_lying_head_ends_the_stream_or_waits(
-    frames: list[tuple[Kind, bytes]], lie: int, kind: int, rest: bytes, cuts: list[int]
+def test_a_false_header_ends_the_stream_or_waits(
+    frames: list[tuple[FrameKind, bytes]], lie: int, kind: int, rest: bytes, cuts: list[int]
 ) -> None:
-    """What came before it arrives; nothing is made of what was never sent."""
+    """Earlier frames are delivered, and no frame is invented."""
     data = b"".join(encode_frame(*frame) for frame in frames) + lie.to_bytes(4, "big") + bytes([kind]) + rest
-    decoder = FrameDecoder(bytes_max=STRANGER_FRAME_BYTES_MAX)
+    decoder = FrameDecoder(bytes_max=ANONYMOUS_FRAME_BYTES_MAX)
     found, code = fed(decoder, data, cuts)
-    impossible = not 1 <= lie <= STRANGER_FRAME_BYTES_MAX or kind not in Kind.__members__.values()
+    impossible = not 1 <= lie <= ANONYMOUS_FRAME_BYTES_MAX or kind not in FrameKind.__members__.values()
     assert code in ("", "malformed-frame")
     assert not impossible or code == "malformed-frame"
     assert found[: len(frames)] == frames[: len(found)]
@@ -206,15 +204,14 @@ def test_a_lying_head_ends_the_stream_or_waits(
 
 @settings(max_examples=100, deadline=None)
 @given(data=st.binary(max_size=400), cuts=st.lists(st.integers(0, 10**6), max_size=20))
-def test_any_bytes_in_any_pieces_are_the_same(data: bytes, cuts: list[int]) -> None:
-    """How they are cut does not decide whether they are refused."""
+def test_fragmentation_does_not_affect_whether_bytes_are_refused(data: bytes, cuts: list[int]) -> None:
     assert fed(FrameDecoder(), data, [])[1] == fed(FrameDecoder(), data, cuts)[1]
 
 
 @pytest.mark.parametrize("length", [FRAME_BYTES_MAX, FRAME_BYTES_MAX + 1, 2**31, 2**32 - 1])
-@pytest.mark.parametrize("kind", [Kind.RAFT, Kind.JOIN_REQUEST])
-def test_a_lying_length_reserves_no_memory(length: int, kind: Kind) -> None:
-    """A thousand connections that each announce as much as they can, and send a kilobyte: 4 MB in all."""
+@pytest.mark.parametrize("kind", [FrameKind.RAFT, FrameKind.JOIN_REQUEST])
+def test_a_false_length_allocates_no_memory(length: int, kind: FrameKind) -> None:
+    """A thousand connections each announce a huge frame and send one kilobyte. Together they use less than 4 MB."""
     tracemalloc.start()
     try:
         decoders = [FrameDecoder() for _ in range(1_000)]
@@ -227,13 +224,13 @@ def test_a_lying_length_reserves_no_memory(length: int, kind: Kind) -> None:
 
 
 def test_a_decoder_never_holds_more_than_a_frame() -> None:
-    """A frame that never ends is refused, not collected: at most its limit and what arrived last is held."""
-    decoder = FrameDecoder(bytes_max=STRANGER_FRAME_BYTES_MAX)
-    frame = encode_frame(Kind.JOIN_REQUEST, bytes(STRANGER_FRAME_BYTES_MAX - 1))
+    """The buffer never exceeds the frame limit plus the last read."""
+    decoder = FrameDecoder(bytes_max=ANONYMOUS_FRAME_BYTES_MAX)
+    frame = encode_frame(FrameKind.JOIN_REQUEST, bytes(ANONYMOUS_FRAME_BYTES_MAX - 1))
     tracemalloc.start()
     try:
         for _ in range(200):
-            assert [(Kind.JOIN_REQUEST, frame[5:])] == decoder.feed(frame)
+            assert [(FrameKind.JOIN_REQUEST, frame[5:])] == decoder.feed(frame)
         assert tracemalloc.get_traced_memory()[1] < 1_000_000
     finally:
         tracemalloc.stop()

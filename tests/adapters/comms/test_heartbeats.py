@@ -1,4 +1,4 @@
-"""Heartbeats through real sockets on this machine, by the native thread."""
+"""Tests of heartbeats over real local sockets, with the native thread."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from typing import cast
 import pytest
 
 from clussvc.comms.heartbeats import HeartbeatNetwork, multicast_group
-from clussvc.membership.heartbeat import Heard
+from clussvc.membership.heartbeat import ReceivedHeartbeat
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.native import Heartbeats
@@ -66,7 +66,7 @@ def free_port(address: str = "127.0.0.1") -> int:
         return int(probe.getsockname()[1])
 
 
-class End:
+class HeartbeatNode:
     """One node with its thread and sockets."""
 
     def __init__(self, node: int, *addresses: str) -> None:
@@ -74,7 +74,7 @@ class End:
         self.listen = tuple((address, free_port(address)) for address in addresses or ("127.0.0.1",))
         self.news = 0
         self.network = HeartbeatNetwork(native=self.native, cluster_id="c", listen=self.listen, on_news=self._news)
-        self.heard: list[Heard] = []
+        self.heard: list[ReceivedHeartbeat] = []
 
     def _news(self) -> None:
         self.news += 1
@@ -100,8 +100,8 @@ class End:
 
 
 @pytest.fixture
-def ends() -> Iterator[tuple[End, End]]:
-    one, two = End(1), End(2)
+def ends() -> Iterator[tuple[HeartbeatNode, HeartbeatNode]]:
+    one, two = HeartbeatNode(1), HeartbeatNode(2)
     for end in (one, two):
         end.network.start()
     one.network.set_peers({N2: two.listen}, now_ms())
@@ -111,8 +111,8 @@ def ends() -> Iterator[tuple[End, End]]:
         end.network.stop()
 
 
-def test_heartbeats_come_and_go_by_themselves(ends: tuple[End, End]) -> None:
-    """After one word of the core; each is acknowledged with the time of its sending."""
+def test_the_thread_exchanges_heartbeats_on_its_own(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
+    """One payload from the core suffices, and each heartbeat is acknowledged with its send time."""
     one, two = ends
     one.vouch()
     two.vouch()
@@ -125,8 +125,8 @@ def test_heartbeats_come_and_go_by_themselves(ends: tuple[End, End]) -> None:
     assert one.news >= 1
 
 
-def test_a_core_that_is_silent_is_vouched_for_no_longer(ends: tuple[End, End]) -> None:
-    """The thread goes on until then, and says nothing afterwards, though it runs."""
+def test_heartbeats_stop_when_the_payload_expires(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
+    """The thread keeps running, but sends nothing."""
     one, two = ends
     one.vouch(300)
     end_ms = now_ms() + 300
@@ -138,8 +138,8 @@ def test_a_core_that_is_silent_is_vouched_for_no_longer(ends: tuple[End, End]) -
     assert one.native.statistics()["composed"] == sent
 
 
-def test_a_probe_is_answered_though_no_heartbeat_is_due(ends: tuple[End, End]) -> None:
-    """At once, by the thread."""
+def test_a_probe_is_answered_though_no_heartbeat_is_due(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
+    """The thread replies immediately."""
     one, two = ends
     two.vouch(interval_ms=10_000)
     wait_until(lambda: one.hears(1), "the first heartbeat, which is sent at once")
@@ -148,8 +148,8 @@ def test_a_probe_is_answered_though_no_heartbeat_is_due(ends: tuple[End, End]) -
     wait_until(lambda: one.hears(2), "the answer")
 
 
-def test_a_heartbeat_that_was_asked_for_is_late_from_then_on(ends: tuple[End, End]) -> None:
-    """And not since the machine was started: a change of the voters, or of the timing, asks for one."""
+def test_the_delay_of_a_requested_heartbeat_counts_from_the_request(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
+    """It must not count from the machine's boot. A change of voters or timing requests such a heartbeat."""
     one, two = ends
     begun_ms = now_ms()
     one.vouch()
@@ -163,8 +163,7 @@ def test_a_heartbeat_that_was_asked_for_is_late_from_then_on(ends: tuple[End, En
     assert late_ms <= now_ms() - begun_ms
 
 
-def test_what_is_not_authentic_is_dropped_and_counted(ends: tuple[End, End]) -> None:
-    """At the socket, by reason."""
+def test_invalid_datagrams_are_dropped_and_counted(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
     one, _ = ends
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
         for data in (b"rubbish", bytes(100), bytes(5_000)):
@@ -175,8 +174,8 @@ def test_what_is_not_authentic_is_dropped_and_counted(ends: tuple[End, End]) -> 
     assert one.network.take() == ()
 
 
-def test_a_target_that_cannot_be_reached_does_not_stop_the_others(ends: tuple[End, End]) -> None:
-    """One address is of a family that this node has no socket for, one is refused by the kernel."""
+def test_a_target_that_cannot_be_reached_does_not_stop_the_others(ends: tuple[HeartbeatNode, HeartbeatNode]) -> None:
+    """This node has no socket for one address's family, and the kernel refuses another address."""
     one, two = ends
     addresses = {NodeId(3): (("fd00::1", 1),), NodeId(4): (("255.255.255.255", 9),), N2: two.listen}
     one.network.set_peers(addresses, now_ms())
@@ -187,8 +186,8 @@ def test_a_target_that_cannot_be_reached_does_not_stop_the_others(ends: tuple[En
 
 
 def test_each_network_is_served_from_its_own_address() -> None:
-    """A target gets the heartbeat from the address that shares its network, whatever the order of the addresses."""
-    node = End(1, "127.0.0.1", "127.1.0.1", "127.2.0.1")
+    """The source address is the one on the target's network, whatever the order of the addresses."""
+    node = HeartbeatNode(1, "127.0.0.1", "127.1.0.1", "127.2.0.1")
     node.network.start()
     try:
         for network in (1, 0, 2):
@@ -204,8 +203,7 @@ def test_each_network_is_served_from_its_own_address() -> None:
 
 
 def test_an_address_in_use_is_named() -> None:
-    """The way out is in the message."""
-    end = End(1)
+    end = HeartbeatNode(1)
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
         taken.bind(end.listen[0])
         with pytest.raises(ClusterError, match=str(end.listen[0][1])):
@@ -214,7 +212,7 @@ def test_an_address_in_use_is_named() -> None:
 
 
 def test_clusters_have_multicast_addresses_of_their_own() -> None:
-    """In the organization's and the site's scope."""
+    """They have organization scope (IPv4) or site scope (IPv6)."""
     assert multicast_group("a", "10.0.0.1") != multicast_group("b", "10.0.0.1")
     assert multicast_group("a", "10.0.0.1").startswith("239.19")
     assert multicast_group("a", "fe80::1%eth0").startswith("ff15::")
@@ -223,9 +221,9 @@ def test_clusters_have_multicast_addresses_of_their_own() -> None:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="making interfaces needs root")
 def test_multicast_of_ipv6_keeps_to_the_interface_of_its_address() -> None:
-    """Else what comes on one network would be heard on all, and a network that is lost would go unnoticed."""
+    """Otherwise a datagram from one network would be received for all, and the loss of a network would go unnoticed."""
     near, far = f"m{os.getpid() % 100_000}", f"m{os.getpid() % 100_000}p"
-    end = End(1)
+    end = HeartbeatNode(1)
     run_ip("link", "add", near, "type", "veth", "peer", "name", far)
     try:
         for name, address in ((near, "2001:db8:1::7"), (far, "2001:db8:2::7")):
@@ -256,14 +254,14 @@ def run_ip(*words: str) -> None:
 
 
 @pytest.fixture
-def listener() -> Iterator[End]:
-    end = End(2)
+def listener() -> Iterator[HeartbeatNode]:
+    end = HeartbeatNode(2)
     end.network.start()
     yield end
     end.network.stop()
 
 
-def child_of(listener: End, vouched_ms: int) -> subprocess.Popen[str]:
+def child_of(listener: HeartbeatNode, vouched_ms: int) -> subprocess.Popen[str]:
     port = free_port()
     listener.network.set_peers({N1: (("127.0.0.1", port),)}, now_ms())
     return subprocess.Popen(
@@ -274,8 +272,8 @@ def child_of(listener: End, vouched_ms: int) -> subprocess.Popen[str]:
     )
 
 
-def test_a_busy_interpreter_does_not_delay_heartbeats(listener: End) -> None:
-    """For more than a second its lock is held without a break; heartbeats go on all the time."""
+def test_a_busy_interpreter_does_not_delay_heartbeats(listener: HeartbeatNode) -> None:
+    """The GIL is held for more than a second without a break, and heartbeats continue."""
     child = child_of(listener, 300_000)
     assert child.stdin is not None
     assert child.stdout is not None
@@ -293,12 +291,12 @@ def test_a_busy_interpreter_does_not_delay_heartbeats(listener: End) -> None:
     arrived = [heard.received_ms for heard in listener.heard if begin_ms < heard.received_ms <= end_ms]
 
     assert end_ms - begin_ms >= 1_000
-    # Fifty a second are sent; one that waited for the interpreter would bring none or one.
+    # Fifty are sent per second. A sender that waited for the GIL would deliver at most one.
     assert len(arrived) >= (end_ms - begin_ms) // 100
 
 
-def test_a_stopped_process_is_silent(listener: End) -> None:
-    """The thread stands still with its process."""
+def test_a_stopped_process_is_silent(listener: HeartbeatNode) -> None:
+    """SIGSTOP stops the native thread too."""
     child = child_of(listener, 300_000)
     try:
         wait_until(lambda: listener.hears(2), "the first heartbeats")
@@ -318,9 +316,9 @@ def test_a_stopped_process_is_silent(listener: End) -> None:
             cast(socket.SocketIO, pipe).close()
 
 
-def test_heartbeats_go_to_internal_networks_alone() -> None:
-    """By the places of the peer's addresses; and to all of them as long as nobody has said which are internal."""
-    node = End(1, "127.0.0.1", "127.1.0.1")
+def test_heartbeats_use_only_internal_networks() -> None:
+    """They go to all of a peer's addresses until the internal ones are known."""
+    node = HeartbeatNode(1, "127.0.0.1", "127.1.0.1")
     node.network.start()
     targets = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(2)]
     try:
@@ -337,7 +335,7 @@ def test_heartbeats_go_to_internal_networks_alone() -> None:
         wait_until(lambda: node.native.statistics()["composed"] >= sent + 3, "some more are sent")
         targets[0].setblocking(False)
         with contextlib.suppress(BlockingIOError):
-            # What was under way when the targets changed.
+            # Drain what was in flight when the targets changed.
             while targets[0].recv(2_000):
                 continue
         sent = node.native.statistics()["composed"]

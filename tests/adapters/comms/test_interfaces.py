@@ -1,4 +1,4 @@
-"""The watcher of interfaces, and the one who asks ping targets, on networks made for the test."""
+"""Tests of the interface watcher and the pinger, on networks created for the test."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ import pytest
 
 from clussvc.comms.interfaces import InterfaceWatcher
 from clussvc.comms.ping import REOPEN_S, SILENCE_S, Pinger
-from clussvc.events import InterfacesSeen
-from clussvc.membership.connectivity import LinkSeen
+from clussvc.core.events import InterfacesChanged
+from clussvc.membership.connectivity import LinkStatus
 from clussvc.model.ids import NodeId
 from tests.waiting import wait_until
 
@@ -29,26 +29,26 @@ def ip(*words: str, check: bool = True) -> None:
 
 
 class Watched:
-    """A watcher, and what it has told."""
+    """A watcher and the events that it has reported."""
 
     def __init__(self, *addresses: str) -> None:
-        self.told: list[InterfacesSeen] = []
+        self.told: list[InterfacesChanged] = []
         self.ages: dict[int, list[int]] = {}
         self.watcher = InterfaceWatcher(
-            addresses=addresses, ages=lambda: dict(self.ages), tell=self.told.append, lost_ms=500
+            addresses=addresses, ages=lambda: dict(self.ages), notify=self.told.append, lost_ms=500
         )
 
-    def last(self) -> InterfacesSeen | None:
+    def last(self) -> InterfacesChanged | None:
         return self.told[-1] if self.told else None
 
-    def link(self) -> LinkSeen | None:
+    def link(self) -> LinkStatus | None:
         seen = self.last()
         return seen.links.get(0) if seen else None
 
 
 @pytest.fixture
 def interface() -> Iterator[str]:
-    """One end of a cable, with an address of each family; the other end is up as well."""
+    """One end of a veth pair, with an address of each family. Both ends are up."""
     ip("link", "add", NAME, "type", "veth", "peer", "name", f"{NAME}p")
     try:
         ip("address", "add", f"{ADDRESS}/25", "dev", NAME)
@@ -62,64 +62,64 @@ def interface() -> Iterator[str]:
 
 @needs_root
 @pytest.mark.parametrize(("address", "prefix"), [(ADDRESS, 25), (ADDRESS6, 71)], ids=["IPv4", "IPv6"])
-def test_links_and_addresses_are_told_when_they_change(interface: str, address: str, prefix: int) -> None:
+def test_link_and_address_changes_are_reported(interface: str, address: str, prefix: int) -> None:
     watched = Watched(address)
     watched.watcher.start()
     try:
-        wait_until(lambda: watched.link() == LinkSeen(prefix=prefix, adapter=interface), "the link works")
+        wait_until(lambda: watched.link() == LinkStatus(prefix=prefix, adapter=interface), "the link works")
         ip("link", "set", f"{interface}p", "down")
-        wait_until(lambda: (link := watched.link()) and "has no carrier" in link.trouble, "the cable is out")
+        wait_until(lambda: (link := watched.link()) and "has no carrier" in link.problem, "the cable is out")
         ip("link", "set", f"{interface}p", "up")
-        wait_until(lambda: (link := watched.link()) and not link.trouble, "the cable is in")
+        wait_until(lambda: (link := watched.link()) and not link.problem, "the cable is in")
         ip("address", "del", f"{address}/{prefix}", "dev", interface)
-        wait_until(lambda: (link := watched.link()) and "was removed" in link.trouble, "the address is gone")
+        wait_until(lambda: (link := watched.link()) and "was removed" in link.problem, "the address is gone")
         link = watched.link()
         assert link is not None
         assert link.prefix == prefix, "its subnet is still known"
         ip("address", "add", f"{address}/{prefix}", "dev", interface)
-        wait_until(lambda: (link := watched.link()) and not link.trouble, "the address is back")
+        wait_until(lambda: (link := watched.link()) and not link.problem, "the address is back")
     finally:
         watched.watcher.stop()
 
 
 @needs_root
 def test_an_address_that_is_removed_for_a_moment_is_not_reported(interface: str) -> None:
-    """Neither is the silence of the peers on that network."""
+    """The resulting silence of the peers on that network is not reported either."""
     watched = Watched(ADDRESS, "127.0.0.1")
     watched.ages = {2: [0, -1]}
     watched.watcher.start()
     try:
-        wait_until(lambda: watched.link() == LinkSeen(prefix=25, adapter=interface), "the link works")
+        wait_until(lambda: watched.link() == LinkStatus(prefix=25, adapter=interface), "the link works")
         ip("-4", "address", "flush", "dev", interface)
         wait_until(lambda: watched.watcher.missing, "the removal is noticed")
         watched.ages = {2: [900, 0]}
-        wait_until(lambda: (NodeId(2), 1) in watched.told[-1].heard, "the new ages are reported")
+        wait_until(lambda: (NodeId(2), 1) in watched.told[-1].reachable, "the new ages are reported")
         watched.ages = {2: [0, 0]}
         ip("address", "add", f"{ADDRESS}/25", "dev", interface)
         wait_until(lambda: not watched.watcher.missing, "the address is back")
     finally:
         watched.watcher.stop()
-    assert all((NodeId(2), 0) in seen.heard and not seen.links[0].trouble for seen in watched.told)
+    assert all((NodeId(2), 0) in seen.reachable and not seen.links[0].problem for seen in watched.told)
 
 
 @needs_root
 def test_an_address_that_comes_later_is_waited_for(interface: str) -> None:
-    """It is a trouble until then; whoever needs it is told that it has come, and when it comes back on another card."""
+    """It is a fault until it appears. The callback runs then, and again when the address moves to another NIC."""
     came: list[int] = []
     watched = Watched(ADDRESS, "192.0.2.78")
     watched.watcher = InterfaceWatcher(
-        addresses=(ADDRESS, "192.0.2.78"), ages=dict, tell=watched.told.append, lost_ms=500, came=came.append
+        addresses=(ADDRESS, "192.0.2.78"), ages=dict, notify=watched.told.append, lost_ms=500, on_added=came.append
     )
     watched.watcher.start()
     try:
         expected = {
-            0: LinkSeen(prefix=25, adapter=interface),
-            1: LinkSeen(trouble="the machine does not have the address 192.0.2.78"),
+            0: LinkStatus(prefix=25, adapter=interface),
+            1: LinkStatus(problem="the machine does not have the address 192.0.2.78"),
         }
         wait_until(lambda: (seen := watched.last()) and seen.links == expected, "it is missing")
         assert [0] == came
         ip("address", "add", "192.0.2.78/25", "dev", interface)
-        wait_until(lambda: (seen := watched.last()) and not seen.links[1].trouble, "it has come")
+        wait_until(lambda: (seen := watched.last()) and not seen.links[1].problem, "it has come")
         assert [0, 1] == came
         ip("address", "del", "192.0.2.78/25", "dev", interface)
         ip("address", "add", "192.0.2.78/25", "dev", f"{interface}p")
@@ -130,66 +130,65 @@ def test_an_address_that_comes_later_is_waited_for(interface: str) -> None:
 
 
 @needs_root
-def test_a_link_that_is_switched_off_takes_its_ipv6_addresses_along(interface: str) -> None:
-    """The kernel does not give them back; that is told as long as it is so."""
+def test_a_link_that_is_set_down_loses_its_ipv6_addresses(interface: str) -> None:
+    """The kernel does not restore them, and they are reported as removed until they are added again."""
     watched = Watched(ADDRESS6)
     watched.watcher.start()
     try:
-        wait_until(lambda: watched.link() == LinkSeen(prefix=71, adapter=interface), "the link works")
+        wait_until(lambda: watched.link() == LinkStatus(prefix=71, adapter=interface), "the link works")
         ip("link", "set", interface, "down")
-        wait_until(lambda: (link := watched.link()) and link.trouble, "it is off")
+        wait_until(lambda: (link := watched.link()) and link.problem, "it is off")
         ip("link", "set", interface, "up")
-        wait_until(lambda: (link := watched.link()) and "was removed" in link.trouble, "the address is gone")
+        wait_until(lambda: (link := watched.link()) and "was removed" in link.problem, "the address is gone")
         ip("address", "add", f"{ADDRESS6}/71", "dev", interface, "nodad")
-        wait_until(lambda: (link := watched.link()) and not link.trouble, "the address is back")
+        wait_until(lambda: (link := watched.link()) and not link.problem, "the address is back")
     finally:
         watched.watcher.stop()
 
 
 @needs_root
-def test_an_address_that_another_host_has_is_a_trouble(interface: str) -> None:
-    """The kernel asks the network first, and does not let such an IPv6 address be used."""
+def test_a_duplicate_address_is_a_fault(interface: str) -> None:
+    """The kernel's duplicate address detection blocks such an IPv6 address."""
     ip("address", "add", "2001:db8:77::8/71", "dev", f"{interface}p", "nodad")
     ip("address", "add", "2001:db8:77::8/71", "dev", interface)
-    # Both hosts are this one here, so the interface is named.
+    # Both ends are on this machine, so the interface must be named.
     watched = Watched(f"2001:db8:77::8%{interface}")
     watched.watcher.start()
     try:
-        expected = f"another host of the network has the address 2001:db8:77::8%{interface}"
-        wait_until(lambda: (link := watched.link()) and link.trouble == expected, "the other one is noticed")
+        expected = f"another host on the network has the address 2001:db8:77::8%{interface}"
+        wait_until(lambda: (link := watched.link()) and link.problem == expected, "the other one is noticed")
     finally:
         watched.watcher.stop()
 
 
 @needs_root
-def test_a_link_local_address_is_that_of_its_interface(interface: str) -> None:
-    """It may be the same everywhere."""
+def test_link_local_addresses_are_distinguished_by_interface(interface: str) -> None:
     for end in (interface, f"{interface}p"):
         ip("address", "add", "fe80::77/64", "dev", end, "nodad")
     watched = Watched(f"fe80::77%{interface}", f"fe80::77%{interface}p", "fe80::77%lo")
     watched.watcher.start()
     try:
-        expected = {0: LinkSeen(prefix=64, adapter=interface), 1: LinkSeen(prefix=64, adapter=f"{interface}p")}
+        expected = {0: LinkStatus(prefix=64, adapter=interface), 1: LinkStatus(prefix=64, adapter=f"{interface}p")}
         wait_until(lambda: (seen := watched.last()) and seen.links == expected, "each is found")
         ip("address", "del", "fe80::77/64", "dev", interface)
-        wait_until(lambda: (link := watched.link()) and "was removed" in link.trouble, "the address is gone")
+        wait_until(lambda: (link := watched.link()) and "was removed" in link.problem, "the address is gone")
         seen = watched.last()
         assert seen is not None and seen.links[1] == expected[1]
     finally:
         watched.watcher.stop()
 
 
-def test_who_is_heard_where_is_told_when_it_changes() -> None:
-    """Addresses of the loopback are taken to work."""
+def test_changes_in_peer_reachability_are_reported() -> None:
+    """Loopback addresses are assumed to work."""
     watched = Watched("127.0.0.1", "127.0.0.2", "::1")
     watched.ages = {2: [10, 499, -1, -1], 3: [501, 0, 0, 0]}
     watched.watcher.start()
     try:
         expected = frozenset({(NodeId(2), 0), (NodeId(2), 1), (NodeId(3), 1), (NodeId(3), 2)})
-        wait_until(lambda: (seen := watched.last()) and seen.heard == expected, "ages are looked at")
-        assert watched.told == [InterfacesSeen(links={}, heard=expected)]
+        wait_until(lambda: (seen := watched.last()) and seen.reachable == expected, "ages are looked at")
+        assert watched.told == [InterfacesChanged(links={}, reachable=expected)]
         watched.watcher.use_timing(600)
-        wait_until(lambda: (seen := watched.last()) and (NodeId(3), 0) in seen.heard, "the limit is another one")
+        wait_until(lambda: (seen := watched.last()) and (NodeId(3), 0) in seen.reachable, "the limit is another one")
         assert len(watched.told) == 2, "only changes are told"
     finally:
         watched.watcher.stop()
@@ -203,8 +202,8 @@ def test_a_watcher_that_was_never_started_can_be_stopped() -> None:
 
 
 @needs_root
-def test_a_target_that_answers_keeps_its_network() -> None:
-    """On a clock that the test moves: questions go out once in a second, answers come at once on this machine."""
+def test_a_network_with_a_replying_target_is_not_silent() -> None:
+    """The test advances the clock. Requests go out once a second, and local replies arrive immediately."""
     pinger = Pinger()
     wanted = {
         0: ("127.0.0.1", "lo", ("127.0.0.2",)),
@@ -244,23 +243,23 @@ def test_targets_that_do_not_answer_are_named(interface: str, address: str, targ
 
 
 @needs_root
-def test_the_watcher_says_that_no_target_answers(interface: str) -> None:
+def test_the_watcher_reports_silent_ping_targets(interface: str) -> None:
     watched = Watched(ADDRESS)
     watched.watcher.ping({0: ("192.0.2.100",)})
     watched.watcher.start()
     try:
         wait_until(
-            lambda: (link := watched.link()) and link.trouble == "no ping target answers (192.0.2.100)",
+            lambda: (link := watched.link()) and link.problem == "no ping target replies (192.0.2.100)",
             "nobody answers",
         )
         watched.watcher.ping({})
-        wait_until(lambda: (link := watched.link()) and not link.trouble, "nobody is asked any more")
+        wait_until(lambda: (link := watched.link()) and not link.problem, "nobody is asked any more")
     finally:
         watched.watcher.stop()
 
 
-def test_nothing_is_said_where_nobody_can_ask() -> None:
-    """An address that this machine does not have."""
+def test_nothing_is_reported_if_the_socket_cannot_be_bound() -> None:
+    """The source address does not exist on this machine."""
     pinger = Pinger()
     for second in range(10):
         pinger.step({0: ("203.0.113.9", "", ("203.0.113.1",))}, float(second))
@@ -269,15 +268,15 @@ def test_nothing_is_said_where_nobody_can_ask() -> None:
 
 
 @needs_root
-def test_a_target_beyond_a_cable_answers_by_ipv6(interface: str) -> None:
-    """A link-local one too, which needs to be told the interface; and only to who asks through that interface."""
+def test_an_ipv6_target_replies_across_a_link(interface: str) -> None:
+    """A link-local target needs the interface, and replies only to requests through that interface."""
     ip("address", "add", "fe80::77/64", "dev", f"{interface}p", "nodad")
     pinger = Pinger()
     wanted = {0: (ADDRESS6, interface, ("fe80::77",)), 1: (ADDRESS6, f"{interface}p", ("2001:db8:77::100",))}
     tenths = itertools.count()
 
     def only_the_second_is_silent() -> bool:
-        """Its time runs ahead of the kernel's, which may need a second to find a neighbour."""
+        """Advance a clock that runs ahead of the kernel's, which may need a second for neighbor discovery."""
         pinger.step(wanted, now_s := next(tenths) / 10)
         return now_s > SILENCE_S + 2 and pinger.silent(now_s) == {1: ("2001:db8:77::100",)}
 
@@ -288,8 +287,8 @@ def test_a_target_beyond_a_cable_answers_by_ipv6(interface: str) -> None:
 
 
 @needs_root
-def test_targets_of_the_other_family_are_not_asked(interface: str) -> None:
-    """Nothing is known of them from this address, and so nothing is said."""
+def test_targets_of_the_other_family_are_skipped(interface: str) -> None:
+    """They cannot be pinged from this address, so nothing is reported."""
     pinger = Pinger()
     for second in range(10):
         pinger.step({0: (ADDRESS6, interface, ("192.0.2.100",)), 1: (ADDRESS, interface, ("::1",))}, float(second))
@@ -299,8 +298,8 @@ def test_targets_of_the_other_family_are_not_asked(interface: str) -> None:
 
 
 @needs_root
-def test_asking_begins_when_the_address_can_be_used(interface: str) -> None:
-    """An IPv6 address cannot be, for a moment after its link has come up."""
+def test_pinging_starts_when_the_address_becomes_usable(interface: str) -> None:
+    """An IPv6 address is unusable just after its link comes up."""
     pinger = Pinger()
     late = "2001:db8:77::9"
     wanted = {0: (late, interface, ("2001:db8:77::100",))}

@@ -1,4 +1,4 @@
-"""What attackers, evicted nodes and slow peers can do to the streams: nothing that reaches anybody else."""
+"""Tests that attackers, evicted nodes and slow peers cannot disturb the transport for other nodes."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from clussvc.comms import stream_tcp
-from clussvc.comms.asking import ask_to_join
-from clussvc.comms.authority import Authority, client_context, fingerprint, only_certificate
-from clussvc.comms.stream_tcp import GUESTS_MAX
-from clussvc.comms.wire import FrameDecoder, Kind, encode_frame
+from clussvc.comms.authority import Authority, fingerprint, only_certificate
+from clussvc.comms.request import request_join
+from clussvc.comms.stream_tcp import UNAUTHENTICATED_MAX
+from clussvc.comms.wire import FrameDecoder, FrameKind, encode_frame
 from clussvc.model.errors import ClusterError
 from tests.adapters.comms.test_stream_tcp import (
     TIMEOUT_S,
@@ -25,6 +25,7 @@ from tests.adapters.comms.test_stream_tcp import (
     raw_client,
     stranger_context,
 )
+from tests.adapters.comms.tls_contexts import client_context
 from tests.waiting import wait_until
 
 
@@ -35,7 +36,7 @@ def authority() -> Authority:
 
 @pytest.fixture
 def make(tmp_path: Path, authority: Authority) -> Iterator[Callable[[int], Member]]:
-    """Starts members; all are stopped at the end."""
+    """Function that starts members, which are all stopped after the test."""
     members: list[Member] = []
 
     def start(node_id: int) -> Member:
@@ -59,13 +60,15 @@ def count(member: Member, what: str) -> int:
     return member.transport.statistics().counts.get(what, 0)
 
 
-def test_a_crowd_of_silent_clients_holds_up_nobody(
+def test_many_idle_clients_do_not_lock_out_a_member(
     make: Callable[[int], Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """More than there are places, and they would stay for ever: the oldest go and a member gets in."""
+    """They exceed the limit and would never time out, so the oldest are closed."""
     monkeypatch.setattr(stream_tcp, "HANDSHAKE_TIMEOUT_S", 10_000.0)
     one, two = make(1), make(2)
-    crowd = [socket.create_connection(("127.0.0.1", one.port), timeout=TIMEOUT_S) for _ in range(GUESTS_MAX + 20)]
+    crowd = [
+        socket.create_connection(("127.0.0.1", one.port), timeout=TIMEOUT_S) for _ in range(UNAUTHENTICATED_MAX + 20)
+    ]
     try:
         introduce(one, two)
 
@@ -76,12 +79,12 @@ def test_a_crowd_of_silent_clients_holds_up_nobody(
             connection.close()
 
 
-def test_anonymous_clients_that_finish_the_handshake_hold_up_nobody(
+def test_idle_anonymous_clients_do_not_lock_out_a_member(
     make: Callable[[int], Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Like the crowd above, but each has spoken TLS and then says nothing."""
-    monkeypatch.setattr(stream_tcp, "GUESTS_MAX", 4)
-    monkeypatch.setattr(stream_tcp, "STRANGER_TIMEOUT_S", 10_000.0)
+    """Each completes the TLS handshake and then sends nothing."""
+    monkeypatch.setattr(stream_tcp, "UNAUTHENTICATED_MAX", 4)
+    monkeypatch.setattr(stream_tcp, "ANONYMOUS_TIMEOUT_S", 10_000.0)
     one, two = make(1), make(2)
     crowd = [raw_client(one, stranger_context()) for _ in range(6)]
     try:
@@ -93,31 +96,31 @@ def test_anonymous_clients_that_finish_the_handshake_hold_up_nobody(
             connection.close()
 
 
-def test_an_evicted_node_is_not_heard_and_does_not_hammer(
+def test_an_evicted_node_is_refused_and_backs_off(
     make: Callable[[int], Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its open connection is good for nothing from then on, and it pauses before it dials again."""
+    """Its open connection becomes useless, and it pauses before reconnecting."""
     one, two, three = make(1), make(2), make(3)
     introduce(one, two)
     monkeypatch.setattr(stream_tcp, "DIAL_PAUSE_S", (10_000.0, 10_000.0))
     one.know(three)
     three.know(one)
     wait_until(lambda: one.connected == {3} and three.connected == {1})
-    two.transport.send(1, Kind.RAFT, b"am I still a member?")
+    two.transport.send(1, FrameKind.RAFT, b"am I still a member?")
     wait_until(lambda: count(one, "refused.unknown-member") == 1)
     wait_until(lambda: not two.connected)
     for turn in range(200):
-        assert three.transport.send(1, Kind.RAFT, b"%d" % turn)
-        assert one.heard.get(timeout=TIMEOUT_S) == (3, Kind.RAFT, b"%d" % turn)
+        assert three.transport.send(1, FrameKind.RAFT, b"%d" % turn)
+        assert one.heard.get(timeout=TIMEOUT_S) == (3, FrameKind.RAFT, b"%d" % turn)
 
     assert count(one, "refused.unknown-member") == 1
-    assert "closed" in two.transport.statistics().troubles[1] or "lost" in two.transport.statistics().troubles[1]
+    assert "closed" in two.transport.statistics().last_errors[1] or "lost" in two.transport.statistics().last_errors[1]
 
 
-def test_an_administrators_certificate_is_no_nodes(
+def test_an_administrator_certificate_is_not_accepted_as_a_node(
     make: Callable[[int], Member], tmp_path: Path, authority: Authority
 ) -> None:
-    """It is good for the administration, not for the log."""
+    """It is valid for the admin API but not for the replicated log."""
     one = make(1)
     admin = authority.issue_administrator(name="ann", role="administrator")
     paths = {}
@@ -125,7 +128,7 @@ def test_an_administrators_certificate_is_no_nodes(
         (tmp_path / name).write_bytes(content)
         paths[name] = str(tmp_path / name)
     with raw_client(one, client_context(**paths, authority=one.tls["authority"])) as stream:
-        assert is_closed(stream, encode_frame(Kind.RAFT, b"I administer"))
+        assert is_closed(stream, encode_frame(FrameKind.RAFT, b"I administer"))
     assert one.heard.empty()
     assert count(one, "refused.wrong-identity") == 1
 
@@ -133,19 +136,19 @@ def test_an_administrators_certificate_is_no_nodes(
 def test_a_node_of_another_cluster_with_the_same_authority_is_refused(
     make: Callable[[int], Member], tmp_path: Path, authority: Authority
 ) -> None:
-    """The cluster's identifier counts, whoever signed."""
+    """The cluster id decides, regardless of who signed the certificate."""
     one = make(1)
     twin = Member(tmp_path / "twin", Authority(cluster_id="other", pair=authority.pair), 2)
     context = client_context(**twin.tls)
     with raw_client(one, context) as stream:
-        assert is_closed(stream, encode_frame(Kind.RAFT, b"hello"))
+        assert is_closed(stream, encode_frame(FrameKind.RAFT, b"hello"))
     assert one.heard.empty()
     assert count(one, "refused.wrong-identity") == 1
     twin.transport.stop()
 
 
 def test_a_member_may_not_send_more_than_a_frame_allows(make: Callable[[int], Member]) -> None:
-    """The length alone ends the connection, before anything of that size is kept."""
+    """The length field alone closes the connection, before any such amount is buffered."""
     one, two = make(1), make(2)
     introduce(one, two)
     with raw_client(one, client_context(**two.tls)) as stream:
@@ -153,10 +156,10 @@ def test_a_member_may_not_send_more_than_a_frame_allows(make: Callable[[int], Me
     assert count(one, "refused.malformed-frame") == 1
 
 
-def test_a_peer_that_takes_nothing_fills_its_queue_and_no_more(
+def test_a_stalled_peer_only_fills_its_own_queue(
     make: Callable[[int], Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """What was accepted arrives, in order; the rest was refused and counted."""
+    """Accepted messages arrive in order, and the rest are refused and counted."""
     monkeypatch.setattr(stream_tcp, "QUEUE_MESSAGES_MAX", 8)
     monkeypatch.setattr(stream_tcp, "STALL_TIMEOUT_S", 10_000.0)
     one, two = make(1), make(2)
@@ -167,7 +170,7 @@ def test_a_peer_that_takes_nothing_fills_its_queue_and_no_more(
     try:
         while count(one, "dropped.queue-full") == 0:
             payload = b"%08d" % len(accepted) + bytes(500_000)
-            if one.transport.send(2, Kind.RAFT, payload):
+            if one.transport.send(2, FrameKind.RAFT, payload):
                 accepted.append(payload[:8])
             assert len(accepted) < 1_000
     finally:
@@ -176,18 +179,17 @@ def test_a_peer_that_takes_nothing_fills_its_queue_and_no_more(
     assert [two.heard.get(timeout=TIMEOUT_S)[2][:8] for _ in accepted] == accepted
 
 
-def test_why_a_peer_cannot_be_reached_is_said(make: Callable[[int], Member]) -> None:
-    """With its address."""
+def test_the_error_for_an_unreachable_peer_names_its_port(make: Callable[[int], Member]) -> None:
     one = make(1)
     port = free_port()
     one.transport.set_peers({2: (("127.0.0.1", port),)})
     wait_until(lambda: count(one, "dial.failed") > 0)
 
-    assert str(port) in one.transport.statistics().troubles[2]
+    assert str(port) in one.transport.statistics().last_errors[2]
 
 
 def test_a_broken_invariant_ends_the_thread(make: Callable[[int], Member], monkeypatch: pytest.MonkeyPatch) -> None:
-    """It is not swallowed: the hook of the process decides what follows."""
+    """The exception is not swallowed, and reaches the process's excepthook."""
     ended: queue.Queue[type[BaseException]] = queue.Queue()
     monkeypatch.setattr(threading, "excepthook", lambda args: ended.put(args.exc_type))
     one, two = make(1), make(2)
@@ -197,15 +199,15 @@ def test_a_broken_invariant_ends_the_thread(make: Callable[[int], Member], monke
         raise AssertionError("an invariant")
 
     two.on_message = broken
-    one.transport.send(2, Kind.RAFT, b"x")
+    one.transport.send(2, FrameKind.RAFT, b"x")
 
     assert ended.get(timeout=TIMEOUT_S) is AssertionError
 
 
-def test_an_unexpected_exception_costs_a_connection_only(
+def test_an_unexpected_exception_only_closes_one_connection(
     make: Callable[[int], Member], caplog: pytest.LogCaptureFixture
 ) -> None:
-    """On both sides of a connection; it is found again and the next message arrives."""
+    """The connection is re-established, and the next message arrives."""
     one, two = make(1), make(2)
     introduce(one, two)
 
@@ -214,16 +216,16 @@ def test_an_unexpected_exception_costs_a_connection_only(
         raise KeyError("a mistake")
 
     two.on_message = broken
-    one.transport.send(2, Kind.RAFT, b"x")
+    one.transport.send(2, FrameKind.RAFT, b"x")
     wait_until(lambda: count(two, "unexpected") == 1)
-    wait_until(lambda: one.transport.send(2, Kind.RAFT, b"y") and not two.heard.empty())
+    wait_until(lambda: one.transport.send(2, FrameKind.RAFT, b"y") and not two.heard.empty())
 
-    assert two.heard.get(timeout=TIMEOUT_S) == (1, Kind.RAFT, b"y")
+    assert two.heard.get(timeout=TIMEOUT_S) == (1, FrameKind.RAFT, b"y")
     assert "a mistake" in caplog.text
 
 
 def test_an_unexpected_exception_while_connecting_is_survived(make: Callable[[int], Member]) -> None:
-    """The one who dials tries again."""
+    """The connecting node tries again."""
     one, two = make(1), make(2)
     calls: list[int] = []
 
@@ -240,8 +242,10 @@ def test_an_unexpected_exception_while_connecting_is_survived(make: Callable[[in
 
 
 class Impostor:
-    """In the middle between a new machine and the cluster: shows a certificate of its own authority, answers the
-    question for the authority as it likes, and keeps what it is sent."""
+    """A man in the middle between a new machine and the cluster.
+
+    It presents a certificate from its own authority, sends a chosen authority reply, and records what it receives.
+    """
 
     def __init__(self, folder: Path, authority_reply: bytes, own: Authority) -> None:
         folder.mkdir()
@@ -252,7 +256,7 @@ class Impostor:
         self._listener = context.wrap_socket(socket.create_server(("127.0.0.1", 0)), server_side=True)
         self._listener.settimeout(TIMEOUT_S)
         self.port: int = self._listener.getsockname()[1]
-        self.caught: list[Kind] = []
+        self.caught: list[FrameKind] = []
         self._reply = authority_reply
         self._thread = threading.Thread(target=self._serve)
         self._thread.start()
@@ -270,7 +274,7 @@ class Impostor:
                 while data := connection.recv(100_000):
                     for kind, _ in decoder.feed(data):
                         self.caught.append(kind)
-                        connection.sendall(encode_frame(Kind.AUTHORITY_REPLY, self._reply))
+                        connection.sendall(encode_frame(FrameKind.AUTHORITY_REPLY, self._reply))
 
     def stop(self) -> None:
         self._listener.shutdown(socket.SHUT_RDWR)
@@ -280,14 +284,14 @@ class Impostor:
 
 @pytest.mark.parametrize("order", ["expected first", "expected last", "expected alone"])
 def test_an_impostor_never_sees_the_secret(tmp_path: Path, authority: Authority, order: str) -> None:
-    """The authority's certificate is public, so an impostor can show it, also with its own one beside it."""
+    """The authority's certificate is public, so an impostor can present it, even together with its own."""
     own = Authority.create(cluster_id="cid", cluster_name="TEST")
     good, evil = authority.pair.certificate, own.pair.certificate
     reply = {"expected first": good + evil, "expected last": evil + good, "expected alone": good}[order]
     impostor = Impostor(tmp_path / "impostor", reply, own)
     try:
         with pytest.raises(ClusterError):
-            ask_to_join(
+            request_join(
                 (("127.0.0.1", impostor.port),),
                 authority_sha256=fingerprint(good),
                 check_member=lambda _: None,
@@ -296,11 +300,11 @@ def test_an_impostor_never_sees_the_secret(tmp_path: Path, authority: Authority,
     finally:
         impostor.stop()
 
-    assert impostor.caught == [Kind.AUTHORITY_REQUEST]
+    assert impostor.caught == [FrameKind.AUTHORITY_REQUEST]
 
 
-def test_only_one_certificate_is_ever_taken(authority: Authority) -> None:
-    """Alone and as it was; comments around it are not kept, a second one is refused."""
+def test_exactly_one_certificate_is_accepted(authority: Authority) -> None:
+    """Surrounding comments are dropped, and a second certificate is refused."""
     certificate = authority.pair.certificate
 
     assert only_certificate(b"a comment\n" + certificate) == certificate

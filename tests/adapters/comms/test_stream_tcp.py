@@ -1,4 +1,4 @@
-"""Streams over real TLS sockets on this machine: members talk, everybody else is refused and holds up nobody."""
+"""Tests of the transport over real local TLS sockets: members communicate, and all others are refused."""
 
 from __future__ import annotations
 
@@ -14,21 +14,20 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.comms.asking import ask_to_join, authorities_of
 from clussvc.comms.authority import (
     AdminIdentity,
     Authority,
     NodeIdentity,
-    client_context,
     fingerprint,
     identity_of,
     new_signing_request,
-    server_context,
     signed_by,
 )
+from clussvc.comms.request import fetch_authorities, request_join
 from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
-from clussvc.comms.wire import STRANGER_FRAME_BYTES_MAX, Kind, encode_frame
+from clussvc.comms.wire import ANONYMOUS_FRAME_BYTES_MAX, FrameKind, encode_frame
 from clussvc.model.errors import ClusterError
+from tests.adapters.comms.tls_contexts import client_context, server_context
 from tests.waiting import wait_until
 
 TIMEOUT_S = 15.0
@@ -41,14 +40,14 @@ def free_port() -> int:
 
 
 class Member:
-    """One end, with what it heard."""
+    """One end of the transport, with the messages that it has received."""
 
     def __init__(self, folder: Path, authority: Authority, node_id: int, *, port: int | None = None) -> None:
         self.node_id = node_id
         self.port = port or free_port()
-        self.heard: queue.Queue[tuple[int, Kind, bytes]] = queue.Queue()
+        self.heard: queue.Queue[tuple[int, FrameKind, bytes]] = queue.Queue()
         self.connected: set[int] = set()
-        self.on_message: Callable[[int, Kind, bytes], object] = lambda *_: None
+        self.on_message: Callable[[int, FrameKind, bytes], object] = lambda *_: None
         self.on_connected: Callable[[int], None] = self.connected.add
         folder.mkdir(parents=True, exist_ok=True)
         key, request = new_signing_request(f"n{node_id}")
@@ -83,7 +82,7 @@ class Member:
             ),
         )
 
-    def hear(self, node_id: int, kind: Kind, payload: bytes) -> None:
+    def hear(self, node_id: int, kind: FrameKind, payload: bytes) -> None:
         self.on_message(node_id, kind, payload)
         self.heard.put((node_id, kind, payload))
 
@@ -112,28 +111,26 @@ def pair(tmp_path: Path, authority: Authority) -> Iterator[tuple[Member, Member]
 
 
 def test_members_exchange_messages_in_order(pair: tuple[Member, Member]) -> None:
-    """Both directions, empty and large."""
+    """This covers both directions, and empty and large messages."""
     one, two = pair
     for payload in (b"", b"x" * 1_000_000, b"last"):
-        assert one.transport.send(2, Kind.RAFT, payload)
-    assert two.transport.send(1, Kind.RAFT, b"back")
+        assert one.transport.send(2, FrameKind.RAFT, payload)
+    assert two.transport.send(1, FrameKind.RAFT, b"back")
 
     assert [two.heard.get(timeout=TIMEOUT_S)[2] for _ in range(3)] == [b"", b"x" * 1_000_000, b"last"]
-    assert one.heard.get(timeout=TIMEOUT_S) == (2, Kind.RAFT, b"back")
+    assert one.heard.get(timeout=TIMEOUT_S) == (2, FrameKind.RAFT, b"back")
 
 
-def test_what_cannot_be_sent_is_said(pair: tuple[Member, Member]) -> None:
-    """An unknown peer, and one that is gone."""
+def test_send_returns_false_for_an_unknown_or_disconnected_peer(pair: tuple[Member, Member]) -> None:
     one, two = pair
-    assert not one.transport.send(9, Kind.RAFT, b"nobody")
+    assert not one.transport.send(9, FrameKind.RAFT, b"nobody")
     two.transport.stop()
     wait_until(lambda: not one.connected)
 
-    assert not one.transport.send(2, Kind.RAFT, b"gone")
+    assert not one.transport.send(2, FrameKind.RAFT, b"gone")
 
 
-def test_a_peer_that_comes_back_is_found(pair: tuple[Member, Member], tmp_path: Path, authority: Authority) -> None:
-    """The same node on the same port after a restart."""
+def test_a_restarted_peer_is_reconnected(pair: tuple[Member, Member], tmp_path: Path, authority: Authority) -> None:
     one, two = pair
     two.transport.stop()
     wait_until(lambda: not one.connected)
@@ -142,14 +139,14 @@ def test_a_peer_that_comes_back_is_found(pair: tuple[Member, Member], tmp_path: 
     again.know(one)
     try:
         wait_until(lambda: one.connected == {2})
-        assert one.transport.send(2, Kind.RAFT, b"hello again")
+        assert one.transport.send(2, FrameKind.RAFT, b"hello again")
         assert again.heard.get(timeout=TIMEOUT_S)[2] == b"hello again"
     finally:
         again.transport.stop()
 
 
-def test_silent_clients_hold_up_nobody(pair: tuple[Member, Member], tmp_path: Path, authority: Authority) -> None:
-    """Connections that never speak TLS, while a new member dials."""
+def test_idle_clients_do_not_delay_a_member(pair: tuple[Member, Member], tmp_path: Path, authority: Authority) -> None:
+    """The clients never start TLS, while a new member connects."""
     one, _ = pair
     silent = [socket.create_connection(("127.0.0.1", one.port)) for _ in range(20)]
     three = Member(tmp_path / "3", authority, 3)
@@ -176,7 +173,7 @@ def stranger_context() -> ssl.SSLContext:
 
 
 def is_closed(stream: ssl.SSLSocket, after: bytes = b"") -> bool:
-    """Whether the other side closes after it has been sent this; it may be faster than the sending."""
+    """Send ``after`` and wait for the other side to close, which it may do before the send completes."""
     try:
         stream.sendall(after)
         while stream.recv(1_000):
@@ -189,14 +186,14 @@ def is_closed(stream: ssl.SSLSocket, after: bytes = b"") -> bool:
 @pytest.mark.parametrize(
     "data",
     [
-        encode_frame(Kind.RAFT, b"let me in"),
+        encode_frame(FrameKind.RAFT, b"let me in"),
         b"\xff\xff\xff\xff\x01",
-        struct.pack(">IB", STRANGER_FRAME_BYTES_MAX + 1, Kind.JOIN_REQUEST),
+        struct.pack(">IB", ANONYMOUS_FRAME_BYTES_MAX + 1, FrameKind.JOIN_REQUEST),
         b"GET / HTTP/1.1\r\n\r\n",
     ],
 )
-def test_a_stranger_may_not_talk_like_a_member(pair: tuple[Member, Member], data: bytes) -> None:
-    """Without a certificate: members' messages, oversized and foreign ones end the connection."""
+def test_an_anonymous_client_may_not_send_member_messages(pair: tuple[Member, Member], data: bytes) -> None:
+    """Member messages, oversized frames and other protocols close the connection."""
     one, _ = pair
     with raw_client(one, stranger_context()) as stream:
         assert is_closed(stream, data)
@@ -211,15 +208,15 @@ def test_another_clusters_node_is_refused(pair: tuple[Member, Member], tmp_path:
     context.load_cert_chain(foreign.tls["certificate"], foreign.tls["key"])
     foreign.transport.stop()
     with raw_client(one, context) as stream:
-        assert is_closed(stream, encode_frame(Kind.RAFT, b"let me in"))
+        assert is_closed(stream, encode_frame(FrameKind.RAFT, b"let me in"))
     wait_until(lambda: one.transport.statistics().counts.get("refused.handshake") == 1)
     assert one.heard.empty()
 
 
-def test_a_node_that_answers_for_another_one_is_not_used(
+def test_a_peer_with_the_wrong_identity_is_not_used(
     pair: tuple[Member, Member], tmp_path: Path, authority: Authority
 ) -> None:
-    """At the address of node 2 somebody shows the certificate of node 3."""
+    """The node at the address given for node 3 presents the certificate of node 2."""
     one, two = pair
     one.transport.set_peers({3: (("127.0.0.1", two.port),)})
     wait_until(lambda: one.transport.statistics().counts.get("dial.wrong-identity", 0) > 0)
@@ -230,11 +227,11 @@ def test_a_node_that_answers_for_another_one_is_not_used(
 def test_joining_checks_the_fingerprint_before_the_secret_is_sent(
     pair: tuple[Member, Member], authority: Authority
 ) -> None:
-    """The right authority answers; with another fingerprint nothing is asked."""
+    """With a different fingerprint, no join request is sent."""
     one, _ = pair
     contacts = (("127.0.0.1", free_port()), ("127.0.0.1", one.port))
     seen: list[NodeIdentity] = []
-    reply, certificate = ask_to_join(
+    reply, certificate = request_join(
         contacts,
         authority_sha256=fingerprint(authority.pair.certificate),
         check_member=seen.append,
@@ -245,22 +242,20 @@ def test_joining_checks_the_fingerprint_before_the_secret_is_sent(
     assert certificate == authority.pair.certificate
     assert seen == [NodeIdentity(cluster_id="cid", node_id=1)]
     with pytest.raises(ClusterError) as caught:
-        ask_to_join(contacts, authority_sha256="00" * 32, check_member=seen.append, request=b"secret")
+        request_join(contacts, authority_sha256="00" * 32, check_member=seen.append, request=b"secret")
     assert caught.value.code == "join-untrusted"
     assert one.transport.statistics().counts["stranger.join_request"] == 1
 
 
 def test_joining_names_the_contacts_that_did_not_answer() -> None:
-    """Nobody there."""
     port = free_port()
     with pytest.raises(ClusterError, match=str(port)) as caught:
-        ask_to_join((("127.0.0.1", port),), authority_sha256="", check_member=lambda _: None, request=b"")
+        request_join((("127.0.0.1", port),), authority_sha256="", check_member=lambda _: None, request=b"")
 
     assert caught.value.code == "join-unreachable"
 
 
 def test_an_address_in_use_is_named(tmp_path: Path, authority: Authority) -> None:
-    """The way out is in the message."""
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         taken.listen()
@@ -272,8 +267,8 @@ def test_an_address_in_use_is_named(tmp_path: Path, authority: Authority) -> Non
     assert caught.value.code == "address-unavailable"
 
 
-def test_certificates_say_who_somebody_is(authority: Authority) -> None:
-    """Nodes by number, administrators by role; roles that do not exist are refused."""
+def test_certificates_carry_identities(authority: Authority) -> None:
+    """Administrators are identified by role and name, and unknown roles are refused."""
     admin = authority.issue_administrator(name="Ann O'Neill/ops", role="operator")
     der = ssl.PEM_cert_to_DER_cert(admin.certificate.decode())
 
@@ -289,7 +284,6 @@ def test_certificates_say_who_somebody_is(authority: Authority) -> None:
 
 
 def test_threads_end_with_the_transport(tmp_path: Path, authority: Authority) -> None:
-    """Nothing is left behind."""
     before = threading.active_count()
     member = Member(tmp_path / "m", authority, 1)
     member.transport.start()
@@ -298,8 +292,8 @@ def test_threads_end_with_the_transport(tmp_path: Path, authority: Authority) ->
     assert threading.active_count() == before
 
 
-def test_a_network_on_which_the_peer_is_not_heard_is_left(pair: tuple[Member, Member]) -> None:
-    """At once, and for as long as there is another one."""
+def test_a_network_without_the_peers_heartbeats_is_avoided(pair: tuple[Member, Member]) -> None:
+    """The connection moves immediately, provided that another network remains."""
     one, two = pair
     first, second = ("127.0.0.1", two.port), ("127.0.0.2", two.port)
 
@@ -313,17 +307,17 @@ def test_a_network_on_which_the_peer_is_not_heard_is_left(pair: tuple[Member, Me
     wait_until(lambda: counts("left.network") == 1 and counts("connected") == 3 and one.connected == {2})
     one.transport.avoid({2: frozenset({first, second})})
     one.transport.avoid({})
-    assert one.transport.send(2, Kind.RAFT, b"through the other one")
+    assert one.transport.send(2, FrameKind.RAFT, b"through the other one")
     assert two.heard.get(timeout=TIMEOUT_S)[2] == b"through the other one"
     assert counts("left.network") == 1, "there is no better one"
 
 
-def test_who_was_evicted_is_told(pair: tuple[Member, Member]) -> None:
-    """Whoever is only unknown may be so for a moment, and is told nothing."""
+def test_an_evicted_node_is_notified(pair: tuple[Member, Member]) -> None:
+    """A node that is merely unknown, which may be temporary, is not notified."""
     one, two = pair
     one.transport.set_peers({})
-    # A connection that is there already is looked at again when something arrives on it.
-    two.transport.send(1, Kind.RAFT, b"who am I?")
+    # An existing connection is rechecked when data arrives on it.
+    two.transport.send(1, FrameKind.RAFT, b"who am I?")
     wait_until(lambda: one.transport.statistics().counts.get("refused.unknown-member", 0) >= 2)
     assert two.evicted_by == []
     assert set(one.unknown) == {2}
@@ -334,10 +328,10 @@ def test_who_was_evicted_is_told(pair: tuple[Member, Member]) -> None:
 
 
 @pytest.mark.parametrize("begins", ["1970-01-02", "2099-01-01"])
-def test_members_meet_at_any_date(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, begins: str) -> None:
-    """To one whose clock is wrong, the certificates of all others have ended, or are not valid yet."""
+def test_members_connect_at_any_date(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, begins: str) -> None:
+    """To a node with a wrong clock, all other certificates look expired or not yet valid."""
     wrong = datetime.fromisoformat(f"{begins}T00:00:00+00:00")
-    monkeypatch.setattr("clussvc.comms.authority.BEGIN", wrong)
+    monkeypatch.setattr("clussvc.comms.authority.VALID_FROM", wrong)
     monkeypatch.setattr("clussvc.comms.authority.today", lambda: wrong)
     authority = Authority.create(cluster_id="cid", cluster_name="TEST")
     one, two = Member(tmp_path / "1", authority, 1), Member(tmp_path / "2", authority, 2)
@@ -346,7 +340,7 @@ def test_members_meet_at_any_date(monkeypatch: pytest.MonkeyPatch, tmp_path: Pat
             member.transport.start()
             member.know(other)
         wait_until(lambda: one.connected == {2} and two.connected == {1})
-        reply, _ = ask_to_join(
+        reply, _ = request_join(
             (("127.0.0.1", one.port),),
             authority_sha256=fingerprint(authority.pair.certificate),
             check_member=lambda _: None,
@@ -359,8 +353,8 @@ def test_members_meet_at_any_date(monkeypatch: pytest.MonkeyPatch, tmp_path: Pat
         two.transport.stop()
 
 
-def test_names_of_many_bytes_are_cut() -> None:
-    """X.509 has room for 64 bytes in a common name, which are 32 Cyrillic letters."""
+def test_long_names_are_truncated() -> None:
+    """X.509 allows 64 bytes in a common name, which is 32 Cyrillic letters."""
     authority = Authority.create(cluster_id="cid", cluster_name="Ж" * 39)
     key, request = new_signing_request("Ж" * 60)
     certificate = authority.sign_node_request(request, node_id=1, node_name="Ж" * 60)
@@ -369,29 +363,31 @@ def test_names_of_many_bytes_are_cut() -> None:
     assert signed_by(certificate, authority.pair.certificate)
 
 
-def test_a_peer_that_takes_connections_and_closes_them_is_not_reached(pair: tuple[Member, Member]) -> None:
-    """Each of them is there for a moment, as with a certificate that the other side refuses."""
+def test_a_peer_that_accepts_and_closes_connections_is_unreachable(pair: tuple[Member, Member]) -> None:
+    """Each connection lasts only a moment, as when the other side rejects the certificate."""
     one, two = pair
-    wait_until(lambda: not one.transport.unreached() and not two.transport.unreached())
+    wait_until(lambda: not one.transport.unreachable() and not two.transport.unreachable())
     one.transport.set_peers({})
-    two.transport.send(1, Kind.RAFT, b"a stranger by now")
-    wait_until(lambda: 1 in two.transport.unreached())
+    two.transport.send(1, FrameKind.RAFT, b"a stranger by now")
+    wait_until(lambda: 1 in two.transport.unreachable())
     before = two.transport.statistics().counts["connected"]
     while two.transport.statistics().counts["connected"] < before + 3:
-        assert 1 in two.transport.unreached()
+        assert 1 in two.transport.unreachable()
         time.sleep(0.002)
 
 
-def test_the_way_to_a_peer_that_is_not_reached_is_named(pair: tuple[Member, Member]) -> None:
+def test_the_reason_for_an_unreachable_peer_names_its_address(pair: tuple[Member, Member]) -> None:
     one, two = pair
     two.transport.stop()
-    wait_until(lambda: f"TCP port {two.port} of 127.0.0.1 refuses connections" in one.transport.unreached().get(2, ""))
+    wait_until(
+        lambda: f"TCP port {two.port} of 127.0.0.1 refuses connections" in one.transport.unreachable().get(2, "")
+    )
 
 
 def test_new_certificates_are_used_without_a_restart(
     pair: tuple[Member, Member], tmp_path: Path, authority: Authority
 ) -> None:
-    """By the next connection; those that stand stay, and the peer, which has the old one, trusts it."""
+    """New connections use them and existing ones stay open. The peer trusts them with its old authority certificate."""
     one, two = pair
     renewed = authority.renewed()
     Path(one.tls["authority"]).write_bytes(renewed.pair.certificate)
@@ -407,21 +403,21 @@ def test_new_certificates_are_used_without_a_restart(
     wait_until(lambda: two.connected == {1})
 
     assert two.transport.certificates() == {1: ssl.PEM_cert_to_DER_cert(certificate.decode())}
-    assert list(authorities_of([("127.0.0.1", one.port), ("127.0.0.1", free_port())])) == [renewed.pair.certificate]
+    assert list(fetch_authorities([("127.0.0.1", one.port), ("127.0.0.1", free_port())])) == [renewed.pair.certificate]
 
 
-def test_connections_that_stand_end_with_the_trust_in_their_authority(pair, tmp_path):
+def test_open_connections_close_when_their_authority_is_no_longer_trusted(pair, tmp_path):
     one, two = pair
     new = Member(tmp_path / "new", Authority.create(cluster_id="cid", cluster_name="NEW"), 1)
     new.transport.stop()
     one.transport.use_certificates(server_context(**new.tls, require_client=False), client_context(**new.tls), b"")
-    one.transport.shake_hands_again()
-    two.transport.send(1, Kind.WHEREABOUTS, b"late")
+    one.transport.reconnect_all()
+    two.transport.send(1, FrameKind.ADDRESSES, b"late")
     wait_until(lambda: not one.connected and not two.connected)
 
 
-def test_a_certificate_of_another_cluster_is_said_to_be_the_reason(tmp_path: Path, authority: Authority) -> None:
-    """On both sides, though only one of them looks at it first."""
+def test_a_certificate_of_another_cluster_is_reported_as_the_reason(tmp_path: Path, authority: Authority) -> None:
+    """Both sides report it, although only one verifies first."""
     one = Member(tmp_path / "1", authority, 1)
     two = Member(tmp_path / "2", Authority.create(cluster_id="other", cluster_name="OTHER"), 2)
     try:
@@ -430,7 +426,9 @@ def test_a_certificate_of_another_cluster_is_said_to_be_the_reason(tmp_path: Pat
             member.know(other)
         for member, other in ((one, two), (two, one)):
             wait_until(
-                lambda member=member, other=other: "certificate" in member.transport.unreached().get(other.node_id, "")  # type: ignore[misc]
+                lambda member=member, other=other: (
+                    "certificate" in member.transport.unreachable().get(other.node_id, "")
+                )  # type: ignore[misc]
             )
     finally:
         one.transport.stop()

@@ -1,4 +1,4 @@
-"""A ConfigStore in memory, for tests of other parts; it passes the same contract suite as the real one."""
+"""An in-memory ConfigStore for tests of other components. It passes the same contract tests as the real one."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ class MemoryConfigStore:
 
     def history(self, *, after: int, limit: int, only: Selection = EVERYTHING) -> list[HistoryEntry]:
         listed = [self._events[cursor] for cursor in sorted(self._events) if cursor > after]
-        found, limit = [each for each in listed if only.takes(each)], max(1, min(limit, 1_000))
+        found, limit = [each for each in listed if only.matches(each)], max(1, min(limit, 1_000))
         return found[-limit:] if only.newest else found[:limit]
 
     def last_cursor(self) -> int:
         return max(self._events, default=0)
 
     def close(self) -> None:
-        """Nothing is held."""
+        """Do nothing, because no resource is held."""

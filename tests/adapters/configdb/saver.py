@@ -1,4 +1,4 @@
-"""Run as a process of its own: saves one configuration after the other until it is killed."""
+"""A helper process that saves one configuration after another until it is killed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What every ConfigStore does, run on the one in memory and on the real one."""
+"""Contract tests for ConfigStore, run on the in-memory and the SQLite implementation."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_what_was_saved_is_loaded(store: ConfigStore) -> None:
     assert store.load() == (7, numbered(7))
 
 
-def test_the_newest_counts_and_older_ones_are_ignored(store: ConfigStore) -> None:
+def test_older_indexes_are_ignored(store: ConfigStore) -> None:
     store.save(8, numbered(8), [entry(8_000)])
     store.save(9, numbered(9), [entry(9_000)])
     store.save(8, numbered(8), [entry(8_001)])
@@ -102,7 +102,7 @@ def test_bounds_of_history_are_kept(store: ConfigStore, after: int, limit: int, 
 
 
 def test_events_are_read_while_configurations_are_saved(store: ConfigStore) -> None:
-    """A reader sees a beginning of the history, without gaps and in order, at any moment."""
+    """At any moment, a reader sees a prefix of the history, in order and without gaps."""
     seen: list[list[int]] = []
     done = threading.Event()
 

@@ -1,4 +1,4 @@
-"""What is particular to the SQLite store: crashes, damage, old and new tables, what is written and what is not."""
+"""The SQLite store: crashes, damage, migrations and incremental writes."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from clussvc import codec
 from clussvc.configdb import tables
 from clussvc.configdb.migrations import runner
 from clussvc.configdb.store import SqliteConfigStore
-from clussvc.global_update.forms import LATER_FIELDS
+from clussvc.global_update.format_versions import LATER_FIELDS
 from clussvc.model.config import Config, FailoverRequest, FenceDevice, Group, JoinToken, Move, Network, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId, RequestId, ResourceId
@@ -54,7 +54,7 @@ def opened(path: Path, **given: Any) -> Iterator[SqliteConfigStore]:
 
 
 def filled(path: Path, index: int = 30) -> Config:
-    """A database that was in use for a while, all of it in its main file."""
+    """Create a database that was in use for a while, with all data in its main file."""
     with opened(path) as store:
         for each in range(1, index + 1):
             store.save(each, numbered(each), [entry(each * 1_000 + place) for place in range(5)])
@@ -63,14 +63,14 @@ def filled(path: Path, index: int = 30) -> Config:
 
 
 def refused(path: Path) -> ClusterError:
-    """Opening or loading fails, with an error that names the file."""
+    """Assert that opening or loading fails with an error that names the file, and return the error."""
     with pytest.raises(ClusterError) as caught, opened(path) as store:
         store.load()
     assert str(path) in caught.value.message
     return caught.value
 
 
-# --- the layout ------------------------------------------------------------------------------------------------------
+# --- Schema -----------------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -105,13 +105,13 @@ def refused(path: Path) -> ClusterError:
     ids=lambda each: getattr(each, "__name__", ""),
 )
 def test_every_field_has_a_column(cls: type[Any], table: Table, elsewhere: set[str]) -> None:
-    """What came after fab5760 has a place of its own, and needs neither a column nor a migration."""
+    """Fields added after release 0.1.0 are stored in ``later_fields`` and need neither a column nor a migration."""
     later = set(LATER_FIELDS.get(cls.__name__, ()))
     assert {each.name for each in fields(cls)} - set(table.c.keys()) == elsewhere | later
 
 
-def test_what_objects_have_gained_is_stored_beside_them(path: Path) -> None:
-    """An older release opens the database as before, as long as there is nothing of it."""
+def test_later_fields_are_stored_in_their_own_table(path: Path) -> None:
+    """An older release can open the database as long as that table is empty."""
     with opened(path) as store:
         store.save(1, numbered(1), [])
         store.save(2, replace(numbered(1), level=1), [])
@@ -136,7 +136,7 @@ def engine_on(path: Path) -> Engine:
     return create_engine("sqlite://", creator=lambda: sqlite3.connect(path))
 
 
-def test_the_migrations_make_the_tables_of_the_code(path: Path) -> None:
+def test_migrations_produce_the_declared_schema(path: Path) -> None:
     engine = engine_on(path)
     with engine.begin() as connection:
         runner.upgrade(connection)
@@ -175,8 +175,8 @@ def test_a_current_database_opens_without_the_migration_library(path: Path) -> N
     assert done.stdout.split() == ["3", "False"]
 
 
-def test_a_database_of_the_first_release_is_brought_up_to_date(path: Path) -> None:
-    """Fence devices and quarantine came later; what was stored before is kept."""
+def test_database_of_the_first_revision_is_migrated(path: Path) -> None:
+    """Fence devices and quarantine were added later. Existing data is kept."""
     engine = engine_on(path)
     with engine.begin() as connection:
         runner.upgrade(connection, "0001")
@@ -227,12 +227,12 @@ def test_the_file_is_readable_for_its_owner_only(path: Path) -> None:
     assert set(modes.values()) == {0o600}
 
 
-# --- what is written -------------------------------------------------------------------------------------------------
+# --- Incremental writes -----------------------------------------------------------------------------------------------
 
 
 @contextmanager
 def statements() -> Iterator[list[str]]:
-    """The changes that are made to tables, by name, and how many rows each one has."""
+    """Record the statements that change tables, with the number of rows of each."""
     seen: list[str] = []
 
     def note(_connection: Any, _cursor: Any, text: str, rows: Any, _context: Any, many: bool) -> None:
@@ -319,7 +319,7 @@ def test_an_older_index_is_ignored_after_a_restart(path: Path) -> None:
         assert store.load() == (30, numbered(30))
 
 
-def test_a_save_that_fails_changes_nothing_and_the_next_one_is_whole(path: Path) -> None:
+def test_failed_save_changes_nothing_and_the_next_writes_everything(path: Path) -> None:
     with opened(path) as store:
         store.save(1, numbered(1), [entry(1_000)])
 
@@ -343,7 +343,7 @@ def test_a_save_that_fails_changes_nothing_and_the_next_one_is_whole(path: Path)
         assert store.history(after=0, limit=10) == [entry(1_000), entry(2_000)]
 
 
-def test_a_full_disk_is_an_error_that_may_be_tried_again(path: Path) -> None:
+def test_full_disk_is_a_retryable_error(path: Path) -> None:
     with opened(path) as store:
         store.save(1, numbered(1), [])
         assert store._writer is not None
@@ -376,7 +376,7 @@ def test_the_history_is_bounded_and_keeps_the_newest(path: Path) -> None:
         assert 190 <= len(store.history(after=0, limit=1_000)) <= 200
 
 
-def test_a_closed_store_says_so(path: Path) -> None:
+def test_closed_store_raises(path: Path) -> None:
     store = SqliteConfigStore(path)
     store.close()
     store.close()
@@ -390,7 +390,7 @@ def test_a_closed_store_says_so(path: Path) -> None:
 
 
 def test_a_killed_process_leaves_a_consistent_database(path: Path) -> None:
-    """Every save that was reported is there, whole; at most the one after it is there as well."""
+    """Every reported save is complete, and at most one more is present."""
     chance = random.Random(4)
     reported = 0
     for _ in range(2):
@@ -411,7 +411,7 @@ def test_a_killed_process_leaves_a_consistent_database(path: Path) -> None:
                 saver.kill()
             rest = saver.stdout.read().split("\n")
             saver.wait(30)
-        # The last line may be cut.
+        # The last line may be incomplete.
         reported = max([reported, *(int(line) for line in rest[:-1])])
         with opened(path) as store:
             loaded = store.load()
@@ -435,7 +435,7 @@ def test_a_truncated_file_is_refused(path: Path, part: float) -> None:
     error = refused(path)
     assert error.code == "database-damaged"
     assert "move" in error.message
-    assert "rebuilt from the cluster's log" in error.message
+    assert "rebuilt from the replicated log" in error.message
 
 
 def test_a_file_of_length_zero_is_an_empty_store(path: Path) -> None:
@@ -466,7 +466,7 @@ def test_the_database_of_another_product_is_refused_and_untouched(path: Path) ->
 
 
 def test_random_damage_is_refused_or_did_no_harm(path: Path) -> None:
-    """Whatever was overwritten, a configuration that the cluster did not have is never loaded."""
+    """Whatever is overwritten, a configuration that the cluster did not have is never loaded."""
     config = filled(path)
     good = path.read_bytes()
     chance = random.Random(11)
@@ -513,7 +513,7 @@ def test_changes_from_outside_are_refused(path: Path, change: str) -> None:
     assert refused(path).code == "database-damaged"
 
 
-def test_a_damaged_event_is_an_error_of_history_alone(path: Path) -> None:
+def test_damaged_event_only_breaks_the_history(path: Path) -> None:
     config = filled(path)
     with closing(sqlite3.connect(path)) as outside:
         outside.execute("UPDATE events SET severity = 'odd' WHERE cursor = 7000")
@@ -525,7 +525,7 @@ def test_a_damaged_event_is_an_error_of_history_alone(path: Path) -> None:
             store.history(after=0, limit=1_000)
 
 
-def test_moving_a_damaged_file_away_is_the_way_out(path: Path) -> None:
+def test_moving_a_damaged_file_away_fixes_it(path: Path) -> None:
     config = filled(path)
     os.truncate(path, 5_000)
     refused(path)
@@ -548,7 +548,7 @@ def test_a_newer_database_is_refused(path: Path) -> None:
 
 
 def test_an_emptied_digest_is_accepted_once(path: Path) -> None:
-    """What a migration leaves behind when it changes what a configuration holds."""
+    """A migration clears the digest when it changes the content of a configuration."""
     filled(path)
     with closing(sqlite3.connect(path)) as migrated:
         migrated.execute("UPDATE applied SET digest = ''")
@@ -567,7 +567,7 @@ def test_a_directory_in_its_place_is_refused(path: Path) -> None:
     assert refused(path).code == "database-unusable"
 
 
-def test_a_missing_folder_is_refused(path: Path) -> None:
+def test_missing_directory_is_refused(path: Path) -> None:
     error = refused(path.parent / "missing" / "config.db")
     assert error.code == "database-unusable"
     assert "No such file" in error.message
@@ -582,7 +582,7 @@ def test_a_read_only_file_is_refused_and_unchanged() -> None:
         Path(folder).chmod(0o555)
         root = os.geteuid() == 0
         try:
-            # Permissions do not bind root, so it becomes nobody for a moment.
+            # Permissions do not apply to root, so the test briefly switches to the user nobody.
             if root:
                 os.seteuid(65_534)
             error = refused(path)

@@ -1,4 +1,4 @@
-"""Configurations and events to store: any at all, and one that follows from a number."""
+"""Test data for the store: arbitrary configurations and events, and deterministic ones derived from a number."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from clussvc.model.config import (
     ReloadFailure,
     Resource,
 )
-from clussvc.model.copies import History, Position, Standing
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import NOBODY, Author, HistoryEntry, Record, ValueChange
 from clussvc.model.reports import Report, Severity
+from clussvc.model.resources.replicas import ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.settings import PROFILES
 from clussvc.model.states import MoveCause, ResourceState
 
@@ -71,14 +71,16 @@ _BY_TYPE: dict[str, st.SearchStrategy[Any]] = {
 
 
 def every_field(cls: type[Any], **given: st.SearchStrategy[Any]) -> st.SearchStrategy[Any]:
-    """Objects with every field drawn; a new field of an unknown type is an error here, not a gap in the tests."""
+    """Draw objects with every field filled. A new field of an unknown type raises, so that it cannot go untested."""
     drawn = {each.name: _BY_TYPE[str(each.type)] for each in fields(cls) if each.name not in given}
     return st.builds(cls, **drawn, **given)
 
 
 _BY_TYPE["tuple[Interface, ...]"] = st.lists(every_field(Interface), max_size=2).map(tuple)
-_BY_TYPE["tuple[Standing, ...]"] = st.lists(every_field(Standing), max_size=2).map(tuple)
-_BY_TYPE["History | None"] = st.none() | st.builds(History, position=every_field(Position), allotted=st.integers(0, 9))
+_BY_TYPE["tuple[ReplicaStatus, ...]"] = st.lists(every_field(ReplicaStatus), max_size=2).map(tuple)
+_BY_TYPE["WalHistory | None"] = st.none() | st.builds(
+    WalHistory, position=every_field(WalPosition), allotted=st.integers(0, 9)
+)
 
 _MOVES = every_field(Move)
 _REQUESTED = every_field(FailoverRequest)
@@ -92,7 +94,7 @@ def _keyed(values: st.SearchStrategy[Any]) -> st.SearchStrategy[dict[Any, Any]]:
 
 
 def configs() -> st.SearchStrategy[Config]:
-    """Configurations of any shape; their parts need not fit together."""
+    """Draw arbitrary configurations, whose parts need not be consistent."""
     return st.builds(
         Config,
         cluster=TEXTS.map(ClusterId),
@@ -141,7 +143,7 @@ def entry(cursor: int, message: str = "") -> HistoryEntry:
 
 
 def numbered(index: int, *, resources: int = 40) -> Config:
-    """The configuration that a long-lived cluster might have at that index; every index changes a little."""
+    """Return a configuration that a long-lived cluster might have at that index. Each index changes it slightly."""
     some = range(max(0, index - 20), index)
     return Config(
         cluster=ClusterId("cluster-1"),

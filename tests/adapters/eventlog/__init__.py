@@ -1,1 +1,1 @@
-"""The log of the service."""
+"""Tests of the service log."""

@@ -1,4 +1,4 @@
-"""The log: its lines, its bounds, and that it never gets in the way."""
+"""The service log: its line format, its limits, and that it never blocks the service."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ import pytest
 import structlog
 
 from clussvc.eventlog import log as eventlog
-from clussvc.eventlog.log import EventLog, configure, record_to_log
+from clussvc.eventlog.log import ServiceLog, configure, record_to_log
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import Record
 from clussvc.model.reports import Severity
@@ -34,7 +34,7 @@ MOVED = Record(
 
 
 class Gate(io.RawIOBase):
-    """A stream that takes nothing until it is opened, as a hanging disk does."""
+    """A stream that blocks until it is opened, like a hung disk."""
 
     def __init__(self) -> None:
         self.lines: list[bytes] = []
@@ -49,10 +49,10 @@ class Gate(io.RawIOBase):
 
 
 @pytest.fixture
-def logs() -> Iterator[Callable[..., EventLog]]:
-    made: list[EventLog] = []
+def logs() -> Iterator[Callable[..., ServiceLog]]:
+    made: list[ServiceLog] = []
 
-    def make(path: Path | None, **given: Any) -> EventLog:
+    def make(path: Path | None, **given: Any) -> ServiceLog:
         given.setdefault("stream", io.BytesIO())
         made.append(configure(path, **given))
         return made[-1]
@@ -62,7 +62,7 @@ def logs() -> Iterator[Callable[..., EventLog]]:
         each.close()
 
 
-def test_a_line_names_time_level_event_and_fields(tmp_path: Path, logs: Callable[..., EventLog]) -> None:
+def test_a_line_names_time_level_event_and_fields(tmp_path: Path, logs: Callable[..., ServiceLog]) -> None:
     made = logs(tmp_path / "cluster.log", fields={"node": "n1"})
     structlog.get_logger().info("group.moved", group="web server", epoch=8, because='it said "no"\nand left')
     assert made.flush()
@@ -72,8 +72,8 @@ def test_a_line_names_time_level_event_and_fields(tmp_path: Path, logs: Callable
     assert rest == 'info     group.moved node=n1 group="web server" epoch=8 because="it said \\"no\\"\\nand left"\n'
 
 
-def test_what_is_read_later_says_when_it_happened(tmp_path: Path, logs: Callable[..., EventLog]) -> None:
-    """A node that joins reads the whole log of the cluster in a moment."""
+def test_an_event_logged_late_includes_its_time(tmp_path: Path, logs: Callable[..., ServiceLog]) -> None:
+    """A joining node replays the whole replicated log in a moment."""
     made = logs(tmp_path / "cluster.log")
     record_to_log(MOVED, at_ms=1_700_000_000_123)
     record_to_log(MOVED, at_ms=time.time_ns() // 1_000_000)
@@ -83,7 +83,7 @@ def test_what_is_read_later_says_when_it_happened(tmp_path: Path, logs: Callable
     assert "happened" not in new
 
 
-def test_json_lines_are_json(tmp_path: Path, logs: Callable[..., EventLog]) -> None:
+def test_json_lines_are_json(tmp_path: Path, logs: Callable[..., ServiceLog]) -> None:
     made = logs(tmp_path / "cluster.log", form="json")
     record_to_log(MOVED, cursor=12_001)
     assert made.flush()
@@ -104,7 +104,7 @@ def test_json_lines_are_json(tmp_path: Path, logs: Callable[..., EventLog]) -> N
 @pytest.mark.parametrize(
     ("severity", "level"), [(Severity.INFORMATION, "info"), (Severity.WARNING, "warning"), (Severity.ERROR, "error")]
 )
-def test_severities_become_levels(logs: Callable[..., EventLog], severity: Severity, level: str) -> None:
+def test_severities_become_levels(logs: Callable[..., ServiceLog], severity: Severity, level: str) -> None:
     stream = io.BytesIO()
     made = logs(None, stream=stream)
     record_to_log(Record(name="x.y", message="m", kind="cluster", object="c", severity=severity))
@@ -112,7 +112,7 @@ def test_severities_become_levels(logs: Callable[..., EventLog], severity: Sever
     assert f" {level} ".encode() in stream.getvalue()
 
 
-def test_lower_levels_are_left_out(logs: Callable[..., EventLog]) -> None:
+def test_lower_levels_are_left_out(logs: Callable[..., ServiceLog]) -> None:
     stream = io.BytesIO()
     made = logs(None, stream=stream, level="warning")
     structlog.get_logger().info("not.this")
@@ -124,7 +124,7 @@ def test_lower_levels_are_left_out(logs: Callable[..., EventLog]) -> None:
 
 @pytest.mark.parametrize("form", ["text", "json"])
 @pytest.mark.parametrize("text", ["a\nb", "a\r\x1b[2Jb", "a\u2028b", "\ud800", "\x00", "é"])
-def test_no_text_can_look_like_another_line(logs: Callable[..., EventLog], form: str, text: str) -> None:
+def test_no_text_can_look_like_another_line(logs: Callable[..., ServiceLog], form: str, text: str) -> None:
     stream = io.BytesIO()
     made = logs(None, stream=stream, form=form)
     structlog.get_logger().info("event", value=text)
@@ -134,7 +134,7 @@ def test_no_text_can_look_like_another_line(logs: Callable[..., EventLog], form:
     assert shown.rstrip("\n").isprintable()
 
 
-def test_long_values_and_lines_are_cut(logs: Callable[..., EventLog]) -> None:
+def test_long_values_and_lines_are_truncated(logs: Callable[..., ServiceLog]) -> None:
     stream = io.BytesIO()
     made = logs(None, stream=stream)
     structlog.get_logger().info("long", value="x" * 1_000_000)
@@ -146,7 +146,7 @@ def test_long_values_and_lines_are_cut(logs: Callable[..., EventLog]) -> None:
     assert len(wide) < eventlog.LINE_BYTES_MAX
 
 
-def test_two_files_of_bounded_size_are_kept(tmp_path: Path, logs: Callable[..., EventLog]) -> None:
+def test_two_files_of_bounded_size_are_kept(tmp_path: Path, logs: Callable[..., ServiceLog]) -> None:
     path = tmp_path / "cluster.log"
     made = logs(path, max_bytes=10_000)
     for number in range(1_000):
@@ -161,7 +161,7 @@ def test_two_files_of_bounded_size_are_kept(tmp_path: Path, logs: Callable[..., 
     assert made.lines_lost == 0
 
 
-def test_a_log_is_continued_after_a_restart(tmp_path: Path, logs: Callable[..., EventLog]) -> None:
+def test_a_log_is_continued_after_a_restart(tmp_path: Path, logs: Callable[..., ServiceLog]) -> None:
     for word in ("first", "second"):
         made = logs(tmp_path / "cluster.log")
         structlog.get_logger().info(word)
@@ -170,7 +170,7 @@ def test_a_log_is_continued_after_a_restart(tmp_path: Path, logs: Callable[..., 
 
 
 @pytest.mark.parametrize("form", ["text", "json"])
-def test_a_hanging_disk_holds_nobody_up_and_loss_is_told(logs: Callable[..., EventLog], form: str) -> None:
+def test_a_hung_disk_does_not_block_and_dropped_lines_are_reported(logs: Callable[..., ServiceLog], form: str) -> None:
     gate = Gate()
     made = logs(None, stream=gate, form=form)
     structlog.get_logger().info("first")
@@ -203,15 +203,15 @@ def test_a_critical_line_is_written_before_the_process_ends(tmp_path: Path) -> N
     assert "service.dies" in done.stderr
 
 
-def test_libraries_are_heard(logs: Callable[..., EventLog]) -> None:
+def test_standard_logging_of_libraries_is_forwarded(logs: Callable[..., ServiceLog]) -> None:
     stream = io.BytesIO()
     made = logs(None, stream=stream)
     library = logging.getLogger("some.library")
     library.info("not this")
     library.warning("bad %s", "thing")
-    # Handed over directly, since pytest's own handler cannot bear it.
+    # Passed directly, since pytest's own handler fails on this record.
     bad = {"name": "x", "msg": "worse %d", "args": ("not a number",), "levelno": 50, "levelname": "CRITICAL"}
-    eventlog._FromLibraries().handle(logging.makeLogRecord(bad))
+    eventlog._StdlibBridge().handle(logging.makeLogRecord(bad))
     try:
         raise ValueError("inner")
     except ValueError:
@@ -223,7 +223,7 @@ def test_libraries_are_heard(logs: Callable[..., EventLog]) -> None:
     assert "ValueError: inner" in third
 
 
-def test_a_file_that_vanishes_with_its_folder_ends_nothing(tmp_path: Path, logs: Callable[..., EventLog]) -> None:
+def test_a_deleted_log_directory_is_tolerated(tmp_path: Path, logs: Callable[..., ServiceLog]) -> None:
     folder = tmp_path / "logs"
     folder.mkdir()
     path = folder / "cluster.log"

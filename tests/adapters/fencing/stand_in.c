@@ -1,7 +1,9 @@
-/* A watchdog without hardware, for tests: preloaded into a program, it answers the watchdog's ioctls on one file (named
- * in WATCHDOG_FILE), and writes what happened into WATCHDOG_LOG, one line each. A thread of it "resets the machine" (a
- * line, and the end of the process) when it was armed and not fed in time. With WATCHDOG_NOWAYOUT in the environment it
- * cannot be stopped, as a driver that was loaded with nowayout. */
+/*
+ * A fake watchdog for tests. Preloaded into a program, it handles the watchdog ioctls on the file named in
+ * WATCHDOG_FILE and logs each event as a line in WATCHDOG_LOG. If it is armed and not fed in time, its thread "resets
+ * the machine" by logging that and ending the process. With WATCHDOG_NOWAYOUT set it cannot be stopped, like a driver
+ * loaded with nowayout.
+ */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>

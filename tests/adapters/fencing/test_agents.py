@@ -1,4 +1,4 @@
-"""Fence agents as real processes: good ones, and all the bad ones that a night may bring."""
+"""Tests of fence agents as real processes, both well-behaved and misbehaving."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pytest
 
 from clussvc.fencing.agents import (
     OUTPUT_BYTES_MAX,
-    ask_monitor,
+    check_device,
     find_agent,
     read_metadata,
     run_agent,
@@ -51,7 +51,7 @@ Maker = Callable[[str], str]
 
 @pytest.fixture
 def make(tmp_path: Path) -> Maker:
-    """Writes an agent and gives its path."""
+    """Function that writes an agent script and returns its path."""
 
     def made(body: str) -> str:
         path = tmp_path / "fence_test"
@@ -63,20 +63,20 @@ def make(tmp_path: Path) -> Maker:
     return made
 
 
-def test_parameters_come_line_by_line(make: Maker) -> None:
+def test_parameters_are_passed_one_per_line(make: Maker) -> None:
     agent = make(GOOD)
     run_agent(agent, {"ip": "192.0.2.1", "password": "a=b c", "action": "on"}, timeout_ms=10_000)
     assert Path(f"{agent}.heard").read_text() == "ip=192.0.2.1\npassword=a=b c\naction=on\n"
 
 
-def test_off_is_asked_for_afterwards(make: Maker) -> None:
+def test_power_off_is_verified_with_status(make: Maker) -> None:
     agent = make(GOOD)
     switch_off(agent, {"ip": "x"}, timeout_ms=10_000, verify=True)
     heard = Path(f"{agent}.heard").read_text().split()
     assert heard == ["ip=x", "action=off", "ip=x", "action=status"]
     switch_on(agent, {}, timeout_ms=10_000)
     assert Path(f"{agent}.power").read_text() == "on\n"
-    ask_monitor(agent, {}, timeout_ms=10_000)
+    check_device(agent, {}, timeout_ms=10_000)
 
 
 def test_metadata(make: Maker) -> None:
@@ -93,28 +93,28 @@ def failure_of(call: Callable[[], object]) -> ClusterError:
     return caught.value
 
 
-def test_an_agent_that_fails_says_why(make: Maker) -> None:
+def test_a_failing_agents_error_is_reported(make: Maker) -> None:
     agent = make('echo "noise" ; echo "Unable to connect/login to fencing device" >&2; exit 1')
     for call in (
         lambda: switch_off(agent, {}, timeout_ms=10_000, verify=True),
         lambda: switch_on(agent, {}, timeout_ms=10_000),
-        lambda: ask_monitor(agent, {}, timeout_ms=10_000),
+        lambda: check_device(agent, {}, timeout_ms=10_000),
     ):
         error = failure_of(call)
         assert error.code == "fence-failed"
         assert "exit status 1: Unable to connect/login to fencing device" in error.message
 
 
-def test_an_agent_that_lies_is_asked_until_its_time_is_over(make: Maker) -> None:
-    """It says that it has switched the machine off, and its status says that the machine is on."""
+def test_a_false_power_off_is_rechecked_until_the_timeout(make: Maker) -> None:
+    """The agent reports success, but its status shows the machine as on."""
     agent = make("exit 0")
     error = failure_of(lambda: switch_off(agent, {}, timeout_ms=500, verify=True))
     assert error.code == "fence-failed"
-    assert "its status does not say so" in error.message
+    assert "does not show the node as off" in error.message
     switch_off(agent, {}, timeout_ms=500, verify=False)
 
 
-def test_an_agent_that_hangs_is_killed_with_what_it_started(make: Maker, tmp_path: Path) -> None:
+def test_a_hanging_agent_is_killed_with_its_children(make: Maker, tmp_path: Path) -> None:
     agent = make(f"sleep 600 & echo $! > {tmp_path}/child; echo $$ > {tmp_path}/self; wait")
     error = failure_of(lambda: run_agent(agent, {"action": "off"}, timeout_ms=700))
     assert error.code == "agent-timeout"
@@ -140,7 +140,7 @@ def test_an_agent_that_leaves_a_child_with_its_output_is_not_waited_for(make: Ma
     assert time.monotonic() - began_s < 30
 
 
-def test_an_agent_that_never_stops_talking_costs_no_more_than_its_time(make: Maker) -> None:
+def test_an_agent_with_endless_output_times_out(make: Maker) -> None:
     assert failure_of(lambda: run_agent(make("exec yes"), {}, timeout_ms=500)).code == "agent-timeout"
     run = run_agent(make("head -c 3000000 /dev/zero; exit 3"), {}, timeout_ms=30_000)
     assert run.status == 3
@@ -148,12 +148,12 @@ def test_an_agent_that_never_stops_talking_costs_no_more_than_its_time(make: Mak
 
 
 def test_an_agent_that_does_not_read(make: Maker) -> None:
-    """More parameters than a pipe holds; it must end by its own will, not by ours."""
+    """The parameters exceed the pipe's capacity, and the agent must still exit on its own."""
     many = {f"p{number}": "x" * 1_000 for number in range(200)}
     assert run_agent(make("exec 0<&-; sleep 0.1; exit 4"), many, timeout_ms=30_000).status == 4
 
 
-def test_an_agent_that_is_missing_or_no_program(tmp_path: Path) -> None:
+def test_a_missing_or_non_executable_agent_is_not_found(tmp_path: Path) -> None:
     assert failure_of(lambda: find_agent("fence_that_nobody_has")).code == "agent-not-found"
     assert failure_of(lambda: run_agent(str(tmp_path), {}, timeout_ms=1_000)).code == "agent-not-found"
 
@@ -161,12 +161,12 @@ def test_an_agent_that_is_missing_or_no_program(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("body", "says"),
     [
-        ("exit 1", "does not tell its parameters"),
-        ("echo hello", "prints no metadata in XML"),
+        ("exit 1", "failed to print its metadata"),
+        ("echo hello", "not valid XML"),
         ("echo '<!DOCTYPE a [<!ENTITY b \"c\">]><a>&b;</a>'", "document type"),
         ("printf '<a'; head -c 500000 /dev/zero", "prints more than 256 KiB"),
-        ("exit 0", "prints nothing"),
-        ("printf '<a b=\"\\\\0377\">'", "prints no metadata in XML"),
+        ("exit 0", "prints no metadata"),
+        ("printf '<a b=\"\\\\0377\">'", "not valid XML"),
     ],
 )
 def test_bad_metadata(make: Maker, body: str, says: str) -> None:
@@ -175,23 +175,23 @@ def test_bad_metadata(make: Maker, body: str, says: str) -> None:
     assert says in error.message
 
 
-def test_texts_that_are_not_utf_8_are_read_all_the_same(make: Maker) -> None:
-    """As old agents write them; what cannot be read is marked."""
+def test_output_that_is_not_utf_8_is_accepted(make: Maker) -> None:
+    """Old agents write such text. Undecodable bytes are replaced."""
     agent = make(GOOD)
     Path(f"{agent}.xml").write_bytes(METADATA.replace("A test", "Gerät").encode("latin-1"))
     assert read_metadata(agent).description == "Ger\N{REPLACEMENT CHARACTER}t"
 
 
-def test_an_agent_speaks_the_language_that_is_understood(make: Maker, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Whatever that of the service is: programs that agents ask answer by it."""
+def test_an_agent_runs_in_the_c_locale(make: Maker, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The service's locale would otherwise change the output of the agent's helper programs."""
     monkeypatch.setenv("LC_ALL", "de_DE.UTF-8")
     monkeypatch.setenv("LANGUAGE", "de")
     run = run_agent(make('echo "$LC_ALL$LANGUAGE"'), {}, timeout_ms=10_000)
     assert run.output == "C\n"
 
 
-def test_what_went_wrong_is_told_without_what_is_said_each_time(make: Maker) -> None:
-    """As the library of the collection writes it; nothing of it is obeyed by a terminal."""
+def test_error_text_omits_boilerplate_and_control_characters(make: Maker) -> None:
+    """The input has the format of the fence-agents library."""
     said = (
         "warning: something old\\n2026-01-01 00:00:00,001 ERROR: Failed: You have to enter plug number\\033[2J\\n\\n"
         "2026-01-01 00:00:00,002 ERROR: Please use '-h' for usage\\n"
@@ -209,11 +209,11 @@ def test_an_agent_has_no_special_priority(make: Maker) -> None:
 
 
 @pytest.mark.skipif(shutil.which("fence_dummy", path="/usr/sbin") is None, reason="fence-agents is not installed")
-def test_an_agent_of_the_collection(tmp_path: Path) -> None:
-    """The one that writes into a file instead of switching anything."""
+def test_the_packaged_dummy_agent(tmp_path: Path) -> None:
+    """It writes to a file instead of switching power."""
     known = read_metadata("fence_dummy", timeout_ms=60_000)
     assert {"action", "status_file"} <= known.parameters
     device = {"status_file": str(tmp_path / "status"), "type": "file", "nodename": "N2"}
     switch_on("fence_dummy", device, timeout_ms=60_000)
     switch_off("fence_dummy", device, timeout_ms=60_000, verify=True)
-    ask_monitor("fence_dummy", device, timeout_ms=60_000)
+    check_device("fence_dummy", device, timeout_ms=60_000)

@@ -1,7 +1,7 @@
-"""The watchdog on a real driver of the kernel, that of a machine without hardware for it.
+"""Tests of the watchdog with the kernel's softdog driver.
 
-Only where a reset would harm nobody: ``script/test-kernels`` runs it in its emulated machine, with a driver that says
-what it would do instead of doing it.
+They run only where a reset is harmless: in the emulated machine of ``script/test-kernels``, with a driver that logs
+instead of resetting.
 """
 
 from __future__ import annotations
@@ -29,14 +29,14 @@ pytestmark = pytest.mark.skipif(
 def softdog() -> Iterator[None]:
     subprocess.run(["modprobe", "softdog", "soft_noboot=1"], check=True)
     yield
-    # One that cannot be stopped stays until the machine ends.
+    # A driver with nowayout stays loaded until the machine shuts down.
     subprocess.run(["modprobe", "-r", "softdog"], check=False)
 
 
-def test_a_stop_in_order_disarms_it(softdog: None) -> None:
-    """And closing it without a word does not, as when the service dies."""
+def test_a_clean_stop_disarms_the_watchdog(softdog: None) -> None:
+    """Closing it without the magic character, as in a crash, does not."""
     watchdog = Watchdog(DEVICE, timeout_s=30)
-    assert (watchdog.can_be_stopped, watchdog.outlives_its_feeder, watchdog.timeout_s) == (True, True, 30)
+    assert (watchdog.can_be_stopped, watchdog.supports_magic_close, watchdog.timeout_s) == (True, True, 30)
     assert STATE.read_text().strip() == "active"
     assert watchdog.disarm() == 0
     assert STATE.read_text().strip() == "inactive"
@@ -47,8 +47,8 @@ def test_a_stop_in_order_disarms_it(softdog: None) -> None:
     assert Watchdog(DEVICE).disarm() == 0
 
 
-def test_one_that_cannot_be_stopped_gets_time(softdog: None) -> None:
-    """With nowayout it runs on for as long as it can be told to; the next service feeds it as ever."""
+def test_a_nowayout_watchdog_gets_the_longest_timeout(softdog: None) -> None:
+    """The next service can feed it as usual."""
     subprocess.run(["modprobe", "-r", "softdog"], check=True)
     subprocess.run(["modprobe", "softdog", "soft_noboot=1", "nowayout=1"], check=True)
     watchdog = Watchdog(DEVICE, timeout_s=5)

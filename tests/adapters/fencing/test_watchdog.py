@@ -1,4 +1,4 @@
-"""The watchdog through its real calls, on a stand-in that is preloaded into a process of its own (``stand_in.c``)."""
+"""Tests of the watchdog's real system calls against a fake device (``stand_in.c``) preloaded into a subprocess."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from clussvc.model.errors import ClusterError
 
 SOURCE = Path(__file__).with_name("stand_in.c")
 RESET = 99
-"""The exit status of a program that the stand-in has reset."""
+"""The exit status of a program that the fake watchdog has reset."""
 
 PROGRAM = """
 import sys, time, pathlib
@@ -26,7 +26,7 @@ class Clock:
         return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000
 clock = Clock()
 watchdog = Watchdog(pathlib.Path(sys.argv[1]), timeout_s=int(sys.argv[2]))
-print(watchdog.identity, watchdog.timeout_s, watchdog.outlives_its_feeder, flush=True)
+print(watchdog.identity, watchdog.timeout_s, watchdog.supports_magic_close, flush=True)
 feeder = WatchdogFeeder(watchdog, clock)
 feeder.start()
 """
@@ -35,11 +35,12 @@ feeder.start()
 SERVICE = """
 import sys
 from clussvc.model.settings import PROFILES
-from clussvc.service.fences import Fences
+from clussvc.service.workers.fencing import FencingManager
 class Clock:
     def now_ms(self):
         return 0
-fences = Fences((f"watchdog:{sys.argv[1]}:{sys.argv[2]}",), Clock(), print, print, holds_quorum=bool, record=print)
+methods = (f"watchdog:{sys.argv[1]}:{sys.argv[2]}",)
+fences = FencingManager(methods, Clock(), print, print, holds_quorum=bool, record=print)
 print(*fences.open(PROFILES["wan"]), sep="\\n", flush=True)
 """
 
@@ -95,15 +96,15 @@ class Machine:
         )
 
     def end(self) -> tuple[int, str, list[str]]:
-        """Its exit status, what it said, and what happened to its watchdog."""
+        """Wait for the program, and return its exit status, its output and the watchdog's log."""
         output, _ = self.process.communicate(timeout=60)
         return self.process.returncode, output.strip(), self.log.read_text().split("\n")[:-1]
 
 
-def test_a_core_that_vouches_keeps_the_machine_alive(stand_in: Path, tmp_path: Path) -> None:
-    """For three times its time-out; then everything is over in order, and it is disarmed."""
+def test_a_live_core_keeps_the_watchdog_fed(stand_in: Path, tmp_path: Path) -> None:
+    """It runs for three timeouts, then stops cleanly and disarms the watchdog."""
     ending = (
-        "for _ in range(60):\n    feeder.vouch(clock.now_ms() + 500)\n    time.sleep(0.05)\n"
+        "for _ in range(60):\n    feeder.feed_until(clock.now_ms() + 500)\n    time.sleep(0.05)\n"
         "feeder.stop(disarm=True)\ntime.sleep(2)"
     )
     status, said, log = Machine(stand_in, tmp_path, ending).end()
@@ -113,17 +114,17 @@ def test_a_core_that_vouches_keeps_the_machine_alive(stand_in: Path, tmp_path: P
     assert log[-1] == "disarmed"
 
 
-def test_a_core_that_stands_still_is_reset(stand_in: Path, tmp_path: Path) -> None:
-    """The process lives, and its feeding thread with it; what it feeds for does not."""
-    ending = "feeder.vouch(clock.now_ms() + 200)\ntime.sleep(60)"
+def test_a_stuck_core_causes_a_reset(stand_in: Path, tmp_path: Path) -> None:
+    """The process and its feeder thread are alive, but the core is not."""
+    ending = "feeder.feed_until(clock.now_ms() + 200)\ntime.sleep(60)"
     status, _, log = Machine(stand_in, tmp_path, ending).end()
     assert status == RESET
     assert log[-1] == "reset"
 
 
-def test_a_machine_that_is_to_end_is_reset_soon(stand_in: Path, tmp_path: Path) -> None:
-    """Although the core goes on to vouch."""
-    ending = "feeder.vouch(clock.now_ms() + 600_000)\nfeeder.expire()\ntime.sleep(60)"
+def test_expire_resets_the_machine_soon(stand_in: Path, tmp_path: Path) -> None:
+    """The reset happens although the core is still alive."""
+    ending = "feeder.feed_until(clock.now_ms() + 600_000)\nfeeder.expire()\ntime.sleep(60)"
     began_s = time.monotonic()
     status, _, log = Machine(stand_in, tmp_path, ending, timeout_s=30).end()
     assert status == RESET
@@ -131,15 +132,15 @@ def test_a_machine_that_is_to_end_is_reset_soon(stand_in: Path, tmp_path: Path) 
     assert time.monotonic() - began_s < 25
 
 
-def test_a_service_that_leaves_something_does_not_disarm_it(stand_in: Path, tmp_path: Path) -> None:
-    ending = "feeder.vouch(clock.now_ms() + 600_000)\nfeeder.stop(disarm=False)\ntime.sleep(60)"
+def test_a_stop_with_leftover_resources_does_not_disarm_the_watchdog(stand_in: Path, tmp_path: Path) -> None:
+    ending = "feeder.feed_until(clock.now_ms() + 600_000)\nfeeder.stop(disarm=False)\ntime.sleep(60)"
     status, _, log = Machine(stand_in, tmp_path, ending).end()
     assert status == RESET
     assert "disarmed" not in log
 
 
-def test_one_that_cannot_be_stopped_gets_as_much_time_as_it_takes(stand_in: Path, tmp_path: Path) -> None:
-    """Its driver was loaded with nowayout: a stop in order would be followed by a reset, a second later."""
+def test_a_nowayout_watchdog_gets_the_longest_accepted_timeout(stand_in: Path, tmp_path: Path) -> None:
+    """Otherwise a clean stop would be followed by a reset one second later."""
     ending = "print(watchdog.can_be_stopped, feeder.stop(disarm=True), flush=True)\ntime.sleep(2)"
     status, said, log = Machine(stand_in, tmp_path, ending, nowayout=True).end()
     assert status == 0
@@ -148,8 +149,8 @@ def test_one_that_cannot_be_stopped_gets_as_much_time_as_it_takes(stand_in: Path
     assert "disarmed" not in log
 
 
-def test_a_service_says_that_its_watchdog_cannot_be_stopped(stand_in: Path, tmp_path: Path) -> None:
-    """At its start, with the way out, and again when it stops."""
+def test_the_service_warns_about_a_nowayout_watchdog(stand_in: Path, tmp_path: Path) -> None:
+    """It warns at start-up, with the remedy, and again when it stops."""
     machine = Machine(stand_in, tmp_path, "fences.stop(disarm=True)", nowayout=True, program=SERVICE)
     status, said, _ = machine.end()
     assert status == 0
@@ -157,25 +158,25 @@ def test_a_service_says_that_its_watchdog_cannot_be_stopped(stand_in: Path, tmp_
     assert "it resets this machine in 60 s" in said
 
 
-def test_one_that_cannot_be_stopped_is_fed_whatever_time_out_it_refuses(stand_in: Path, tmp_path: Path) -> None:
-    """It is armed already, and nobody could take that back."""
+def test_a_nowayout_watchdog_is_fed_even_if_it_refuses_the_timeout(stand_in: Path, tmp_path: Path) -> None:
+    """It is already armed, and that cannot be undone."""
     status, said, log = Machine(stand_in, tmp_path, "", timeout_s=1_000, nowayout=True).end()
     assert (status, said) == (0, "stand-in 60 True")
     assert log == ["fed"]
 
 
-def test_a_device_that_is_none(tmp_path: Path) -> None:
+def test_a_path_that_is_not_a_watchdog_is_refused(tmp_path: Path) -> None:
     with pytest.raises(ClusterError, match="cannot be opened") as caught:
         Watchdog(tmp_path / "nothing")
     assert caught.value.code == "watchdog-unusable"
     ordinary = tmp_path / "file"
     ordinary.touch()
-    with pytest.raises(ClusterError, match="like a watchdog"):
+    with pytest.raises(ClusterError, match="does not accept a watchdog timeout"):
         Watchdog(ordinary)
 
 
-def test_a_time_out_that_the_driver_refuses(stand_in: Path, tmp_path: Path) -> None:
-    """And it is disarmed again: opening it has armed it."""
+def test_a_timeout_that_the_driver_refuses_is_an_error(stand_in: Path, tmp_path: Path) -> None:
+    """The watchdog is disarmed again, because opening it has armed it."""
     machine = Machine(stand_in, tmp_path, "", timeout_s=1_000)
     status, _, log = machine.end()
     assert status == 1

@@ -1,4 +1,4 @@
-"""Files and folders as values."""
+"""Packing and unpacking of files and directories."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 
 from clussvc.linux import archives
-from clussvc.linux.archives import marks_of, pack, unpack
+from clussvc.linux.archives import change_signature, pack, unpack
 from clussvc.model.errors import ClusterError
 
 
 @pytest.fixture
 def shop(tmp_path: Path) -> Path:
-    """A folder as programs keep their settings in."""
+    """A typical configuration directory."""
     folder = tmp_path / "shop.d"
     (folder / "sites").mkdir(parents=True)
     (folder / "main.conf").write_text("port = 80\n")
@@ -26,8 +26,8 @@ def shop(tmp_path: Path) -> Path:
     return folder
 
 
-def test_it_is_elsewhere_as_it_was_here(shop: Path, tmp_path: Path) -> None:
-    """Whatever stood there; equal folders have equal values."""
+def test_unpacking_reproduces_the_directory(shop: Path, tmp_path: Path) -> None:
+    """Whatever was at the path is replaced, and equal directories pack to equal values."""
     value = pack(shop)
     other = tmp_path / "other" / "shop.d"
 
@@ -46,7 +46,7 @@ def test_it_is_elsewhere_as_it_was_here(shop: Path, tmp_path: Path) -> None:
     assert pack(other) == value
 
 
-def test_a_single_file(tmp_path: Path) -> None:
+def test_a_single_file_is_replaced_atomically(tmp_path: Path) -> None:
     one, two = tmp_path / "one", tmp_path / "two"
     one.write_text("new")
     two.write_text("old")
@@ -57,8 +57,8 @@ def test_a_single_file(tmp_path: Path) -> None:
     assert [one, two] == sorted(tmp_path.iterdir())
 
 
-def test_every_change_is_seen_without_reading(shop: Path) -> None:
-    seen = [marks_of(shop)]
+def test_every_change_alters_the_signature(shop: Path) -> None:
+    seen = [change_signature(shop)]
     for change in (
         lambda: (shop / "main.conf").write_text("port = 81\n"),
         lambda: (shop / "key").chmod(0o640),
@@ -66,14 +66,14 @@ def test_every_change_is_seen_without_reading(shop: Path) -> None:
         lambda: (shop / "sites" / "c").unlink(),
     ):
         change()
-        seen.append(marks_of(shop))
+        seen.append(change_signature(shop))
     assert len(set(seen)) == len(seen)
 
 
-def test_what_cannot_follow(shop: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_links_special_files_and_oversized_paths_cannot_be_packed(shop: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     link = shop.parent / "link"
     link.symlink_to(shop)
-    with pytest.raises(ClusterError, match=f"is a link; name what it leads to, {shop}"):
+    with pytest.raises(ClusterError, match=f"is a link; name its target, {shop}"):
         pack(link)
     with pytest.raises(FileNotFoundError):
         pack(shop / "nothing")
@@ -84,7 +84,7 @@ def test_what_cannot_follow(shop: Path, monkeypatch: pytest.MonkeyPatch) -> None
         pack(shop)
     monkeypatch.setattr(archives, "ENTRIES_MAX", 3)
     with pytest.raises(ClusterError, match="more than 3 files"):
-        marks_of(shop)
+        change_signature(shop)
     monkeypatch.undo()
     os.mkfifo(shop / "pipe")
     with pytest.raises(ClusterError, match="is a FIFO"):

@@ -1,4 +1,4 @@
-"""Sleeping until an address has moved, on the real kernel."""
+"""Waiting for a change in the neighbour table, on the real kernel."""
 
 import os
 import shutil
@@ -7,8 +7,8 @@ import time
 
 import pytest
 
-from clussvc.linux.neighbours import Neighbour
-from tests.adapters.quorum.elsewhere import Elsewhere
+from clussvc.linux.net.neighbours import Neighbour
+from tests.adapters.quorum.tgt_target import NamespaceThread
 
 pytestmark = [
     pytest.mark.namespaces,
@@ -19,8 +19,8 @@ LONG_S = 30
 
 @pytest.fixture
 def scene():
-    """What waits for news of 10.1.0.9 and tells how long it has; what changes the table; what ends a wait."""
-    machine, bell = Elsewhere(), os.eventfd(0)
+    """A timed wait for a change of 10.1.0.9, a function that runs ip commands, and a descriptor that ends the wait."""
+    machine, bell = NamespaceThread(), os.eventfd(0)
 
     def ip(*lines):
         machine.call(subprocess.run, ["ip", "-batch", "-"], input="\n".join(lines).encode(), check=True)
@@ -39,7 +39,7 @@ def scene():
     machine.close()
 
 
-def test_another_card_wakes_and_other_addresses_do_not(scene):
+def test_a_new_mac_address_ends_the_wait_and_other_addresses_do_not(scene):
     waited, ip, _ = scene
     ip("neighbour add 10.1.0.8 lladdr 02:00:00:00:00:08 dev eth0")
     assert waited(0.1) >= 0.1
@@ -48,14 +48,14 @@ def test_another_card_wakes_and_other_addresses_do_not(scene):
     assert waited(LONG_S) < LONG_S
 
 
-def test_news_that_the_kernel_had_no_room_for_wake_too(scene):
+def test_a_notification_overflow_ends_the_wait(scene):
     waited, ip, _ = scene
     ip(*(f"neighbour replace 10.1.0.8 lladdr 02:00:00:00:{n >> 8:x}:{n & 255:x} dev eth0" for n in range(20_000)))
 
     assert waited(LONG_S) < LONG_S
 
 
-def test_the_other_descriptor_wakes(scene):
+def test_the_other_descriptor_ends_the_wait(scene):
     waited, _, bell = scene
     os.eventfd_write(bell, 1)
 

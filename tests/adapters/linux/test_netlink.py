@@ -1,4 +1,4 @@
-"""Lists of the kernel that change while they are read."""
+"""Netlink dumps that change while they are read, and change notifications."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux import rtnetlink
-from clussvc.linux.rtnetlink import Address
-from tests.adapters.quorum.elsewhere import Elsewhere
+from clussvc.linux.net import rtnetlink
+from clussvc.linux.net.rtnetlink import Address
+from tests.adapters.quorum.tgt_target import NamespaceThread
 
 pytestmark = [
     pytest.mark.namespaces,
@@ -24,16 +24,16 @@ pytestmark = [
 ]
 
 STEADY = 1_500
-"""Addresses that stay; the kernel tells of so many in several messages."""
+"""Number of permanent addresses. The kernel needs several messages for this many."""
 CHANGING = 200
-"""Addresses before them that come and go."""
+"""Number of addresses, earlier in the dump, that are added and removed."""
 LISTS = 12
 
 
 @pytest.fixture
-def machine() -> Iterator[Elsewhere]:
+def machine() -> Iterator[NamespaceThread]:
     """A machine with all these addresses."""
-    machine = Elsewhere()
+    machine = NamespaceThread()
     try:
         lines = ["link add eth0 type veth peer name peer", "link set eth0 up"]
         lines += [f"address add 10.1.{number}.1/32 dev eth0" for number in range(CHANGING)]
@@ -44,9 +44,8 @@ def machine() -> Iterator[Elsewhere]:
         machine.close()
 
 
-def test_what_was_there_all_the_time_is_in_every_list(machine: Elsewhere, tmp_path: Path) -> None:
-    """Others come and go while the list is read. The kernel counts how far it has come, so that it passes over as many
-    as have gone before them."""
+def test_permanent_addresses_are_in_every_dump(machine: NamespaceThread, tmp_path: Path) -> None:
+    """The kernel resumes a dump by position, so it skips as many entries as were removed before them."""
     changes = tmp_path / "changes"
     some = [f"address {{}} 10.1.{number}.1/32 dev eth0" for number in range(CHANGING)]
     changes.write_text("\n".join(line.format(verb) for _ in range(20) for verb in ("del", "add") for line in some))
@@ -58,7 +57,7 @@ def test_what_was_there_all_the_time_is_in_every_list(machine: Elsewhere, tmp_pa
             changing = machine.call(subprocess.Popen, ["ip", "-batch", str(changes)])
         try:
             addresses = machine.call(rtnetlink.addresses)
-        except BlockingIOError:  # No list is a true answer too, while nothing stands still; the changes come to an end.
+        except BlockingIOError:  # Failing is also correct while the table keeps changing. The changes end eventually.
             assert changing.wait() == 0
             addresses = machine.call(rtnetlink.addresses)
         seen.append(sum(str(each.address).startswith("10.2.") for each in addresses))
@@ -67,8 +66,8 @@ def test_what_was_there_all_the_time_is_in_every_list(machine: Elsewhere, tmp_pa
     assert {STEADY} == set(seen)
 
 
-def test_extensions_wake_only_who_wants_to_hear_of_additions(machine: Elsewhere) -> None:
-    """Whoever holds an address extends its lifetime twice a second; the kernel tells of it as of a new one."""
+def test_lifetime_extensions_wake_only_listeners_for_additions(machine: NamespaceThread) -> None:
+    """An address holder extends the lifetime twice a second, and the kernel reports each as a new address."""
     index = next(link.index for link in machine.call(rtnetlink.links) if link.name == "eth0")
     address = Address(index=index, address=ipaddress.IPv4Address("10.3.0.1"), prefix=32)
     machine.call(rtnetlink.add_address, address, lifetime_s=60)

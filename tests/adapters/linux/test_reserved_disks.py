@@ -1,4 +1,4 @@
-"""Who has a disk with persistent reservations, before the kernel's answers for such a disk."""
+"""Persistent reservations of data disks, against a simulation of the kernel's replies."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.insight.findings import of_reservations
-from clussvc.linux.reservations import Reservations
-from clussvc.linux.reserved_disks import holds, key_of, take_over, tells_reservations, whole_disk
-from clussvc.linux.volumes import split_name
+from clussvc.insight.findings import reservation_findings
+from clussvc.linux.storage.reservations import Reservations
+from clussvc.linux.storage.reserved_disks import holds, key_of, reports_reservations, take_over, whole_disk
+from clussvc.linux.storage.volumes import split_name
 from clussvc.model.errors import ClusterError
 from tests.adapters.quorum.fake_disks import KernelDisk
 
@@ -21,8 +21,8 @@ def seen_by(disk: KernelDisk, machine: int) -> Reservations:
 
 
 @pytest.mark.parametrize("kind", ["scsi", "linux", "nvme"])
-def test_the_next_node_shuts_the_last_one_out(tmp_path: Path, kind: str) -> None:
-    """Though it never gave the disk back; and it knows that."""
+def test_the_next_node_preempts_the_previous_one(tmp_path: Path, kind: str) -> None:
+    """The previous node never released the disk, and can see that it has lost it."""
     disk = KernelDisk(tmp_path / "disk", kind)
     first, second = seen_by(disk, 1), seen_by(disk, 2)
     assert take_over(first, "disk", MINE)
@@ -36,8 +36,8 @@ def test_the_next_node_shuts_the_last_one_out(tmp_path: Path, kind: str) -> None
 
 
 @pytest.mark.parametrize("kind", ["scsi", "linux", "nvme"])
-def test_a_stranger_keeps_the_disk(tmp_path: Path, kind: str) -> None:
-    """Another cluster, or another resource of this one."""
+def test_a_foreign_reservation_is_left_alone(tmp_path: Path, kind: str) -> None:
+    """Its holder may be another cluster or another resource of this one."""
     disk = KernelDisk(tmp_path / "disk", kind)
     take_over(seen_by(disk, 2), "disk", STRANGER)
 
@@ -47,8 +47,8 @@ def test_a_stranger_keeps_the_disk(tmp_path: Path, kind: str) -> None:
     assert disk.state.may_write(2) and not disk.state.may_write(1)
 
 
-def test_a_disk_that_others_share_is_not_reserved(tmp_path: Path) -> None:
-    """One of several partitions, or one of several paths."""
+def test_a_shared_disk_is_not_reserved(tmp_path: Path) -> None:
+    """This applies to one of several partitions, and to a multipath device."""
     number = Path("/dev/null").stat().st_rdev
     name = f"{number >> 8}:{number & 0xFF}"
     sdx, found = tmp_path / "devices/sdx", tmp_path / "dev/block" / name
@@ -73,12 +73,15 @@ def test_a_disk_that_others_share_is_not_reserved(tmp_path: Path) -> None:
     [("vg/data", ("vg", "data")), ("/dev/vg/data", ("vg", "data")), ("/dev/disk/by-id/x", None), ("/dev/sdb", None),
      ("/dev/mapper/x", None), ("/srv/file", None), ("/tmp", None)],
 )  # fmt: skip
-def test_volumes_are_known_by_their_names(disk: str, names: object) -> None:
+def test_lvm_volumes_are_recognised_by_name(disk: str, names: object) -> None:
     assert names == split_name(disk)
 
 
-def test_validation_names_who_sees_no_reservations(tmp_path):
+def test_validation_names_the_nodes_that_see_no_reservations(tmp_path):
     seen = {"A": {"/dev/a": True, "/dev/b": True}, "B": {"/dev/a": True, "/dev/b": False}}
-    seen["C"] = {str(each): tells_reservations(str(each)) for each in (tmp_path, tmp_path / "none")}
-    good, bad = of_reservations({node: {"disks": disks} for node, disks in seen.items()})
-    assert (good.level, bad.level) == ("pass", "warning") and "/dev/b shows no persistent reservations to B" in bad.text
+    seen["C"] = {str(each): reports_reservations(str(each)) for each in (tmp_path, tmp_path / "none")}
+    good, bad = reservation_findings({node: {"disks": disks} for node, disks in seen.items()})
+    assert (good.level, bad.level) == (
+        "pass",
+        "warning",
+    ) and "/dev/b offers no persistent reservations to B" in bad.text

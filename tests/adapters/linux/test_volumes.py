@@ -1,4 +1,4 @@
-"""Whose a volume group is, before the answers of LVM; the real one runs in ``script/test-kernels``."""
+"""Ownership of LVM volume groups, against a fake LVM. The real one runs in ``script/test-kernels``."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.linux import volumes
+from clussvc.linux.storage import volumes
 from clussvc.model.errors import ClusterError
 
 
 class Lvm:
-    """Answers as lvm(8) does, and notes what it is told."""
+    """Fake of lvm(8) that records the commands that change something."""
 
     def __init__(self, own: str, theirs: str, tags: str = "") -> None:
         self.own, self.theirs, self.tags = own, theirs, tags
@@ -47,7 +47,7 @@ def lvm(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Lvm:
 
 
 @pytest.mark.parametrize("lvm", [("NODE1", ""), ("NODE1", "NODE1")], indirect=True)
-def test_a_group_that_is_free_is_taken_and_marked(lvm: Lvm) -> None:
+def test_a_free_volume_group_is_taken_and_tagged(lvm: Lvm) -> None:
     volumes.take_group("vg", "disk")
 
     assert ("vgchange -y --systemid NODE1 vg" in lvm.told) == (lvm.theirs == "")
@@ -88,16 +88,16 @@ def test_only_a_group_that_the_resource_has_had_is_taken_from_another_machine(lv
 
 
 @pytest.mark.parametrize("lvm", [("", "")], indirect=True)
-def test_a_machine_without_a_system_id_is_told_so(lvm: Lvm) -> None:
+def test_a_missing_system_id_is_reported(lvm: Lvm) -> None:
     with pytest.raises(ClusterError, match="system_id_source"):
         volumes.take_group("vg", "disk")
 
 
 @pytest.mark.parametrize("lvm", [("NODE1", "NODE2")], indirect=True)
-def test_a_volume_ends_also_when_another_machine_has_taken_its_group(
+def test_a_volume_is_deactivated_even_if_another_machine_has_taken_its_group(
     lvm: Lvm, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """LVM leaves it alone then; the kernel does not."""
+    """LVM refuses in that case, so dmsetup is used."""
     device = tmp_path / "vg-data"
     device.touch()
     monkeypatch.setattr(volumes, "device_of", lambda group, volume: str(device))

@@ -1,9 +1,9 @@
-# When alerts come, and when not: for 'promtool test rules'.
+# When the alerts fire, and when they do not. Run with 'promtool test rules'.
 rule_files: [../../../packaging/monitoring/alerts.yml]
 evaluation_interval: 30s
 
 tests:
-  - name: a group that is down pages; one that was taken offline wakes nobody, nor does a node that is cut off
+  - name: a group that is down pages; one that was taken offline does not, nor does a node that is cut off
     interval: 30s
     input_series:
       - {series: 'clussvc_quorate{cluster="C", instance="a"}', values: '1x40'}
@@ -24,11 +24,11 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: C, group: DOWN, severity: page}
             exp_annotations:
-              summary: Group DOWN of C is to be online, and is not
-              description: "'cluster explain DOWN' says why."
+              summary: Group DOWN of C should be online but is not
+              description: "'cluster explain DOWN' shows why."
       - {eval_time: 5m, alertname: ClussvcNoQuorum, exp_alerts: []}
 
-  - name: without quorum anywhere both are said
+  - name: without quorum on any node both alerts fire
     interval: 30s
     input_series:
       - {series: 'clussvc_quorate{cluster="C", instance="a"}', values: '0x40'}
@@ -40,17 +40,17 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: C, severity: page}
             exp_annotations:
-              summary: No node of C that answers has quorum
-              description: "Nothing runs there. 'cluster /quorum' on any node says which votes are missing."
+              summary: No node of C that is reachable has quorum
+              description: "No resources are running. 'cluster /quorum' on any node shows which votes are missing."
       - eval_time: 5m
         alertname: ClussvcGroupNotOnline
         exp_alerts:
           - exp_labels: {cluster: C, group: WEB, severity: page}
             exp_annotations:
-              summary: Group WEB of C is to be online, and is not
-              description: "'cluster explain WEB' says why."
+              summary: Group WEB of C should be online but is not
+              description: "'cluster explain WEB' shows why."
 
-  - name: nobody answers any more
+  - name: no node can be scraped
     interval: 30s
     input_series:
       - {series: 'clussvc_quorate{cluster="C", instance="a"}', values: '1x10 stale'}
@@ -59,10 +59,10 @@ tests:
         alertname: ClussvcSilent
         exp_alerts:
           - exp_labels: {cluster: C, severity: page}
-            exp_annotations: {summary: No node of C answers Prometheus any more}
+            exp_annotations: {summary: No node of C can be scraped}
       - {eval_time: 4m, alertname: ClussvcSilent, exp_alerts: []}
 
-  - name: what has to be mended this week
+  - name: ticket alerts
     interval: 1m
     input_series:
       - {series: 'clussvc_quorate{cluster="C", instance="a"}', values: '1x90'}
@@ -85,7 +85,7 @@ tests:
           - exp_labels: {cluster: C, node: N1, severity: ticket}
             exp_annotations:
               summary: If node N1 of C failed now, something would stay offline
-              description: "'cluster simulate any node down' says what, and why."
+              description: "'cluster simulate any node down' shows what and why."
       - eval_time: 1h
         alertname: ClussvcFailsOverOften
         exp_alerts:
@@ -95,4 +95,4 @@ tests:
         alertname: ClussvcOneNetworkLeft
         exp_alerts:
           - exp_labels: {cluster: C, node: N1, severity: ticket}
-            exp_annotations: {summary: Node N1 of C works on one network only}
+            exp_annotations: {summary: Node N1 of C has only one working network}

@@ -1,4 +1,4 @@
-"""What ships for Prometheus and Grafana, tried with the real tools."""
+"""The shipped Prometheus and Grafana files, tested with the real tools."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def panels() -> list[dict]:
 
 
 def expressions() -> list[str]:
-    """Everything that alerts and dashboard ask."""
+    """Return all PromQL expressions of the alerts and the dashboard."""
     rules = yaml.safe_load(ALERTS.read_text())["groups"][0]["rules"]
     return [rule["expr"] for rule in rules] + [each["expr"] for panel in panels() for each in panel["targets"]]
 
@@ -41,19 +41,19 @@ def promtool(*words: object) -> None:
 
 
 @needs_prometheus
-def test_alerts_come_when_they_should():
+def test_alerts_fire_when_they_should():
     promtool("check", "rules", ALERTS)
     promtool("test", "rules", Path(__file__).with_name("alerts.test.yml"))
 
 
 @needs_prometheus
-def test_what_the_dashboard_asks_is_understood(tmp_path):
+def test_dashboard_expressions_are_valid(tmp_path):
     rules = [{"record": f"panel:{place}", "expr": each} for place, each in enumerate(expressions())]
     (tmp_path / "rules.yml").write_text(yaml.safe_dump({"groups": [{"name": "all", "rules": rules}]}))
     promtool("check", "rules", "--lint=none", tmp_path / "rules.yml")
 
 
-def test_only_metrics_that_exist_are_asked_for():
+def test_expressions_use_only_existing_metrics():
     access = FakeAccess()
     add(access, "WEB", "SITE")
     server = MetricsServer(access, "127.0.0.1", 0)
@@ -68,7 +68,7 @@ def test_only_metrics_that_exist_are_asked_for():
 
 @needs_prometheus
 def test_a_real_prometheus(tmp_path):
-    """It scrapes a node without complaint and answers every panel; a group that is down becomes an alert."""
+    """Prometheus scrapes a node without errors and answers every panel, and a group that is down raises an alert."""
     access = FakeAccess()
     add(access, "WEB", "SITE")
     access.failing = {"SITE"}
@@ -99,7 +99,7 @@ def test_a_real_prometheus(tmp_path):
         for panel in panels():
             for asked in panel["targets"]:
                 answer = get(port, "query", query=asked["expr"].replace("$cluster", "DEMO"))
-                empty_is_good = panel["title"] in ("Who runs what", "Failures of resources")
+                empty_is_good = panel["title"] in ("Group owners", "Resource failures")
                 assert answer["result"] or empty_is_good, panel["title"]
     finally:
         prometheus.terminate()
@@ -114,7 +114,7 @@ def get(port: int, what: str, **asked: str) -> dict:
 
 
 def until(look):
-    """What it finds, as soon as it finds anything."""
+    """Poll until the function returns something truthy, and return that."""
     end_s = time.monotonic() + 60
     while time.monotonic() < end_s:
         try:

@@ -1,4 +1,4 @@
-"""Metrics are served while the cluster's property says so."""
+"""The cluster property MetricsPort starts and stops the metrics server."""
 
 from __future__ import annotations
 
@@ -37,30 +37,30 @@ def with_port(access, value):
     return replace(access.config(), private={"metricsport": value})
 
 
-def test_on_and_off(switch, access, port):
+def test_the_property_starts_and_stops_the_server(switch, access, port):
     before = threading.active_count()
-    switch.follow(access.config())
-    switch.follow(with_port(access, 0))
+    switch.on_config(access.config())
+    switch.on_config(with_port(access, 0))
     until(lambda: threading.active_count() == before)
     assert switch.port is None, "no thread and no socket"
 
-    switch.follow(with_port(access, port))
+    switch.on_config(with_port(access, port))
     assert until(lambda: switch.port) == port
     assert ask(switch, "/health")[0] == 200
 
-    switch.follow(access.config())
+    switch.on_config(access.config())
     until(lambda: switch.port is None)
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection(("127.0.0.1", port))
 
 
 @pytest.mark.parametrize("value", ["soon", "-1", 65_536, "9" * 5_000, ("1", "2")])
-def test_a_value_that_is_no_port(switch, access, value):
-    switch.follow(with_port(access, value))
-    assert "MetricsPort" in until(lambda: switch.trouble)
+def test_an_invalid_port_is_reported(switch, access, value):
+    switch.on_config(with_port(access, value))
+    assert "MetricsPort" in until(lambda: switch.problem)
 
 
-def test_a_port_that_is_taken(switch, access):
+def test_a_port_in_use_is_reported(switch, access):
     with socket.create_server(("127.0.0.1", 0)) as other:
-        switch.follow(with_port(access, str(other.getsockname()[1])))
-        assert "set MetricsPort to another port" in until(lambda: switch.trouble)
+        switch.on_config(with_port(access, str(other.getsockname()[1])))
+        assert "set MetricsPort to another port" in until(lambda: switch.problem)

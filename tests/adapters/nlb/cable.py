@@ -1,4 +1,4 @@
-"""Two networks of their own with a cable between them; a thread lives in each and carries out what it is told."""
+"""Two network namespaces joined by a virtual cable. A thread in each namespace runs calls for the test."""
 
 from __future__ import annotations
 
@@ -14,21 +14,21 @@ from ipaddress import IPv4Address
 from types import TracebackType
 from typing import Self
 
-from clussvc.linux import arp
-from tests.adapters.quorum.elsewhere import Elsewhere
+from clussvc.linux.net import arp
+from tests.adapters.quorum.tgt_target import NamespaceThread
 
 HERE_MAC = "52:54:00:00:00:01"
 THERE_MAC = "52:54:00:00:00:02"
 
 
 class Cable:
-    """``here`` is the host (192.0.2.1, 2001:db8::1), ``there`` its neighbour (.2); the adapters are called eth0."""
+    """``here`` is the host (192.0.2.1, 2001:db8::1) and ``there`` its neighbour (.2). Both interfaces are eth0."""
 
     def __init__(self) -> None:
-        self.here, self.there = Elsewhere(), Elsewhere()
+        self.here, self.there = NamespaceThread(), NamespaceThread()
 
     def lay(self) -> None:
-        """Make both adapters."""
+        """Create both interfaces."""
         there = self.there.call(threading.get_native_id)
         self.ip("link", "add", "eth0", "address", HERE_MAC, "type", "veth", "peer", "name", "eth0", "netns", str(there))
         self.ip("link", "set", "eth0", "address", THERE_MAC, on=self.there)
@@ -52,7 +52,7 @@ class Cable:
         self.here.close()
         self.there.close()
 
-    def ip(self, *words: str, on: Elsewhere | None = None) -> str:
+    def ip(self, *words: str, on: NamespaceThread | None = None) -> str:
         """Run ip(8) at one end."""
         done = (on or self.here).call(
             subprocess.run, ["ip", *words], check=True, capture_output=True, text=True, timeout=20
@@ -61,8 +61,7 @@ class Cable:
 
 
 class SnoopingCable(Cable):
-    """The same, with a switch at the other end that asks who has joined which group, in that version of IGMP, and of
-    IPv6 by MLD."""
+    """A cable to a switch with IGMP and MLD snooping, which sends membership queries in the given IGMP version."""
 
     def __init__(self, igmp_version: int = 2) -> None:
         super().__init__()
@@ -70,31 +69,31 @@ class SnoopingCable(Cable):
 
     def lay(self) -> None:
         there = self.there.call(threading.get_native_id)
-        # A machine that has heard a query of version 2 answers in version 2 for minutes, so the switch never sends one
-        # when it is to speak version 3. It asks every two seconds.
+        # A machine that has received a version 2 query answers in version 2 for minutes, so a version 3 switch must
+        # never send one. The switch queries every two seconds.
         self.ip(
             *("link", "add", "eth0", "address", THERE_MAC, "type", "bridge", "mcast_snooping", "1"),
             *("mcast_igmp_version", str(self._igmp_version), "mcast_query_interval", "200"),
             *("mcast_query_response_interval", "50", "mcast_startup_query_interval", "50"),
             on=self.there,
         )
-        # Only now, since it sends to everybody for as long as answers might have taken when it began to ask.
+        # Enable the querier only now: it floods for as long as the response interval that was set when it started.
         self.ip("link", "set", "eth0", "type", "bridge", "mcast_querier", "1", on=self.there)
         self.ip("link", "add", "eth0", "address", HERE_MAC, "type", "veth", "peer", "name", "port", "netns", str(there))
         self.ip("link", "set", "port", "master", "eth0", "up", on=self.there)
 
-    def add_card(self, name: str) -> None:
-        """One more adapter of the host, at the same switch."""
+    def add_interface(self, name: str) -> None:
+        """Connect another interface of the host to the same switch."""
         there = self.there.call(threading.get_native_id)
         self.ip("link", "add", name, "type", "veth", "peer", "name", f"port-{name}", "netns", str(there))
         self.ip("link", "set", f"port-{name}", "master", "eth0", "up", on=self.there)
         self.ip("link", "set", name, "up")
 
     def who_answers(self, address: str) -> set[str]:
-        """The link addresses that a question for an IPv4 address brings."""
+        """Return the MAC addresses in the replies to an ARP request."""
         answers = set()
         listener = self.there.call(
-            arp.Listener, "eth0", bytes.fromhex(THERE_MAC.replace(":", "")), IPv4Address(address)
+            arp.ArpListener, "eth0", bytes.fromhex(THERE_MAC.replace(":", "")), IPv4Address(address)
         )
         with listener:
             listener.probe()
@@ -103,22 +102,22 @@ class SnoopingCable(Cable):
         return answers
 
     def lets_through(self, group: str) -> bool:
-        """Whether what is sent to an IPv6 group arrives at the host."""
-        heard = self.here.call(socket.socket, socket.AF_PACKET, socket.SOCK_RAW, socket.htons(0x86DD))
-        said = self.there.call(socket.socket, socket.AF_INET6, socket.SOCK_DGRAM)
-        with heard, said:
-            heard.settimeout(0.2)
+        """Return whether a packet for an IPv6 multicast group reaches the host."""
+        receiver = self.here.call(socket.socket, socket.AF_PACKET, socket.SOCK_RAW, socket.htons(0x86DD))
+        sender = self.there.call(socket.socket, socket.AF_INET6, socket.SOCK_DGRAM)
+        with receiver, sender:
+            receiver.settimeout(0.2)
             mark = os.urandom(16)
-            said.sendto(mark, (group, 9, 0, self.there.call(socket.if_nametoindex, "eth0")))
+            sender.sendto(mark, (group, 9, 0, self.there.call(socket.if_nametoindex, "eth0")))
             try:
-                while mark not in heard.recv(2048):
+                while mark not in receiver.recv(2048):
                     continue
             except TimeoutError:
                 return False
             return True
 
     def members(self, group: str) -> list[str]:
-        """The ports behind which the switch knows a member."""
+        """Return the switch ports that have a member of the group."""
         done = self.there.call(
             subprocess.run,
             ["bridge", "mdb", "show", "dev", "eth0"],
@@ -132,8 +131,10 @@ class SnoopingCable(Cable):
 
 
 class TapCable(Cable):
-    """The same of two adapters whose driver hands frames to XDP programs as they arrive, as those of network cards do.
-    A thread carries the frames between them."""
+    """A cable between two TAP interfaces, whose driver runs XDP programs natively as a real NIC's does.
+
+    A thread copies the frames between them.
+    """
 
     def lay(self) -> None:
         self._ends = [end.call(_open_tap) for end in (self.here, self.there)]
@@ -155,7 +156,7 @@ class TapCable(Cable):
                     try:
                         os.write(other, frame)
                     except OSError:
-                        # The other adapter is not up yet: the frame is lost, as on any cable.
+                        # The other interface is not up yet, so the frame is lost.
                         continue
 
     def __exit__(
@@ -169,7 +170,7 @@ class TapCable(Cable):
 
 
 def _open_tap() -> int:
-    """The end of the adapter eth0 at which its frames come out."""
+    """Create the TAP interface eth0, and return its descriptor."""
     end = os.open("/dev/net/tun", os.O_RDWR | os.O_CLOEXEC)
     set_interface, tap, no_information = 0x400454CA, 0x0002, 0x1000
     fcntl.ioctl(end, set_interface, struct.pack("16sH14x", b"eth0", tap | no_information))

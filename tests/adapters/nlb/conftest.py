@@ -1,4 +1,4 @@
-"""A pair of interfaces in a network namespace of their own, and who may load programs into the kernel."""
+"""Fixtures: the kernel filter, and a veth pair in its own network namespace."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from clussvc.nlb.filter.binding import XdpFilter
 
 @pytest.fixture
 def kernel_filter() -> Iterator[XdpFilter]:
-    """The filter in the kernel, attached to nothing; skips where this process may not load it."""
+    """Yield an unattached kernel filter. Skip the test if this process may not load it."""
     if os.geteuid() != 0:
         pytest.skip("loading a program into the kernel needs root")
     try:
         made = XdpFilter()
     except ClusterError as error:
-        # A container without the right to load programs; anything else is a failure of the filter.
+        # Skip only in a container that may not load programs. Any other error is a failure of the filter.
         if "Operation not permitted" not in str(error):
             raise
         pytest.skip(str(error))
@@ -31,7 +31,7 @@ def kernel_filter() -> Iterator[XdpFilter]:
 
 @dataclass(frozen=True)
 class Wire:
-    """Two interfaces joined by a wire; what is sent on ``outside`` arrives at ``inside``."""
+    """A veth pair. Frames sent on ``outside`` arrive at ``inside``."""
 
     inside: str = "inside"
     outside: str = "outside"
@@ -39,7 +39,7 @@ class Wire:
 
 @pytest.fixture
 def wire() -> Iterator[Wire]:
-    """In a new namespace into which this thread, and so the test, moves for its duration."""
+    """Yield a veth pair in a new namespace, which the test's thread enters for its duration."""
     if os.geteuid() != 0:
         pytest.skip("network namespaces need root")
     before = os.open("/proc/thread-self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
@@ -64,5 +64,5 @@ def wire() -> Iterator[Wire]:
 
 
 def ip(*words: str) -> None:
-    """One ip(8) command."""
+    """Run one ip(8) command."""
     subprocess.run(["ip", *words], check=True, capture_output=True, timeout=30)

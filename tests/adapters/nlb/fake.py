@@ -1,4 +1,4 @@
-"""A packet filter without a kernel: the same decisions, and frames that a test hands in."""
+"""A fake packet filter that makes the real decisions without a kernel, for frames that a test passes in."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from collections.abc import Mapping
 
 from clussvc.model.errors import ClusterError
 from clussvc.nlb.filter.binding import TCP, NativeFilter, example_frame
-from clussvc.nlb.filter_table import DEFAULT_RULE, Decision, FilterTable, Flow, Reason, Verdict
 from clussvc.nlb.mac import Address
-from clussvc.nlb.rule_counters import DEFAULT_TITLE, Packets
+from clussvc.nlb.packets.filter_table import DEFAULT_RULE, FilterTable, Flow, FrameDecision, FrameVerdict, Reason
+from clussvc.nlb.packets.rule_counters import DEFAULT_TITLE, Packets
 
 
 class FakeFilter:
-    """The port ``PacketFilter`` for tests. ``interfaces``: those that exist."""
+    """Fake of the port ``PacketFilter``. ``interfaces`` are the interfaces that exist."""
 
     def __init__(self, interfaces: set[str]) -> None:
         self.interfaces = interfaces
@@ -87,22 +87,22 @@ class FakeFilter:
         client_port: int = 0,
         server_port: int = 0,
         opens: bool = True,
-    ) -> Decision:
+    ) -> FrameDecision:
         self._require_open()
         assert self._core is not None and self._table is not None
         frame = example_frame(self._table, client, server, protocol, client_port, server_port, opens)
         return self._core.what_if(frame, self.now_ms)
 
     def receive(self, frame: bytes) -> bool:
-        """A frame arrives: whether it gets through."""
+        """Receive a frame, and return whether it passes."""
         assert self._core is not None
         decision = self._core.decide(frame, self.now_ms)
         reason = decision.reason
         late = self._until_ms is not None and time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000 > self._until_ms
-        if late and decision.verdict is Verdict.ACCEPT and reason is not Reason.NEIGHBOUR:
+        if late and decision.verdict is FrameVerdict.ACCEPT and reason is not Reason.NEIGHBOUR:
             reason = Reason.STOPPED
         self._counts[reason] += 1
-        taken = decision.verdict is not Verdict.DROP and reason is not Reason.STOPPED
+        taken = decision.verdict is not FrameVerdict.DROP and reason is not Reason.STOPPED
         if decision.rule is not None:
             assert self._table is not None
             default = decision.rule == DEFAULT_RULE

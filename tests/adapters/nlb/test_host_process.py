@@ -1,4 +1,4 @@
-"""The host process by itself, with a neighbour on a cable: what it is told, what it refuses, what it leaves behind."""
+"""The NLB host process with a neighbour on a virtual cable: facts, refusals, traffic and cleanup."""
 
 from __future__ import annotations
 
@@ -17,14 +17,15 @@ from typing import Any
 
 import pytest
 
-from clussvc.linux.rtnetlink import links
+from clussvc.linux.net.rtnetlink import links
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import HostId, ResourceId
-from clussvc.nlb.card import card, settings
-from clussvc.nlb.heartbeat import MembershipHeartbeat, encode, frame
+from clussvc.nlb.config.parameters import ClusterParameters, InterfaceAddress
+from clussvc.nlb.host.control_socket import HostConnection
 from clussvc.nlb.mac import OperationMode
-from clussvc.nlb.parameters import ClusterParameters, InterfaceAddress
-from clussvc.resources.types.balancer_socket import Connection
+from clussvc.nlb.nic import interface as nic
+from clussvc.nlb.nic import sysctl
+from clussvc.nlb.protocol.heartbeat import MembershipHeartbeat, encode, frame
 from tests.adapters.nlb.cable import THERE_MAC, Cable, SnoopingCable, TapCable
 from tests.waiting import wait_until
 
@@ -61,19 +62,19 @@ def facts(**private: Any) -> dict[str, Any]:
 
 def prepare(
     cable: Cable,
-    folder: Path,
+    directory: Path,
     mode: str = "unicast",
     *,
     igmp_version: int = 2,
     interface: str = "eth0",
 ) -> None:
-    """Set what the resource type sets before it starts the process."""
+    """Apply the kernel settings that the resource type applies before it starts the process."""
     address = InterfaceAddress(address=IPv4Address("192.0.2.10"), prefix=24)
     cluster = ClusterParameters(address=address, mode=OperationMode(mode), igmp_version=igmp_version)
 
     def hold() -> None:
-        link = card.find_link(interface, address.address)
-        settings.hold(folder, interface, settings.settings_for(link, links(), cluster))
+        link = nic.find_link(interface, address.address)
+        sysctl.acquire_settings(directory, interface, sysctl.settings_for(link, links(), cluster))
 
     cable.here.call(hold)
 
@@ -81,36 +82,36 @@ def prepare(
 class Process:
     """A host process at one end of the cable."""
 
-    def __init__(self, cable: Cable, folder: Path, interface: str = "eth0", resource: ResourceId = RESOURCE) -> None:
-        self.cable, self.folder, self.resource = cable, folder, resource
-        (folder / "monitor").mkdir(exist_ok=True)
-        self.log = (folder / f"log-{resource}").open("wb")
+    def __init__(self, cable: Cable, directory: Path, interface: str = "eth0", resource: ResourceId = RESOURCE) -> None:
+        self.cable, self.directory, self.resource = cable, directory, resource
+        (directory / "monitor").mkdir(exist_ok=True)
+        self.log = (directory / f"log-{resource}").open("wb")
         self.popen: subprocess.Popen[bytes] = cable.here.call(
             subprocess.Popen,
             [sys.executable, "-m", "clussvc.balancer.main", "--resource", resource, "--interface", interface],
-            env={**os.environ, "CLUSSVC_RUN": str(folder / "monitor")},
+            env={**os.environ, "CLUSSVC_RUN": str(directory / "monitor")},
             stdout=self.log,
             stderr=self.log,
-            start_new_session=True,  # As under a monitor; else the services of other tests keep it from running.
+            start_new_session=True,  # As under a monitor. Otherwise other tests' services starve it of CPU.
         )
         wait_until(self.listens, "the process does not listen")
 
     def listens(self) -> bool:
         try:
-            Connection(self.folder, self.resource).close()
+            HostConnection(self.directory, self.resource).close()
         except ClusterError:
             return False
         return True
 
-    def ask(self, **question: Any) -> dict[str, Any]:
-        connection = Connection(self.folder, self.resource)
+    def ask(self, **request: Any) -> dict[str, Any]:
+        connection = HostConnection(self.directory, self.resource)
         try:
-            return connection.ask(question)
+            return connection.request(request)
         finally:
             connection.close()
 
-    def tell(self, said: dict[str, Any]) -> dict[str, Any]:
-        return self.ask(**said)
+    def send(self, request: dict[str, Any]) -> dict[str, Any]:
+        return self.ask(**request)
 
     def end(self) -> None:
         self.popen.kill()
@@ -131,13 +132,13 @@ def process(cable: Cable, tmp_path: Path) -> Iterator[Process]:
     made.end()
 
 
-def test_it_takes_nothing_before_it_is_told(process: Process) -> None:
-    """And says for what it waits; questions that need a host are refused."""
+def test_host_takes_no_traffic_before_it_has_facts(process: Process) -> None:
+    """It reports what it is waiting for, and refuses requests that need a host."""
     health = process.ask(ask="health")
 
     assert not health["ready"]
-    assert "has not told" in health["waits_for"]
-    assert "has not told" in process.ask(ask="status")["refused"]
+    assert "has not sent" in health["waits_for"]
+    assert "has not sent" in process.ask(ask="status")["refused"]
     assert "xdp" not in process.cable.ip("link", "show", "eth0")
 
 
@@ -149,28 +150,26 @@ REFUSED = (
 )
 
 
-def test_facts_that_make_no_host_are_refused(process: Process) -> None:
-    """With the reason, which stays until better ones come; then it becomes a host after all."""
-    for told, says in REFUSED:
-        assert says in process.tell(told)["refused"]
-        assert says in process.ask(ask="health")["waits_for"]
-    assert process.tell(facts()) == {"ok": True}
+def test_invalid_facts_are_refused_until_valid_ones_arrive(process: Process) -> None:
+    for sent, expected in REFUSED:
+        assert expected in process.send(sent)["refused"]
+        assert expected in process.ask(ask="health")["waits_for"]
+    assert process.send(facts()) == {"ok": True}
     wait_until(lambda: process.ask(ask="health")["ready"], "the host is not ready")
 
 
-def test_lines_that_are_no_questions_are_refused(process: Process, tmp_path: Path) -> None:
-    """Nonsense, other forms, unknown words; the process goes on."""
+def test_malformed_requests_are_refused(process: Process, tmp_path: Path) -> None:
     for line in (b"nonsense\n", b"[]\n", b'{"ask": "everything"}\n', b"\xff\xfe\n", b'{"ask": ["facts"]}\n'):
-        connection = Connection(tmp_path, RESOURCE)
+        connection = HostConnection(tmp_path, RESOURCE)
         connection._socket.sendall(line)
         assert "refused" in json.loads(connection._socket.recv(1000))
         connection.close()
-    assert process.tell(facts()) == {"ok": True}
+    assert process.send(facts()) == {"ok": True}
 
 
-def test_a_host_alone_and_what_it_refuses(process: Process) -> None:
-    """It converges as default host, answers questions, counts what is forged or malformed, and keeps its mode."""
-    process.tell(facts())
+def test_single_host_converges_and_refuses_bad_input(process: Process) -> None:
+    """It becomes the default host, answers queries, counts forged and malformed frames, and keeps its mode."""
+    process.send(facts())
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
 
     explained = process.ask(ask="explain", protocol="tcp", client="192.0.2.2:4000", server="192.0.2.10:80", flags="syn")
@@ -194,21 +193,21 @@ def test_a_host_alone_and_what_it_refuses(process: Process) -> None:
     wait_until(lambda: sum(process.ask(ask="status")["refused_frames"].values()) >= 3, "they are not counted")
     assert [1] == [host["id"] for host in process.ask(ask="status")["hosts"]]
 
-    assert "next brought online" in process.tell(facts(OperationMode="multicast"))["refused"]
+    assert "next brought online" in process.send(facts(OperationMode="multicast"))["refused"]
     health = process.ask(ask="health")
     assert "next brought online" in health["parameters_trouble"]
-    # It goes on as it is, which is no failure.
+    # The host continues unchanged, which is not a failure.
     assert (True, "") == (health["ready"], health["trouble"])
-    assert process.tell(facts()) == {"ok": True}
+    assert process.send(facts()) == {"ok": True}
     notes = process.ask(ask="notes", after=0)["notes"]
     assert 5 == notes[0]["id"]
     assert [] == process.ask(ask="notes", after=notes[-1]["number"])["notes"]
 
 
-def test_addresses_and_rules_come_and_go_while_it_runs(process: Process) -> None:
-    """A rule and its address may go in one change, also while hosts still decide by the former rules."""
+def test_addresses_and_rules_can_change_while_running(process: Process) -> None:
+    """A rule and its address may be removed in one change, even while hosts still filter by the previous rules."""
     more = [f"192.0.2.{number}/24" for number in range(100, 163)]
-    process.tell(facts(VirtualIPAddresses=more, PortRules=["192.0.2.162 80 TCP Multiple", "All 80 TCP Multiple"]))
+    process.send(facts(VirtualIPAddresses=more, PortRules=["192.0.2.162 80 TCP Multiple", "All 80 TCP Multiple"]))
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
     for private in (
         facts(),
@@ -216,66 +215,66 @@ def test_addresses_and_rules_come_and_go_while_it_runs(process: Process) -> None
         facts(VirtualIPAddresses=more, PortRules=[f"192.0.2.{number} 80 TCP Single" for number in range(100, 132)]),
         facts(),
     ):
-        assert {"ok": True} == process.tell(private)
+        assert {"ok": True} == process.send(private)
         wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
         rules = process.ask(ask="status")["rules"]
         assert len(private["private"]["PortRules"]) == len(rules)
     assert process.popen.poll() is None
 
 
-def test_a_host_that_hears_nobody_waits_for_a_client(process: Process) -> None:
-    """The cluster's log says that another host shares, and it is not heard: this one may be deaf, and takes nothing.
-    The first frame of a client shows that it is not."""
-    process.tell(facts() | {"sharing": ["NODE1", "NODE2"]})
+def test_possibly_isolated_host_waits_for_client_traffic(process: Process) -> None:
+    """Another host is online but sends no heartbeats. This host takes no traffic until a client frame arrives."""
+    process.send(facts() | {"sharing": ["NODE1", "NODE2"]})
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "stopped", "it founds a cluster")
-    assert "nor host 2, online by the cluster's log" in process.ask(ask="status")["hosts"][0]["because"]
+    assert "no heartbeats from host 2, which should be online" in process.ask(ask="status")["hosts"][0]["because"]
     server = process.cable.here.call(socket.create_server, ("192.0.2.10", 80))
     client = process.cable.there.call(socket.create_connection, ("192.0.2.10", 80), 15)
     assert "default" == process.ask(ask="status")["hosts"][0]["state"]
     for each in (client, server):
         each.close()
 
-    # Somebody who was stopped by an administrator is not missed.
-    process.tell(facts(HostStates=["NODE1 stop"]) | {"sharing": ["NODE1", "NODE2"]})
+    # A host that an administrator has stopped is not expected.
+    process.send(facts(HostStates=["NODE1 stop"]) | {"sharing": ["NODE1", "NODE2"]})
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "stopped", "it does not stop")
-    process.tell(facts(HostStates=["NODE2 stop"]) | {"sharing": ["NODE1", "NODE2"]})
+    process.send(facts(HostStates=["NODE2 stop"]) | {"sharing": ["NODE1", "NODE2"]})
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it waits for a stopped host")
 
 
-def test_wishes_are_followed(process: Process) -> None:
-    """Stop, suspend, start, and rules; each by the facts alone."""
-    process.tell(facts())
-    for wish, state in (("stop", "stopped"), ("start", "default"), ("suspend", "suspended"), ("start", "default")):
-        process.tell(facts(HostStates=[f"NODE1 {wish}"]))
-        wait_until(lambda state=state: process.ask(ask="status")["hosts"][0]["state"] == state, f"{wish}: not {state}")  # type: ignore[misc]
-    process.tell(facts(HostStates=['NODE1 disable "All 80-80 TCP"']))
+def test_desired_states_in_the_facts_are_applied(process: Process) -> None:
+    process.send(facts())
+    for command, state in (("stop", "stopped"), ("start", "default"), ("suspend", "suspended"), ("start", "default")):
+        process.send(facts(HostStates=[f"NODE1 {command}"]))
+        wait_until(
+            lambda state=state: process.ask(ask="status")["hosts"][0]["state"] == state, f"{command}: not {state}"
+        )  # type: ignore[misc]
+    process.send(facts(HostStates=['NODE1 disable "All 80-80 TCP"']))
     assert process.ask(ask="status")["rules"][0]["state"] == "disabled"
-    process.tell(facts(PortRules=["All 80 TCP Multiple None resource=Web"]))
+    process.send(facts(PortRules=["All 80 TCP Multiple None resource=Web"]))
     rule = process.ask(ask="status")["rules"][0]
     assert rule["state"] == "draining"
     assert "'Web'" in rule["because"]
 
 
 def test_a_rule_follows_the_probe_of_its_server(process: Process) -> None:
-    """No client before the server answers; a server that dies, or answers with an error, has none either."""
+    """The rule is drained until the server answers, and again when the server dies or returns an error."""
     probed = facts(PortRules=["All 80 TCP Multiple None probe=http:/health interval=100 fall=2"])
 
     def rule() -> dict[str, Any]:
         found: dict[str, Any] = process.ask(ask="status")["rules"][0]
         return found
 
-    process.tell(probed)
+    process.send(probed)
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
     wait_until(lambda: "the connection is refused" in rule()["because"], "the probe does not fail")
     assert ("draining", 0) == (rule()["state"], rule()["weight"])
     (finding,) = process.ask(ask="status")["findings"]
     assert "'All 80-80 TCP': the probe http:/health of port 80 fails on NODE1 (the connection is refused)" in finding
 
-    health = process.folder / "health"
+    health = process.directory / "health"
     health.touch()
     server = process.cable.here.call(
         subprocess.Popen,
-        [sys.executable, "-m", "http.server", "80", "--bind", "192.0.2.10", "--directory", str(process.folder)],
+        [sys.executable, "-m", "http.server", "80", "--bind", "192.0.2.10", "--directory", str(process.directory)],
         stderr=subprocess.DEVNULL,
     )
     try:
@@ -284,42 +283,42 @@ def test_a_rule_follows_the_probe_of_its_server(process: Process) -> None:
         health.unlink()
         wait_until(lambda: rule()["state"] == "draining", "an error is taken for an answer")
         assert "the status is 404" in rule()["because"]
-        # A rule that is served goes on being served while its new probe is asked for the first time.
+        # A served rule stays served while its new probe runs for the first time.
         health.touch()
         wait_until(lambda: rule()["state"] == "enabled", "the server is not found again")
-        process.tell(facts(PortRules=["All 80 TCP Multiple None probe=tcp interval=100"]))
+        process.send(facts(PortRules=["All 80 TCP Multiple None probe=tcp interval=100"]))
         assert "enabled" == rule()["state"]
     finally:
         server.kill()
         server.wait()
     wait_until(lambda: rule()["state"] == "draining", "a dead server is not noticed")
-    told = [note["text"] for note in process.ask(ask="notes", after=0)["notes"] if "probe" in note["text"]]
+    sent = [note["text"] for note in process.ask(ask="notes", after=0)["notes"] if "probe" in note["text"]]
     assert [
-        "Port rule 'All 80-80 TCP' is served again: its probe is answered.",
+        "Port rule 'All 80-80 TCP' is served again: its probe succeeds.",
         "Port rule 'All 80-80 TCP' takes no new clients here: its probe fails (the status is 404).",
-        "Port rule 'All 80-80 TCP' is served again: its probe is answered.",
+        "Port rule 'All 80-80 TCP' is served again: its probe succeeds.",
         "Port rule 'All 80-80 TCP' takes no new clients here: its probe fails (the connection is refused).",
-    ] == told
-    process.tell(facts())
+    ] == sent
+    process.send(facts())
     assert "enabled" == rule()["state"]
 
 
-def test_a_host_that_goes_offline_drains_if_that_is_wished(process: Process) -> None:
-    """Nothing that is told meanwhile starts it again."""
-    process.tell(facts())
+def test_host_drains_before_going_offline_if_drain_seconds_is_set(process: Process) -> None:
+    """Facts that arrive meanwhile do not start it again."""
+    process.send(facts())
     wait_until(lambda: process.ask(ask="health")["ready"], "the host is not ready")
     assert process.ask(ask="drain") == {"limit_s": 0}
     assert process.ask(ask="status")["hosts"][0]["state"] == "default"
-    process.tell(facts(DrainSeconds=30))
+    process.send(facts(DrainSeconds=30))
     assert process.ask(ask="drain") == {"limit_s": 30}
-    process.tell(facts(DrainSeconds=30, HostStates=["NODE1 start"]))
+    process.send(facts(DrainSeconds=30, HostStates=["NODE1 start"]))
     wait_until(lambda: process.ask(ask="health")["drained"], "the host does not drain")
     assert process.ask(ask="status")["hosts"][0]["state"] == "stopped"
 
 
-def test_an_open_connection_is_waited_for(process: Process) -> None:
-    """One that was opened a moment before too: a neighbour's, through the filter to a server on the virtual address."""
-    process.tell(facts(DrainSeconds=30, TCPConnectionTimeout=1))
+def test_drain_waits_for_an_open_connection(process: Process) -> None:
+    """The neighbour opens a real connection through the filter just before the drain starts."""
+    process.send(facts(DrainSeconds=30, TCPConnectionTimeout=1))
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
     server = process.cable.here.call(socket.create_server, ("192.0.2.10", 80))
     client = process.cable.there.call(socket.create_connection, ("192.0.2.10", 80), 10)
@@ -341,14 +340,13 @@ def test_an_open_connection_is_waited_for(process: Process) -> None:
 
 @pytest.mark.skipif(not Path("/dev/net/tun").exists(), reason="adapters of which a test is the cable need /dev/net/tun")
 @pytest.mark.parametrize("mode", ["unicast", "multicast"])
-def test_the_filter_in_the_driver(mode: str, tmp_path: Path) -> None:
-    """Native mode, by real connections, on an adapter whose driver runs the filter on the frame as it arrives."""
+def test_native_mode_serves_real_connections(mode: str, tmp_path: Path) -> None:
     with TapCable() as cable:
-        # The kernel must not answer for the virtual address with the adapter's own link address.
+        # The kernel must not answer for the virtual address with the interface's own MAC address.
         prepare(cable, tmp_path, mode)
         process = Process(cable, tmp_path)
         try:
-            assert process.tell(facts(FilterMode="native", OperationMode=mode)) == {"ok": True}
+            assert process.send(facts(FilterMode="native", OperationMode=mode)) == {"ok": True}
             wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
             assert " xdp " in cable.ip("link", "show", "eth0")
             server = cable.here.call(socket.create_server, ("192.0.2.10", 80))
@@ -363,22 +361,22 @@ def test_the_filter_in_the_driver(mode: str, tmp_path: Path) -> None:
             packets = process.ask(ask="status")["packets"]
             assert packets["by_reason"]["bucket-owner"] >= 1
             assert packets["by_rule"]["All 80-80 TCP"]["accepted"] >= 3
-            assert "FilterMode" in process.tell(facts(OperationMode=mode))["refused"]
+            assert "FilterMode" in process.send(facts(OperationMode=mode))["refused"]
         finally:
             process.end()
 
 
 @pytest.mark.skipif(shutil.which("tshark") is None, reason="tshark is missing; see script/setup-system --tests")
 @pytest.mark.parametrize(("version", "asked_in", "kind"), [(1, 2, "0x12"), (2, 2, "0x16"), (3, 3, "0x22")])
-def test_it_joins_its_group_in_every_version(version: int, asked_in: int, kind: str, tmp_path: Path) -> None:
-    """The switch learns it, and an analyser sees reports of that version: the first, and answers to queries."""
+def test_host_joins_its_group_in_every_igmp_version(version: int, asked_in: int, kind: str, tmp_path: Path) -> None:
+    """The switch learns the membership, and tshark sees a report of that version."""
     with SnoopingCable(asked_in) as cable:
         prepare(cable, tmp_path, "igmp", igmp_version=version)
         process = Process(cable, tmp_path)
         try:
-            process.tell(facts(OperationMode="igmp", IGMPVersion=version))
+            process.send(facts(OperationMode="igmp", IGMPVersion=version))
             wait_until(lambda: ["port"] == cable.members("239.255.2.10"), "the switch does not learn the member")
-            heard = cable.here.call(
+            captured = cable.here.call(
                 subprocess.run,
                 [
                     *("tshark", "-i", "eth0", "-f", "igmp and src host 192.0.2.1", "-c", "1", "-a", "duration:15"),
@@ -388,41 +386,39 @@ def test_it_joins_its_group_in_every_version(version: int, asked_in: int, kind: 
                 text=True,
                 timeout=60,
             )
-            assert [str(version), kind, "239.255.2.10"] == heard.stdout.split(), heard.stderr
+            assert [str(version), kind, "239.255.2.10"] == captured.stdout.split(), captured.stderr
         finally:
             process.end()
 
 
-def test_a_switch_that_listens_lets_questions_for_ipv6_addresses_through(tmp_path: Path) -> None:
-    """The host has joined the group to which neighbours send them, beside that of its own address."""
+def test_snooping_switch_forwards_solicitations_for_virtual_addresses(tmp_path: Path) -> None:
     with SnoopingCable() as cable:
         wait_until(lambda: ["port"] == cable.members("ff02::1:ff00:1"), "the switch does not listen")
-        # Until its first question is answered, a switch sends to everybody.
+        # The switch floods until its first query has been answered.
         wait_until(lambda: not cable.lets_through("ff02::1:ff00:99"), "the switch sends to all")
         process = Process(cable, tmp_path)
         try:
-            process.tell(facts(VirtualIPAddresses=["2001:db8::10/64"]))
+            process.send(facts(VirtualIPAddresses=["2001:db8::10/64"]))
             wait_until(lambda: cable.lets_through("ff02::1:ff00:10"), "the switch does not learn the member")
             assert ["port"] == cable.members("ff02::1:ff00:10")
         finally:
             process.end()
 
 
-def test_a_card_that_comes_later_does_not_answer_for_the_cluster(tmp_path: Path) -> None:
-    """A neighbour who asks gets one answer, that of the host process, wherever the question arrives."""
+def test_interface_added_later_does_not_answer_for_the_cluster(tmp_path: Path) -> None:
     with SnoopingCable() as cable:
         prepare(cable, tmp_path)
         process = Process(cable, tmp_path)
         try:
-            process.tell(facts())
-            cable.add_card("eth1")
+            process.send(facts())
+            cable.add_interface("eth1")
             wait_until(lambda: cable.who_answers("192.0.2.10") == {"02:bf:c0:00:02:0a"}, "another card answers")
         finally:
             process.end()
 
 
-def test_clusters_on_interfaces_that_lie_upon_each_other_come_online_in_any_order(tmp_path: Path) -> None:
-    """The kernel attaches no program below another one, so the host above steps aside for a moment; both serve."""
+def test_clusters_on_stacked_interfaces_come_online_in_any_order(tmp_path: Path) -> None:
+    """The kernel attaches no program below another, so the upper host detaches briefly. Both then serve."""
     with Cable() as cable:
         cable.ip("link", "add", "above", "link", "eth0", "type", "macvlan", "mode", "bridge")
         cable.ip("address", "add", "192.0.2.21/24", "dev", "above")
@@ -431,9 +427,9 @@ def test_clusters_on_interfaces_that_lie_upon_each_other_come_online_in_any_orde
         upper = Process(cable, tmp_path, "above", ResourceId("upper"))
         lower = Process(cable, tmp_path, "eth0", ResourceId("lower"))
         try:
-            assert {"ok": True} == upper.tell(facts(ClusterIPAddress="192.0.2.20", OperationMode="multicast"))
+            assert {"ok": True} == upper.send(facts(ClusterIPAddress="192.0.2.20", OperationMode="multicast"))
             prepare(cable, tmp_path)
-            assert {"ok": True} == lower.tell(facts())
+            assert {"ok": True} == lower.send(facts())
             for process, name, vip in ((upper, "above", "192.0.2.20"), (lower, "eth0", "192.0.2.10")):
                 wait_until(lambda process=process: process.ask(ask="health")["ready"], "a host is not ready")
                 assert "xdpgeneric" in cable.ip("link", "show", name)
@@ -447,18 +443,18 @@ def test_clusters_on_interfaces_that_lie_upon_each_other_come_online_in_any_orde
             lower.end()
 
 
-def test_a_host_that_was_asked_aside_comes_back_by_itself(tmp_path: Path) -> None:
-    """Whoever asked stands still, or does not lie below it at all."""
+def test_host_that_stepped_aside_reattaches_after_a_timeout(tmp_path: Path) -> None:
+    """A request for an interface that is not below the host's own is refused."""
     with Cable() as cable:
         cable.ip("link", "add", "above", "link", "eth0", "type", "macvlan", "mode", "bridge")
         cable.ip("link", "set", "above", "up")
         process = Process(cable, tmp_path, "above")
         try:
-            process.tell(facts(OperationMode="multicast"))
+            process.send(facts(OperationMode="multicast"))
             below = cable.here.call(socket.if_nametoindex, "eth0")
-            connection = Connection(tmp_path, RESOURCE)
-            assert {"aside": False} == connection.ask({"ask": "step_aside", "below": 1})
-            assert {"aside": True} == connection.ask({"ask": "step_aside", "below": below})
+            connection = HostConnection(tmp_path, RESOURCE)
+            assert {"aside": False} == connection.request({"ask": "step_aside", "below": 1})
+            assert {"aside": True} == connection.request({"ask": "step_aside", "below": below})
             assert "" == process.ask(ask="health")["trouble"]
             assert "xdp" not in cable.ip("link", "show", "above")
             wait_until(lambda: "xdp" in cable.ip("link", "show", "above"), "it stays aside")
@@ -467,37 +463,37 @@ def test_a_host_that_was_asked_aside_comes_back_by_itself(tmp_path: Path) -> Non
             process.end()
 
 
-def test_an_interface_that_would_hear_no_client_is_refused(cable: Cable) -> None:
-    """Those that share another one's card hand unicast frames on by their link address, which is not the cluster's."""
+def test_macvlan_interface_is_refused_in_unicast_mode(cable: Cable) -> None:
+    """Except in passthru mode, it receives only unicast frames for its own MAC address."""
     for name, mode in (("shared", "bridge"), ("whole", "passthru")):
         cable.ip("link", "add", name, "link", "eth0", "type", "macvlan", "mode", mode)
         cable.ip("link", "set", name, "up")
         address = IPv4Address("192.0.2.10")
-        assert name == cable.here.call(card.find_link, name, address, OperationMode.MULTICAST).name
+        assert name == cable.here.call(nic.find_link, name, address, OperationMode.MULTICAST).name
         if name == "whole":
-            assert name == cable.here.call(card.find_link, name, address, OperationMode.UNICAST).name
+            assert name == cable.here.call(nic.find_link, name, address, OperationMode.UNICAST).name
         else:
             with pytest.raises(ClusterError, match="OperationMode=multicast") as refused:
-                cable.here.call(card.find_link, name, address, OperationMode.UNICAST)
+                cable.here.call(nic.find_link, name, address, OperationMode.UNICAST)
             assert "link-unfit" == refused.value.code
         cable.ip("link", "delete", name)
 
 
-def test_native_mode_is_refused_where_no_client_would_be_served(process: Process) -> None:
-    """A virtual Ethernet pair takes the filter and then loses what it accepts; generic mode serves there."""
-    refused = process.tell(facts(FilterMode="native"))["refused"]
+def test_native_mode_is_refused_on_veth(process: Process) -> None:
+    """A veth pair accepts the filter but then loses the accepted frames. Generic mode works."""
+    refused = process.send(facts(FilterMode="native"))["refused"]
 
     assert "eth0 is a virtual Ethernet pair" in refused
     assert "FilterMode=generic" in process.ask(ask="health")["waits_for"]
     assert "xdp" not in process.cable.ip("link", "show", "eth0")
-    assert process.tell(facts(FilterMode="generic")) == {"ok": True}
+    assert process.send(facts(FilterMode="generic")) == {"ok": True}
     assert "xdpgeneric" in process.cable.ip("link", "show", "eth0")
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
 def test_nothing_is_left_behind(process: Process, number: signal.Signals) -> None:
-    """Filter and memberships end with the process, the virtual address at once or when it runs out."""
-    process.tell(facts())
+    """The filter and memberships end with the process. The virtual address is removed at once, or expires."""
+    process.send(facts())
     wait_until(lambda: process.ask(ask="health")["ready"], "the host is not ready")
     assert "xdp" in process.cable.ip("link", "show", "eth0")
     assert "192.0.2.10/32" in process.cable.ip("address", "show", "dev", "lo")

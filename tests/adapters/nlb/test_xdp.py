@@ -1,4 +1,4 @@
-"""The filter in the kernel: what it takes, that it comes and goes cleanly, and whom it meets on an interface."""
+"""The XDP filter in a real kernel: decisions, flow tracking, attaching and detaching, and conflicts on an interface."""
 
 from __future__ import annotations
 
@@ -18,19 +18,19 @@ from clussvc.model.ids import HostId
 from clussvc.nlb.filter import binding
 from clussvc.nlb.filter.binding import XdpFilter
 from clussvc.nlb.filter.netlink import xdp_programs
-from clussvc.nlb.filter_table import FlowState, FlowTimes, Reason, RuleBuckets, Verdict, all_to
+from clussvc.nlb.packets.filter_table import FlowState, FlowTimes, FrameVerdict, Reason, RuleBuckets, all_to
 from tests.adapters.nlb.conftest import Wire, ip
 from tests.packets.frames import ACK, CLUSTER_MAC, FIN, OWN_MAC, RST, SYN, Packet
 from tests.packets.tables import table
 
 
 def boot_time_ms() -> int:
-    """The clock of deadlines."""
+    """Return the time on the deadman's clock."""
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000
 
 
-def test_accepted_frames_get_the_own_link_address(kernel_filter: XdpFilter) -> None:
-    """Two hosts, a hundred clients: the kernel lets through what host 1 owns, readdressed, and drops the rest."""
+def test_accepted_frames_get_the_own_mac(kernel_filter: XdpFilter) -> None:
+    """With two hosts and 100 clients, the kernel rewrites and passes host 1's frames, and drops the rest."""
     kernel_filter.load(table())
     passed = 0
     for port in range(100):
@@ -46,7 +46,7 @@ def test_accepted_frames_get_the_own_link_address(kernel_filter: XdpFilter) -> N
 
 
 def test_a_new_table_is_in_force_when_the_call_returns(kernel_filter: XdpFilter) -> None:
-    """Also the one without rules that a filter has before its first table."""
+    """Before its first table, a filter passes everything."""
     frame = Packet().frame()
     assert kernel_filter.test_run(frame)[0]
     assert kernel_filter.counters()[Reason.OTHER_ADDRESS] == 1
@@ -56,9 +56,8 @@ def test_a_new_table_is_in_force_when_the_call_returns(kernel_filter: XdpFilter)
         assert kernel_filter.test_run(frame)[0] is running
 
 
-def test_tables_are_replaced_whole_while_frames_arrive(kernel_filter: XdpFilter) -> None:
-    """A thread lets the kernel decide one frame after the other while tables come and go: every one is decided by one
-    of the tables, none by a mixture. (In one host 1 owns everything, in the other it is stopped.)"""
+def test_tables_are_replaced_atomically_while_frames_arrive(kernel_filter: XdpFilter) -> None:
+    """A thread runs frames while a running and a stopped table alternate. No frame sees a mixture of the two."""
     owning, stopped = table(hosts=1), table(hosts=1, running=False)
     kernel_filter.load(owning)
     frame = Packet(protocol=17).frame()
@@ -85,8 +84,8 @@ def test_tables_are_replaced_whole_while_frames_arrive(kernel_filter: XdpFilter)
     assert set(counted) == {Reason.BUCKET_OWNER, Reason.STOPPED}
 
 
-def test_connections_are_known_and_outlive_a_move(kernel_filter: XdpFilter) -> None:
-    """Opened, used, then the bucket goes to host 2: the connection stays, a new one does not come."""
+def test_tracked_connection_survives_a_bucket_move(kernel_filter: XdpFilter) -> None:
+    """After the bucket moves to host 2, the open connection is still accepted and new ones are not."""
     connection = Packet()
     kernel_filter.load(table(hosts=1))
     assert kernel_filter.test_run(connection.frame())[0]
@@ -101,13 +100,13 @@ def test_connections_are_known_and_outlive_a_move(kernel_filter: XdpFilter) -> N
     kernel_filter.load(moved)
     asked = {"client": flow.client, "client_port": 40_000, "server": flow.server, "server_port": 80}
     decision = kernel_filter.explain(**asked, opens=False)  # type: ignore[arg-type]
-    assert (decision.verdict, decision.reason) == (Verdict.ACCEPT, Reason.KNOWN_CONNECTION)
+    assert (decision.verdict, decision.reason) == (FrameVerdict.ACCEPT, Reason.KNOWN_CONNECTION)
     assert decision.bucket == bucket and decision.owner == 2
     assert kernel_filter.test_run(connection.but(flags=ACK).frame())[0]
     assert not kernel_filter.test_run(connection.but(flags=ACK, source_port=41_000).frame())[0]
     assert not kernel_filter.test_run(connection.frame())[0]
 
-    # The SYN has ended it here: its client begins anew at host 2.
+    # The SYN has removed the flow here, because the client reconnects to host 2.
     assert not kernel_filter.flows()
     assert not kernel_filter.test_run(connection.but(flags=ACK).frame())[0]
 
@@ -115,9 +114,8 @@ def test_connections_are_known_and_outlive_a_move(kernel_filter: XdpFilter) -> N
 def test_connections_without_a_socket_are_forgotten(
     kernel_filter: XdpFilter, wire: Wire, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Somebody listens here at port 8080, and has one of the two connections that the filter knows of it: the other is
-    forgotten, once it is silent for long enough. One to a port at which nobody listens stays."""
-    monkeypatch.setattr(binding, "_SILENT_MS", -60_000)  # So those are silent already that were noted just now.
+    """Of two idle flows to a local listener, the one without a socket is removed. A flow to another port is kept."""
+    monkeypatch.setattr(binding, "_SILENT_MS", -60_000)  # Makes new flows count as idle.
     subprocess.run(["ip", "address", "add", "192.0.2.10/32", "dev", "lo"], check=True)
     subprocess.run(["ip", "address", "add", "2001:db8::10/128", "dev", "lo", "nodad"], check=True)
     kernel_filter.load(table(hosts=1))
@@ -131,21 +129,20 @@ def test_connections_without_a_socket_are_forgotten(
                 for packet in (live, live.but(source_port=1), live.but(target_port=9090)):
                     assert kernel_filter.test_run(packet.frame())[0]
 
-                assert kernel_filter.forget_lost() == 1
+                assert kernel_filter.forget_stale_flows() == 1
                 left = {(flow.client_port, flow.server_port) for flow in kernel_filter.flows()}
                 assert {(here[1], 8080), (here[1], 9090)} <= left
                 assert (1, 8080) not in left
                 monkeypatch.setattr(binding, "_SILENT_MS", 5_000)
                 kernel_filter.test_run(live.but(source_port=2).frame())
-                assert kernel_filter.forget_lost() == 0
+                assert kernel_filter.forget_stale_flows() == 0
                 monkeypatch.setattr(binding, "_SILENT_MS", -60_000)
-                assert kernel_filter.forget_lost() == 1
+                assert kernel_filter.forget_stale_flows() == 1
     assert wire.inside
 
 
-def test_a_flood_pushes_out_only_what_is_opening(kernel_filter: XdpFilter) -> None:
-    """More SYNs than there is room for, of both families: the newest are known, the oldest are not, and the connection
-    that was open before is known as ever."""
+def test_syn_flood_evicts_only_opening_connections(kernel_filter: XdpFilter) -> None:
+    """The flood, in both families, exceeds the table. The oldest SYNs are evicted, and open connections are kept."""
     kernel_filter.load(table(hosts=1))
     old = Packet(source="192.0.2.200")
     opened = [old, old.but(source="2001:db8::200", target="2001:db8::10")]
@@ -175,9 +172,9 @@ def test_a_flood_pushes_out_only_what_is_opening(kernel_filter: XdpFilter) -> No
         assert not kernel_filter.test_run(packet.but(flags=ACK).frame())[0]
 
 
-def test_as_many_connections_are_kept_as_were_asked_for(kernel_filter: XdpFilter) -> None:
-    """But for the few whose set was full; and a table that is full keeps the newest."""
-    del kernel_filter  # Only for its skipping.
+def test_requested_number_of_connections_is_tracked(kernel_filter: XdpFilter) -> None:
+    """A few may be lost to full sets. A full table keeps the newest connections."""
+    del kernel_filter  # Needed only for its skip condition.
     small = XdpFilter(flows_max=1024)
     try:
         small.load(table(hosts=1))
@@ -190,14 +187,14 @@ def test_as_many_connections_are_kept_as_were_asked_for(kernel_filter: XdpFilter
             assert len(known) <= 2048
             if first == 0:
                 assert len(known) > 1000
-            # A hundredth of all connections has been pushed out by one that is younger than a thousand others.
+            # Only a few of the newest 1024 connections are evicted by newer ones.
             assert len(known & {packet.source_port for packet in packets}) > 1000
     finally:
         small.close()
 
 
-def test_what_a_connection_does_is_noted_in_its_place(kernel_filter: XdpFilter) -> None:
-    """Packets after a while make it young again, a FIN makes it one that ends, an RST ends it."""
+def test_flow_state_is_updated_in_place(kernel_filter: XdpFilter) -> None:
+    """A later packet refreshes the flow, a FIN marks it as closing, and an RST removes it."""
     kernel_filter.load(table(hosts=1, times=FlowTimes(touch_ms=10)))
     connection = Packet()
     for flags in (SYN, ACK):
@@ -218,7 +215,7 @@ def test_what_a_connection_does_is_noted_in_its_place(kernel_filter: XdpFilter) 
 
 
 def test_a_stopped_host_forgets_its_connections(kernel_filter: XdpFilter) -> None:
-    """What it knew before must not come back to life when it starts again."""
+    """Old flows must not reappear when the host starts again."""
     kernel_filter.load(table(hosts=1))
     for port in range(50):
         kernel_filter.test_run(Packet(source_port=5000 + port).frame())
@@ -231,8 +228,8 @@ def test_a_stopped_host_forgets_its_connections(kernel_filter: XdpFilter) -> Non
     assert not kernel_filter.test_run(Packet(source_port=5000, flags=ACK).frame())[0]
 
 
-def test_the_deadman_ends_what_is_accepted(kernel_filter: XdpFilter) -> None:
-    """Nothing for the cluster after that moment, connections included, until it is moved; other traffic passes."""
+def test_deadman_drops_cluster_traffic_until_it_is_renewed(kernel_filter: XdpFilter) -> None:
+    """Open connections are dropped too. Other traffic passes."""
     kernel_filter.load(table(hosts=1))
     connection, foreign = Packet(), Packet(target="192.0.2.77")
     assert kernel_filter.test_run(connection.frame())[0]
@@ -242,7 +239,7 @@ def test_the_deadman_ends_what_is_accepted(kernel_filter: XdpFilter) -> None:
     kernel_filter.keep_until(boot_time_ms() - 1)
     deadline_s = time.monotonic() + 10
     while kernel_filter.test_run(connection.but(flags=ACK).frame())[0]:
-        # The tick in which it was set has to end.
+        # The current kernel tick has to end first.
         assert time.monotonic() < deadline_s
     assert not kernel_filter.test_run(Packet(source_port=5000).frame())[0]
     assert kernel_filter.counters()[Reason.STOPPED] >= 2
@@ -252,8 +249,8 @@ def test_the_deadman_ends_what_is_accepted(kernel_filter: XdpFilter) -> None:
     assert kernel_filter.test_run(connection.but(flags=ACK).frame())[0]
 
 
-def test_a_heartbeat_loads_no_program(kernel_filter: XdpFilter) -> None:
-    """Auditing notes each one. The kernel numbers all programs of the machine one after the other."""
+def test_renewing_the_deadman_loads_no_program(kernel_filter: XdpFilter) -> None:
+    """Auditing would log every load. Program ids are consecutive across the machine, so they reveal loads."""
     kernel_filter.load(table(hosts=1))
     kernel_filter.keep_until(boot_time_ms() + 60_000)
     for _ in range(1000):
@@ -265,9 +262,8 @@ def test_a_heartbeat_loads_no_program(kernel_filter: XdpFilter) -> None:
         later.close()
 
 
-def test_members_of_a_team_share_what_they_know(kernel_filter: XdpFilter) -> None:
-    """The outer side sees the client open a connection; the inner side then knows the answers that come back, although
-    another host still has connections of the bucket."""
+def test_team_members_share_their_flow_tables(kernel_filter: XdpFilter) -> None:
+    """The outer side sees a connection open. The inner side then accepts its replies, although the bucket is dirty."""
     inner = XdpFilter(sharing=kernel_filter)
     try:
         dirty = RuleBuckets(owners=(1,) * 60, dirty=frozenset(range(60)))
@@ -283,8 +279,7 @@ def test_members_of_a_team_share_what_they_know(kernel_filter: XdpFilter) -> Non
         inner.close()
 
 
-def test_frames_arrive_or_not(kernel_filter: XdpFilter, wire: Wire) -> None:
-    """Real frames over a wire: only those of this host's buckets are received, with the own link address."""
+def test_attached_filter_passes_only_its_own_buckets(kernel_filter: XdpFilter, wire: Wire) -> None:
     kernel_filter.load(table())
     kernel_filter.attach(wire.inside)
     assert kernel_filter.attached()
@@ -293,7 +288,7 @@ def test_frames_arrive_or_not(kernel_filter: XdpFilter, wire: Wire) -> None:
         kernel_filter.explain(client=ip_address(p.source), server=ip_address(p.target), client_port=1, server_port=80)
         for p in packets
     ]
-    wanted = [p.frame() for p, answer in zip(packets, asked, strict=True) if answer.verdict is Verdict.ACCEPT]
+    wanted = [p.frame() for p, answer in zip(packets, asked, strict=True) if answer.verdict is FrameVerdict.ACCEPT]
 
     with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(0x0800)) as receiver:
         receiver.bind((wire.inside, 0))
@@ -311,7 +306,7 @@ def test_frames_arrive_or_not(kernel_filter: XdpFilter, wire: Wire) -> None:
 
 
 def test_two_filters_do_not_share_an_interface(kernel_filter: XdpFilter, wire: Wire) -> None:
-    """The second is refused with the name of the first; when the first is gone, the second gets in."""
+    """The second filter is refused with the name of the first, and can attach once the first is closed."""
     kernel_filter.load(table())
     kernel_filter.attach(wire.inside)
     second = XdpFilter()
@@ -332,10 +327,10 @@ def test_two_filters_do_not_share_an_interface(kernel_filter: XdpFilter, wire: W
 
 
 @pytest.mark.parametrize("kind", ["macvlan mode bridge", "vlan id 5", "ipvlan mode l2"])
-def test_a_program_on_an_interface_above_is_named_with_what_helps(
+def test_program_on_an_upper_interface_is_reported_with_a_remedy(
     kernel_filter: XdpFilter, wire: Wire, kind: str
 ) -> None:
-    """The kernel attaches none below it. Taken off, and put back afterwards, both are there."""
+    """Both filters attach if the upper one is detached first and reattached afterwards."""
     try:
         ip("link", "add", "above", "link", wire.inside, "type", *kind.split())
     except subprocess.CalledProcessError:
@@ -359,17 +354,15 @@ def test_a_program_on_an_interface_above_is_named_with_what_helps(
         second.close()
 
 
-def test_native_mode(kernel_filter: XdpFilter, wire: Wire) -> None:
-    """In the driver: virtual pairs can, as long as link addresses stay."""
+def test_native_mode_attaches_to_veth_without_mac_rewriting(kernel_filter: XdpFilter, wire: Wire) -> None:
     kernel_filter.load(table(hosts=1, own_mac=None))
     kernel_filter.attach(wire.inside, native=True)
 
     assert [mode for _, mode in xdp_programs(socket.if_nametoindex(wire.inside))] == ["native"]
 
 
-def test_a_crashed_process_leaves_nothing(kernel_filter: XdpFilter, wire: Wire) -> None:
-    """The process that attached a filter is killed: the interface is free again."""
-    del kernel_filter  # Only for its skipping.
+def test_filter_is_detached_when_its_process_is_killed(kernel_filter: XdpFilter, wire: Wire) -> None:
+    del kernel_filter  # Needed only for its skip condition.
     program = (
         "import sys, time\n"
         "from clussvc.nlb.filter.binding import XdpFilter\n"
@@ -389,15 +382,14 @@ def test_a_crashed_process_leaves_nothing(kernel_filter: XdpFilter, wire: Wire) 
             process.send_signal(signal.SIGKILL)
             process.wait(30)
 
-    # The kernel frees a link after a grace period, so not quite at once.
+    # The kernel frees a link only after a grace period.
     until = time.monotonic() + 30
     while xdp_programs(index) and time.monotonic() < until:
         time.sleep(0.01)
     assert not xdp_programs(index)
 
 
-def test_an_interface_that_vanishes_is_noticed(kernel_filter: XdpFilter, wire: Wire) -> None:
-    """As when somebody unplugs it; there is nothing to be attached to any more."""
+def test_removed_interface_is_noticed(kernel_filter: XdpFilter, wire: Wire) -> None:
     from tests.adapters.nlb.conftest import ip
 
     ip("link", "add", "brief", "type", "veth", "peer", "name", "other")
@@ -411,12 +403,11 @@ def test_an_interface_that_vanishes_is_noticed(kernel_filter: XdpFilter, wire: W
     assert kernel_filter.attached()
 
 
-def test_bad_words_are_refused(kernel_filter: XdpFilter) -> None:
-    """An interface that is not there, a table that cannot be, a filter that is closed; each with a reason."""
+def test_missing_interface_invalid_table_and_closed_filter_are_refused(kernel_filter: XdpFilter) -> None:
     kernel_filter.load(table())
     with pytest.raises(ClusterError, match="There is no interface nowhere0"):
         kernel_filter.attach("nowhere0")
-    with pytest.raises(ClusterError, match=r"An? .*owner that is no host|has an owner that is no host"):
+    with pytest.raises(ClusterError, match="has an invalid owner"):
         kernel_filter.load(table(default=all_to(33, 60)))
     with pytest.raises(ClusterError, match="1024 to"):
         XdpFilter(flows_max=1)

@@ -1,6 +1,6 @@
-"""Quorum devices without a disk: one in memory, and the kernel's answers to a block device that has reservations.
+"""Fake quorum devices: one in memory, and one that emulates the kernel's reservation ioctls.
 
-Both are held to the contract by ``test_contract.py``.
+``test_contract.py`` verifies both against the contract.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from collections.abc import Hashable
 from pathlib import Path
 from typing import Literal
 
-from clussvc.linux.reservations import (
+from clussvc.linux.storage.reservations import (
     CLEAR,
     NVME_ID,
     NVME_IO,
@@ -28,7 +28,7 @@ from clussvc.linux.reservations import (
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
 from clussvc.quorum.devices.block_device import BlockDevice
-from clussvc.quorum_disk.layout import SECTOR_BYTES
+from clussvc.quorum.disk.layout import SECTOR_BYTES
 from tests.adapters.quorum.reservations import CONFLICT, GOOD, Reservations
 
 NVME_CONFLICT = 0x4083
@@ -38,7 +38,7 @@ NAMESPACE = 7
 
 
 class MemoryDisk:
-    """What all machines share."""
+    """The disk state that all machines share."""
 
     def __init__(self, size_bytes: int, *, reservations: bool = True) -> None:
         self.content = bytearray(size_bytes)
@@ -46,12 +46,12 @@ class MemoryDisk:
         self.state = Reservations()
 
     def open(self, machine: int) -> MemoryDevice:
-        """As that machine."""
+        """Open the disk as the given machine."""
         return MemoryDevice(self, machine)
 
 
 class MemoryDevice:
-    """One machine's way to a disk in memory: the verified fake of the port QuorumDevice."""
+    """One machine's access to a MemoryDisk: the verified fake of QuorumDevice."""
 
     def __init__(self, disk: MemoryDisk, machine: int) -> None:
         self._disk: MemoryDisk | None = disk
@@ -66,16 +66,13 @@ class MemoryDevice:
 
     @property
     def sectors(self) -> int:
-        """See QuorumDevice."""
         return len(self._open.content) // SECTOR_BYTES
 
     def read(self, sector: int, count: int) -> bytes:
-        """See QuorumDevice."""
         self._check(sector, count)
         return bytes(self._open.content[sector * SECTOR_BYTES : (sector + count) * SECTOR_BYTES])
 
     def write(self, sector: int, data: bytes) -> None:
-        """See QuorumDevice."""
         self._check(sector, len(data) // SECTOR_BYTES)
         if not self._open.state.may_write(self._machine):
             _judge(CONFLICT)
@@ -86,42 +83,33 @@ class MemoryDevice:
             raise ClusterError("device-lost", "it is shorter than that")
 
     def register(self, key: int) -> None:
-        """See QuorumDevice."""
         _judge(self._open.state.register(self._machine, 0, key, ignore=True))
 
     def reserve(self, key: int) -> None:
-        """See QuorumDevice."""
         _judge(self._open.state.reserve(self._machine, key))
 
     def preempt(self, key: int, victim: int) -> None:
-        """See QuorumDevice."""
         _judge(self._open.state.preempt(self._machine, key, victim))
 
     def release(self, key: int) -> None:
-        """See QuorumDevice."""
         self._open.state.release(self._machine, key)
 
     def clear(self, key: int) -> None:
-        """See QuorumDevice."""
         _judge(self._open.state.clear(self._machine, key))
 
     def unregister(self, key: int) -> None:
-        """See QuorumDevice."""
         self._open.state.register(self._machine, key, 0, ignore=True)
 
     def resume(self, key: int) -> None:
-        """See QuorumDevice."""
         _judge(self._open.state.register(self._machine, key, key, ignore=False))
 
     def registrants(self) -> Registrants | None:
-        """See QuorumDevice."""
         state = self._open.state
         if not self.reservations:
             return None
         return Registrants(keys=tuple(state.keys.values()), holder=state.holding_key, generation=state.generation)
 
     def close(self) -> None:
-        """See QuorumDevice."""
         self._disk = None
 
 
@@ -131,33 +119,33 @@ def _judge(status: int) -> None:
 
 
 class KernelDisk:
-    """A file that the kernel seems to serve as a disk with reservations to several machines.
+    """A file with an emulation of the kernel's reservation ioctls for several machines.
 
-    Written from linux/pr.h, scsi/sg.h and linux/nvme_ioctl.h and the standards; ``linux`` is a SCSI disk as kernel 6.1
-    shows one of its own target (``script/test-kernels``): a mark at its refusals, attentions, and no other answer to a
-    stranger's release than to a command that it does not know.
+    It follows linux/pr.h, scsi/sg.h, linux/nvme_ioctl.h and the standards. The kind ``linux`` behaves like a SCSI disk
+    of kernel 6.1's own target (``script/test-kernels``): conflicts have an extra status bit, there are unit attentions,
+    and a release by a non-registrant gets the same reply as an unknown command.
     """
 
     def __init__(self, path: Path, kind: Literal["scsi", "linux", "nvme"]) -> None:
         self.path, self.kind = path, kind
         self.state = Reservations()
         self._attentions: set[Hashable] = set()
-        """Machines that are told first that others have changed something."""
+        """Machines with a pending unit attention because another machine changed something."""
         self.tells_registrants = True
         self.long_identifiers = False
-        """Hosts have identifiers of 128 bits, as over a fabric."""
+        """Whether host identifiers have 128 bits, as on a fabric."""
 
     def open(self, machine: int) -> BlockDevice:
-        """As that machine."""
+        """Open the disk as the given machine."""
         return _Device(str(self.path), self, machine)
 
     @property
     def conflict(self) -> int:
-        """How a refusal looks."""
+        """The status that signals a reservation conflict."""
         return {"scsi": CONFLICT, "linux": MARKED_CONFLICT, "nvme": NVME_CONFLICT}[self.kind]
 
     def ioctl_of(self, machine: int) -> Ioctl:
-        """What that machine's kernel answers."""
+        """Return the ioctl function of one machine's kernel."""
 
         def ioctl(file: int, request: int, argument: bytearray) -> int:
             if self.kind == "linux" and machine in self._attentions:
@@ -186,7 +174,7 @@ class KernelDisk:
                 if self.kind == "nvme" and not old and state.keys.get(machine, new) != new:
                     return CONFLICT
                 if self.kind == "nvme" and not new:
-                    # Linux replaces the key by none, and the machine remains registered.
+                    # Linux sets the key to zero, and the machine stays registered.
                     state.keys[machine] = 0
                     return GOOD
                 return state.register(machine, old, new, ignore=True)
@@ -220,7 +208,7 @@ class KernelDisk:
                 return self.state.register(machine, 0, 0, ignore=True)
             assert (asked.opcode, asked.words10[0]) == (0x0E, asked.data_bytes // 4 - 1)
             if bool(asked.words10[1]) != self.long_identifiers:
-                return 0x4018  # The identifier of the host has the other form.
+                return 0x4018  # The host identifier has the other format.
             answer = struct.pack("<IBH", self.state.generation, 4 * bool(self.state.holding_key), len(keys))
             answer = answer.ljust(64 if self.long_identifiers else 24, b"\0")
             for each, key in self.state.keys.items():
@@ -252,6 +240,6 @@ class _Device(BlockDevice):
 
     def _put(self, piece: memoryview, at: int) -> int:
         if not self._disk.state.may_write(self._machine):
-            # So the kernel says that the device has answered RESERVATION CONFLICT.
+            # The kernel reports RESERVATION CONFLICT as EBADE.
             raise OSError(errno.EBADE, "Invalid exchange")
         return super()._put(piece, at)

@@ -1,8 +1,8 @@
-"""A disk of this kernel's own SCSI target, seen through several adapters: each is another machine to the target.
+"""Test helper: a disk of the kernel's own SCSI target, with one adapter for each simulated machine.
 
-The kernel's block layer, its ioctls for reservations and its target are real; only the wire is missing, unless the disk
-is served over iSCSI. Needs root, the modules target_core_file, tcm_loop and iscsi_target_mod, and configfs
-(``script/test-kernels`` has a kernel with all of that).
+The block layer, the reservation ioctls and the target are real. Only the network is missing, unless the disk is served
+over iSCSI. Needs root, configfs and the modules target_core_file, tcm_loop and iscsi_target_mod
+(``script/test-kernels`` has such a kernel).
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ _numbers = itertools.count(1)
 
 
 def available() -> bool:
-    """Whether this machine can make one."""
+    """Return whether this machine can create such a target."""
     return os.geteuid() == 0 and CORE.is_dir() and Path("/sys/module/tcm_loop").is_dir()
 
 
 class KernelTarget:
-    """See the module; to be used with ``with``."""
+    """Context manager for one disk of the kernel's target."""
 
     def __init__(self, file: Path) -> None:
         """``file`` becomes the content of the disk."""
@@ -46,13 +46,13 @@ class KernelTarget:
         return self
 
     def place(self, machine: int) -> str:
-        """The disk as that machine sees it, such as ``/dev/sdb``."""
+        """Return the disk's path for one machine, such as ``/dev/sdb``."""
         if machine not in self._places:
             self._places[machine] = self._connect(machine)
         return self._places[machine]
 
     def served(self) -> str:
-        """The disk as every machine of this host reaches it over iSCSI."""
+        """Serve the disk over iSCSI on loopback and return its URL."""
         name = f"iqn.2026-11.test.kernel:{self._number}"
         port = 13_000 + self._number
         group = self._served = ISCSI / name / "tpgt_1"
@@ -101,7 +101,7 @@ class KernelTarget:
 
 
 def _is_ready(place: Path) -> bool:
-    """Whether the disk can be opened and has a size; its name is there a little earlier."""
+    """Return whether the disk can be opened and has a size. Its name appears slightly earlier."""
     try:
         with place.open("rb") as disk:
             return disk.seek(0, os.SEEK_END) > 0

@@ -1,7 +1,7 @@
-"""Persistent reservations as SPC-4 describes them, for one logical unit: the model behind the fakes.
+"""Model of SPC-4 persistent reservations for one logical unit, used by the fakes.
 
-Only the type that a quorum disk uses, *Write Exclusive, Registrants Only*. A *nexus* is whoever the device takes for
-one initiator. Methods answer with a SCSI status.
+Only the quorum disk's type, *Write Exclusive, Registrants Only*, is supported. A *nexus* is what the device regards as
+one initiator. Methods return a SCSI status.
 """
 
 from __future__ import annotations
@@ -14,13 +14,13 @@ GOOD, CONFLICT = 0x00, 0x18
 
 @dataclass(slots=True)
 class Reservations:
-    """The state in the device."""
+    """The reservation state of the device."""
 
     keys: dict[Hashable, int] = field(default_factory=dict)
     holder: Hashable | None = None
     generation: int = 0
     preempted: list[Hashable] = field(default_factory=list)
-    """Who is still to be told that it was preempted."""
+    """The nexuses that have yet to be notified of their preemption."""
 
     def register(self, nexus: Hashable, key: int, new: int, *, ignore: bool) -> int:
         """REGISTER, or REGISTER AND IGNORE EXISTING KEY."""
@@ -41,7 +41,7 @@ class Reservations:
         return GOOD
 
     def release(self, nexus: Hashable, key: int) -> int:
-        """RELEASE; without effect when somebody else holds the reservation."""
+        """RELEASE, which has no effect if another nexus holds the reservation."""
         if self.keys.get(nexus) != key:
             return CONFLICT
         if self.holder == nexus:
@@ -74,12 +74,12 @@ class Reservations:
         return GOOD
 
     def may_write(self, nexus: Hashable) -> bool:
-        """Registrants may; while nobody holds the reservation, everybody."""
+        """Return whether a nexus may write: it is registered, or there is no reservation."""
         return self.holder is None or nexus in self.keys
 
     @property
     def holding_key(self) -> int:
-        """The key of who holds the reservation; 0: nobody does."""
+        """The key of the reservation's holder; 0 if there is none."""
         return self.keys[self.holder] if self.holder is not None else 0
 
     def _drop(self, nexus: Hashable) -> None:

@@ -1,4 +1,4 @@
-"""The disk of the next quorum of a running cluster: prepared once, and never under somebody's hands."""
+"""Tests of preparing the next quorum disk of a running cluster: only once, and never while it is in use."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.quorum.devices import create_file, open_device
-from clussvc.quorum_disk.layout import (
+from clussvc.quorum.disk.layout import (
     DISK_BYTES_MIN,
     FIRST_SLOT_SECTOR,
     SECTOR_BYTES,
     decode_superblock,
     encode_superblock,
 )
-from clussvc.setup.node_file import NodeFile
-from clussvc.setup.quorum_choice import Wanted, choose_on_running, opener
+from clussvc.setup.node_config import NodeConfig
+from clussvc.setup.quorum_choice import QuorumRequest, choose_on_running, opener
 from tests.unit.groups.samples import cluster, node
 
 CLUSTER_ID = "d9a6711baebd41b591887906406e16f2"
@@ -27,8 +27,8 @@ THREE = cluster(node(1), node(2), node(3))
 
 
 @pytest.fixture
-def file(tmp_path: Path) -> NodeFile:
-    return NodeFile(
+def file(tmp_path: Path) -> NodeConfig:
+    return NodeConfig(
         cluster="PAYROLL",
         cluster_id=CLUSTER_ID,
         node="NODE1",
@@ -41,19 +41,19 @@ def file(tmp_path: Path) -> NodeFile:
     )
 
 
-def chosen(file: NodeFile, place: object, config: Config = THREE, *, force: bool = False) -> Quorum:
-    return choose_on_running(Wanted(place=str(place), force=force), file, config, base_index=40)
+def chosen(file: NodeConfig, place: object, config: Config = THREE, *, force: bool = False) -> Quorum:
+    return choose_on_running(QuorumRequest(place=str(place), force=force), file, config, base_index=40)
 
 
-def test_a_change_that_was_prepared_in_vain_finds_its_disk_as_it_was(file: NodeFile, tmp_path: Path) -> None:
-    """Its outcome may be unknown: the update that names this very preparation may come to be yet."""
+def test_a_repeated_change_reuses_the_prepared_disk(file: NodeConfig, tmp_path: Path) -> None:
+    """The first attempt's outcome may be unknown, and its update, which names this disk id, may still commit."""
     first = chosen(file, tmp_path / "disk")
     assert (first.generation, first.base_index, first.kind) == (1, 40, QuorumKind.DISK)
-    again = choose_on_running(Wanted(place=first.device, force=True), file, THREE, base_index=90)
+    again = choose_on_running(QuorumRequest(place=first.device, force=True), file, THREE, base_index=90)
     assert again == first
 
 
-def test_a_disk_on_which_a_slot_was_written_takes_force(file: NodeFile, tmp_path: Path) -> None:
+def test_a_disk_with_a_written_slot_requires_force(file: NodeConfig, tmp_path: Path) -> None:
     first = chosen(file, tmp_path / "disk")
     content = bytearray((tmp_path / "disk").read_bytes())
     content[FIRST_SLOT_SECTOR * SECTOR_BYTES] = 1
@@ -62,7 +62,7 @@ def test_a_disk_on_which_a_slot_was_written_takes_force(file: NodeFile, tmp_path
         chosen(file, first.device)
 
 
-def test_a_disk_that_was_left_is_free_for_everybody(file: NodeFile, tmp_path: Path) -> None:
+def test_a_disk_that_was_left_can_be_reused(file: NodeConfig, tmp_path: Path) -> None:
     first = chosen(file, tmp_path / "disk")
     content = bytearray((tmp_path / "disk").read_bytes())
     block = decode_superblock(bytes(content[:SECTOR_BYTES]))
@@ -74,7 +74,7 @@ def test_a_disk_that_was_left_is_free_for_everybody(file: NodeFile, tmp_path: Pa
     assert (again.generation, again.disk != first.disk) == (3, True)
 
 
-def test_the_present_quorum_is_the_answer(file: NodeFile, tmp_path: Path) -> None:
+def test_choosing_the_current_disk_returns_the_current_quorum(file: NodeConfig, tmp_path: Path) -> None:
     first = chosen(file, tmp_path / "disk")
     present = replace(THREE, quorum=first)
     before = (tmp_path / "disk").read_bytes()
@@ -84,7 +84,7 @@ def test_the_present_quorum_is_the_answer(file: NodeFile, tmp_path: Path) -> Non
     assert (tmp_path / "disk").read_bytes() == before
 
 
-def test_nothing_is_written_for_a_change_that_would_be_refused(file: NodeFile, tmp_path: Path) -> None:
+def test_nothing_is_written_for_a_change_that_would_be_refused(file: NodeConfig, tmp_path: Path) -> None:
     unsettled = cluster(replace(node(1), unsettled=True), node(2))
     with pytest.raises(ClusterError) as caught:
         chosen(file, tmp_path / "disk", unsettled)
@@ -94,8 +94,8 @@ def test_nothing_is_written_for_a_change_that_would_be_refused(file: NodeFile, t
         chosen(file, "local", replace(THREE, quorum=chosen(file, tmp_path / "disk")))
 
 
-def test_a_node_that_knows_the_former_disk_by_another_name_finds_the_next_one(file: NodeFile, tmp_path: Path) -> None:
-    """Its node file names the disk that was left, or one that is gone."""
+def test_a_node_that_knows_the_former_disk_by_another_name_finds_the_next_one(file: NodeConfig, tmp_path: Path) -> None:
+    """Its configuration file names the disk that was left, or one that no longer exists."""
     former = chosen(file, tmp_path / "former")
     present = chosen(file, tmp_path / "present", replace(THREE, quorum=former))
     create_file(str(tmp_path / "blank"), DISK_BYTES_MIN)

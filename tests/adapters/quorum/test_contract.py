@@ -1,4 +1,4 @@
-"""The contract of quorum devices, held against every kind: fakes, files, block devices and real iSCSI."""
+"""Contract tests for every kind of quorum device: fakes, files, block devices and real iSCSI."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from collections.abc import Callable
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.quorum_disk.layout import SECTOR_BYTES
-from tests.adapters.quorum.places import (
+from clussvc.quorum.disk.layout import SECTOR_BYTES
+from tests.adapters.quorum.device_fixtures import (
     KINDS,
     KINDS_WITH_RESERVATIONS,
     SIZE_BYTES,
@@ -28,7 +28,7 @@ with_reservations = pytest.mark.parametrize("open_one", KINDS_WITH_RESERVATIONS,
 
 
 def refused(*calls: Callable[[], object]) -> None:
-    """Each is answered by the device: another machine has it."""
+    """Assert that each call fails with a reservation conflict."""
     for call in calls:
         with pytest.raises(ClusterError) as caught:
             call()
@@ -39,8 +39,8 @@ def refused(*calls: Callable[[], object]) -> None:
 
 
 @every_kind
-def test_what_is_written_is_read_by_others(open_one: Open) -> None:
-    """One sector, and more than one transfer takes; each machine sees what another one has written."""
+def test_writes_are_visible_to_other_machines(open_one: Open) -> None:
+    """This covers one sector, and more data than fits in one transfer."""
     one, two = open_one(1), open_one(2)
     assert one.sectors == SIZE_BYTES // SECTOR_BYTES
     one.write(3, sector("three"))
@@ -53,7 +53,7 @@ def test_what_is_written_is_read_by_others(open_one: Open) -> None:
 
 
 @every_kind
-def test_behind_the_end_is_nothing(open_one: Open) -> None:
+def test_access_beyond_the_end_fails(open_one: Open) -> None:
     device = open_one(1)
     last = device.sectors - 1
     device.write(last, sector("last"))
@@ -65,7 +65,7 @@ def test_behind_the_end_is_nothing(open_one: Open) -> None:
 
 
 @pytest.mark.parametrize("open_one", ["file", "loop"], indirect=True)
-def test_without_reservations_nobody_is_registered(open_one: Open) -> None:
+def test_a_device_without_reservations_has_no_registrants(open_one: Open) -> None:
     device = open_one(1)
     assert not device.reservations
     assert device.registrants() is None
@@ -75,8 +75,8 @@ def test_without_reservations_nobody_is_registered(open_one: Open) -> None:
 
 
 @with_reservations
-def test_who_was_preempted_is_refused_by_the_device(open_one: Open) -> None:
-    """Three machines: one owns the disk, one takes it over, one is a stranger all the time."""
+def test_a_preempted_machine_is_refused_by_the_device(open_one: Open) -> None:
+    """One machine owns the disk, a second takes it over, and a third never registers."""
     owner, challenger, stranger = open_one(1), open_one(2), open_one(3)
     assert owner.reservations
     owner.register(11)
@@ -109,8 +109,8 @@ def test_who_was_preempted_is_refused_by_the_device(open_one: Open) -> None:
 
 
 @with_reservations
-def test_a_new_key_takes_the_place_of_the_old_one(open_one: Open) -> None:
-    """After a restart a node has another key; the reservation stays its own."""
+def test_a_new_key_replaces_the_old_one(open_one: Open) -> None:
+    """A node has a new key after a restart, and keeps its reservation."""
     device, other = open_one(1), open_one(2)
     device.register(11)
     device.reserve(11)
@@ -125,8 +125,8 @@ def test_a_new_key_takes_the_place_of_the_old_one(open_one: Open) -> None:
 
 
 @with_reservations
-def test_who_is_registered_is_told(open_one: Open) -> None:
-    """Also to strangers; and every change is seen by its number."""
+def test_the_device_reports_its_registrants(open_one: Open) -> None:
+    """Unregistered machines can query them too, and every change raises the generation."""
     one, two = open_one(1), open_one(2)
     before = two.registrants()
     assert before is not None
@@ -141,7 +141,7 @@ def test_who_is_registered_is_told(open_one: Open) -> None:
 
 
 @with_reservations
-def test_clearing_removes_everybody(open_one: Open) -> None:
+def test_clear_removes_all_registrations(open_one: Open) -> None:
     one, two = open_one(1), open_one(2)
     one.register(11)
     one.reserve(11)
@@ -154,12 +154,12 @@ def test_clearing_removes_everybody(open_one: Open) -> None:
     one.write(1, sector("nobody has it"))
 
 
-# --- a session that breaks -------------------------------------------------------------------------------------------
+# --- broken sessions --------------------------------------------------------------------------------------------------
 
 
 @with_reservations
-def test_an_owner_that_comes_back_owns_the_disk(open_one: Open) -> None:
-    """Whether the device knows a new session again or takes it for a stranger; its key is the old one afterwards."""
+def test_an_owner_that_reconnects_keeps_the_disk(open_one: Open) -> None:
+    """It keeps its key whether or not the device recognizes the new session."""
     owner, other = open_one(1), open_one(2)
     owner.register(11)
     owner.reserve(11)
@@ -178,7 +178,7 @@ def test_an_owner_that_comes_back_owns_the_disk(open_one: Open) -> None:
 
 @with_reservations
 def test_an_owner_that_was_preempted_meanwhile_stays_out(open_one: Open) -> None:
-    """Nothing of it is registered afterwards, and the new owner keeps the reservation."""
+    """It has no registration afterwards, and the new owner keeps the reservation."""
     owner, challenger = open_one(1), open_one(2)
     owner.register(11)
     owner.reserve(11)
@@ -197,12 +197,12 @@ def test_an_owner_that_was_preempted_meanwhile_stays_out(open_one: Open) -> None
 
 
 def _is_of_the_kernel(device: object) -> bool:
-    """The kernel was the registrant all the time, so there is nothing to resume; its writes are refused."""
+    """Return whether the kernel holds the registration. There is then nothing to resume, but writes are refused."""
     return hasattr(device, "_kernel")
 
 
 @with_reservations
-def test_a_registrant_without_the_reservation_comes_back_as_such(open_one: Open) -> None:
+def test_a_registrant_without_the_reservation_reconnects_as_a_registrant(open_one: Open) -> None:
     owner, other = open_one(1), open_one(2)
     owner.register(11)
     owner.reserve(11)
@@ -216,8 +216,8 @@ def test_a_registrant_without_the_reservation_comes_back_as_such(open_one: Open)
 
 
 @with_reservations
-def test_what_an_earlier_session_left_can_be_cleared(open_one: Open) -> None:
-    """By whoever was chosen: by a new key, and anew."""
+def test_the_reservation_of_an_earlier_session_can_be_cleared(open_one: Open) -> None:
+    """The elected node clears it with a new key and reserves again."""
     first = open_one(1)
     first.register(11)
     first.reserve(11)

@@ -1,4 +1,4 @@
-"""What is particular to each kind of quorum device; what all have in common is in ``test_contract.py``."""
+"""Tests specific to each kind of quorum device. The common ones are in ``test_contract.py``."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from typing import Any
 
 import pytest
 
-from clussvc.global_update.disk.device_worker import DeviceWorker
-from clussvc.linux.reservations import (
+from clussvc.consensus.disk.device_worker import DeviceWorker
+from clussvc.linux.storage.reservations import (
     CLEAR,
     NVME_ID,
     NVME_IO,
@@ -33,14 +33,11 @@ from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.ports import QuorumDevice
 from clussvc.quorum.devices import create_file, iscsi, open_device, shared_file
 from clussvc.quorum.devices.block_device import BlockDevice
-from clussvc.quorum.devices.facts import FileSystem
+from clussvc.quorum.devices.discovery import ContainingFileSystem
 from clussvc.quorum.devices.iscsi import session_number
-from clussvc.quorum_disk.layout import Superblock, encode_superblock
-from clussvc.quorum_disk.messages import DiskFailed, DiskRequest, Preempt, Read, Register, Reserve, Write
-from tests.adapters.quorum.elsewhere import Target
-from tests.adapters.quorum.fake_disks import KernelDisk
-from tests.adapters.quorum.odd_target import NAME, POWER_ON, Oddities, OddTarget
-from tests.adapters.quorum.places import (
+from clussvc.quorum.disk.layout import Superblock, encode_superblock
+from clussvc.quorum.disk.messages import DiskFailed, DiskRequest, Preempt, Read, Register, Reserve, Write
+from tests.adapters.quorum.device_fixtures import (
     SIZE_BYTES,
     Open,
     detach,
@@ -52,17 +49,20 @@ from tests.adapters.quorum.places import (
     sector,
     target,
 )
+from tests.adapters.quorum.fake_disks import KernelDisk
+from tests.adapters.quorum.fake_iscsi_target import NAME, POWER_ON, FakeIscsiTarget, Quirks
+from tests.adapters.quorum.tgt_target import TgtTarget
 
 __all__ = ["loop", "machines", "target"]
 
 
-# --- a target that is gone -------------------------------------------------------------------------------------------
+# --- unreachable targets ----------------------------------------------------------------------------------------------
 
 
 @needs_target
 @pytest.mark.parametrize("way", ["gone", "hangs"])
-def test_a_target_that_does_not_answer_is_lost(target: Target, machines: Open, way: str) -> None:
-    """The call ends within its bound, and a new session works as soon as the target does."""
+def test_an_unresponsive_target_is_reported_as_lost(target: TgtTarget, machines: Open, way: str) -> None:
+    """The call returns within its timeout, and a new session works as soon as the target does."""
     device = machines(1)
     device.write(1, sector("before"))
     if way == "gone":
@@ -80,21 +80,21 @@ def test_a_target_that_does_not_answer_is_lost(target: Target, machines: Open, w
     assert machines(1).read(1, 1) == sector("before")
 
 
-# --- iSCSI targets as they are ---------------------------------------------------------------------------------------
+# --- quirks of iSCSI targets ------------------------------------------------------------------------------------------
 
 
 @pytest.fixture
-def odd(request: pytest.FixtureRequest) -> Iterator[OddTarget]:
-    """A target with the peculiarities that the test names."""
+def odd(request: pytest.FixtureRequest) -> Iterator[FakeIscsiTarget]:
+    """A target with the quirks for which the test is parametrized."""
     if not iscsi.available():
         pytest.skip("needs libiscsi (Debian and Ubuntu: libiscsi7)")
-    made = OddTarget(Oddities(**getattr(request, "param", {})), size_bytes=SIZE_BYTES)
+    made = FakeIscsiTarget(Quirks(**getattr(request, "param", {})), size_bytes=SIZE_BYTES)
     yield made
     made.close()
 
 
-def connect(odd: OddTarget, machine: int = 1) -> Any:
-    return open_device(odd.place, initiator=initiator(machine), timeout_ms=5_000)
+def connect(odd: FakeIscsiTarget, machine: int = 1) -> Any:
+    return open_device(odd.url, initiator=initiator(machine), timeout_ms=5_000)
 
 
 @pytest.mark.parametrize(
@@ -112,13 +112,13 @@ def connect(odd: OddTarget, machine: int = 1) -> Any:
     ],
     indirect=["odd"],
 )
-def test_what_is_written_outlives_a_loss_of_power(odd: OddTarget, forces: bool, flush: int | None) -> None:
-    """However the target can be made to keep it; and in one way only, so that nothing costs twice."""
+def test_writes_survive_a_power_loss(odd: FakeIscsiTarget, forces: bool, flush: int | None) -> None:
+    """Exactly one durability mechanism that the target supports is used."""
     device = connect(odd)
     device.write(3, sector("first"))
-    del odd.asked[:]
+    del odd.opcodes[:]
     device.write(4, sector("second"))
-    assert odd.asked == [0x8A] + [flush] * (flush is not None)
+    assert odd.opcodes == [0x8A] + [flush] * (flush is not None)
     odd.lose_power()
     assert device.read(3, 2) == sector("first") + sector("second")
     assert device.forces_writes is forces
@@ -130,8 +130,8 @@ def test_what_is_written_outlives_a_loss_of_power(odd: OddTarget, forces: bool, 
     [{"told_fua": False, "obeys_fua": False, "flushes": ()}, {"told_fua": None, "obeys_fua": False, "flushes": ()}],
     indirect=True,
 )
-def test_a_target_that_may_lose_writes_is_no_quorum_disk(odd: OddTarget) -> None:
-    """And nothing is written on it."""
+def test_a_target_that_may_lose_writes_is_unsuitable(odd: FakeIscsiTarget) -> None:
+    """Nothing is written to it."""
     device = connect(odd)
     with pytest.raises(ClusterError) as caught:
         device.write(3, sector("x"))
@@ -140,12 +140,12 @@ def test_a_target_that_may_lose_writes_is_no_quorum_disk(odd: OddTarget) -> None
     device.close()
 
 
-def test_a_target_says_what_it_has_to_say_first(odd: OddTarget) -> None:
-    """After a change of power, of others' registrations and so on, more than one thing; then it does what was asked."""
+def test_commands_are_retried_after_unit_attentions_and_busy_replies(odd: FakeIscsiTarget) -> None:
+    """Several may be pending, for example after a power cycle or another initiator's registration."""
     device = connect(odd)
-    odd.odd.senses += [POWER_ON, (6, 0x2A03), (6, 0x2A01), (6, 0x3F0E), (2, 0x0401), (0xB, 0x4700)]
+    odd.quirks.senses += [POWER_ON, (6, 0x2A03), (6, 0x2A01), (6, 0x3F0E), (2, 0x0401), (0xB, 0x4700)]
     device.write(3, sector("x"))
-    odd.odd.busy = 3
+    odd.quirks.busy = 3
     assert device.read(3, 1) == sector("x")
     device.close()
 
@@ -154,10 +154,9 @@ def test_a_target_says_what_it_has_to_say_first(odd: OddTarget) -> None:
     ("sense", "words"),
     [((3, 0x1100), "MEDIUM|\\(3\\)"), ((7, 0x2700), "DATA"), ((2, 0x3A00), "NOT READY"), ((4, 0x4400), "HARDWARE")],
 )
-def test_a_failure_is_told_at_once(odd: OddTarget, sense: tuple[int, int], words: str) -> None:
-    """Asking again would only take time."""
+def test_a_hard_error_is_reported_without_retries(odd: FakeIscsiTarget, sense: tuple[int, int], words: str) -> None:
     device = connect(odd)
-    odd.odd.senses += [sense]
+    odd.quirks.senses += [sense]
     with pytest.raises(ClusterError, match=words) as caught:
         device.read(3, 1)
     assert caught.value.code == "device-lost"
@@ -165,27 +164,26 @@ def test_a_failure_is_told_at_once(odd: OddTarget, sense: tuple[int, int], words
     device.close()
 
 
-def test_a_target_that_is_always_busy_is_lost(odd: OddTarget) -> None:
+def test_a_target_that_is_always_busy_is_lost(odd: FakeIscsiTarget) -> None:
     device = connect(odd)
-    odd.odd.busy = 1_000
+    odd.quirks.busy = 1_000
     with pytest.raises(ClusterError, match="busy") as caught:
         device.read(3, 1)
     assert caught.value.code == "device-lost"
-    assert odd.odd.busy > 900
+    assert odd.quirks.busy > 900
     device.close()
 
 
 @pytest.mark.parametrize("odd", [{"reservations": False}], indirect=True)
-def test_a_target_without_reservations_says_so(odd: OddTarget) -> None:
+def test_a_target_without_reservations_is_detected(odd: FakeIscsiTarget) -> None:
     device = connect(odd)
     assert (device.reservations, device.registrants()) == (False, None)
     device.write(3, sector("x"))
     device.close()
 
 
-def test_each_disk_of_a_node_has_a_session_of_its_own(odd: OddTarget) -> None:
-    """And the same one each time: a target goes by the initiator's name and this number. A second session of one number
-    would end the first."""
+def test_each_disk_of_a_node_has_a_session_of_its_own(odd: FakeIscsiTarget) -> None:
+    """The ISID is stable, since the target identifies a session by it. Reusing one would end the first session."""
     first = connect(odd)
     first.close()
     connect(odd).close()
@@ -198,12 +196,12 @@ def test_each_disk_of_a_node_has_a_session_of_its_own(odd: OddTarget) -> None:
 
 
 @needs_target
-def test_two_disks_of_one_target_do_not_disturb_each_other(target: Target) -> None:
-    """The real one ends a session when another one of the same name and number begins."""
+def test_two_disks_of_one_target_do_not_disturb_each_other(target: TgtTarget) -> None:
+    """The real target ends a session when another with the same name and ISID starts."""
     other = target.add_disk()
 
     def both() -> bytes:
-        one = open_device(target.place, initiator=initiator(1), timeout_ms=5_000)
+        one = open_device(target.url, initiator=initiator(1), timeout_ms=5_000)
         two = open_device(other, initiator=initiator(1), timeout_ms=5_000)
         one.write(1, sector("one"))
         two.write(1, sector("two"))
@@ -212,7 +210,7 @@ def test_two_disks_of_one_target_do_not_disturb_each_other(target: Target) -> No
         two.close()
         return said
 
-    assert target.elsewhere.call(both) == sector("one") + sector("two")
+    assert target.namespace.call(both) == sector("one") + sector("two")
 
 
 def test_a_missing_library_is_named_with_its_package(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -228,16 +226,16 @@ def test_a_missing_library_is_named_with_its_package(monkeypatch: pytest.MonkeyP
     iscsi._library.cache_clear()
 
 
-# --- a session that breaks, as the log sees it -----------------------------------------------------------------------
+# --- broken sessions, as the log sees them ----------------------------------------------------------------------------
 
 CLUSTER = "c" * 32
 QUORUM = Quorum(kind=QuorumKind.DISK, device="/disk", disk=f"{7:016x}", sectors=2048, reservations=True)
 
 
-class Asker:
-    """A worker of the quorum disk whose requests are performed at once."""
+class SyncWorker:
+    """A quorum disk worker that performs requests synchronously."""
 
-    def __init__(self, odd: OddTarget, machine: int) -> None:
+    def __init__(self, odd: FakeIscsiTarget, machine: int) -> None:
         self.device: QuorumDevice | None = None
 
         def opened() -> QuorumDevice:
@@ -247,22 +245,22 @@ class Asker:
         self._worker = DeviceWorker(QUORUM, CLUSTER, opened, lambda answer: None)
 
     def ask(self, request: DiskRequest) -> str:
-        """The code of the failure; empty when it was done."""
+        """Perform a request, and return its error code or an empty string."""
         answer = self._worker._perform(request)
         return answer.code if isinstance(answer, DiskFailed) else ""
 
     def close(self) -> None:
-        """Let go."""
+        """Close the device."""
         self._worker._close()
 
 
 @pytest.mark.parametrize("odd", [{"strangers": True}, {"strangers": False}], indirect=True)
 @pytest.mark.parametrize("preempted", [False, True])
-def test_a_broken_session_costs_the_disk_only_if_somebody_took_over(odd: OddTarget, preempted: bool) -> None:
-    """On targets that know a node again and on those that do not."""
+def test_a_broken_session_loses_the_disk_only_if_another_node_took_over(odd: FakeIscsiTarget, preempted: bool) -> None:
+    """This holds whether or not the target recognizes the new session."""
     block = Superblock(cluster=CLUSTER, cluster_name="", disk=7, sectors=2048, prepared_ms=0)
     odd.medium[:4096] = encode_superblock(block)
-    owner, other = Asker(odd, 1), Asker(odd, 2)
+    owner, other = SyncWorker(odd, 1), SyncWorker(odd, 2)
     assert [owner.ask(Register(key=11)), owner.ask(Reserve(key=11)), other.ask(Register(key=22))] == ["", "", ""]
     odd.drop_sessions()
     assert owner.ask(Write(sector=600, data=sector("x"))) == "device-lost"
@@ -281,8 +279,8 @@ def test_a_broken_session_costs_the_disk_only_if_somebody_took_over(odd: OddTarg
 # --- the kernel's reservations ---------------------------------------------------------------------------------------
 
 
-def test_the_kernel_is_asked_as_its_header_says(tmp_path: Path) -> None:
-    """linux/pr.h: numbers and layouts, and what statuses mean. No machine of the tests has such a disk."""
+def test_the_ioctls_match_the_kernel_header(tmp_path: Path) -> None:
+    """Check numbers, layouts and statuses against linux/pr.h, since no test machine has such a disk."""
     asked: list[tuple[int, tuple[int, ...]]] = []
     status = 0
 
@@ -334,8 +332,8 @@ def test_the_kernel_is_asked_as_its_header_says(tmp_path: Path) -> None:
     ("status", "known"),
     [(0, True), (0x18, True), (0x118, True), (0x83, True), (0x4083, True), (0x2, False), (0x8000002, False)],
 )
-def test_only_a_disk_that_knows_reservations_is_taken_for_one(tmp_path: Path, status: int, known: bool) -> None:
-    """A SCSI disk that has none takes the question and answers that it does not understand."""
+def test_reservation_support_is_detected_from_the_status(tmp_path: Path, status: int, known: bool) -> None:
+    """A SCSI disk without reservations accepts the ioctl and reports an unsupported command."""
     place = tmp_path / "disk"
     create_file(str(place), SIZE_BYTES)
     device = BlockDevice(str(place), lambda *_: status)
@@ -343,14 +341,14 @@ def test_only_a_disk_that_knows_reservations_is_taken_for_one(tmp_path: Path, st
     device.close()
 
 
-def test_a_device_without_reservations_says_so(loop: str) -> None:
+def test_a_loop_device_has_no_reservations(loop: str) -> None:
     device = open_device(loop, initiator="", timeout_ms=1_000)
     assert not device.reservations
     device.close()
 
 
-def test_a_write_that_the_device_refuses_is_told_apart(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The kernel says EBADE when a disk answers that another node has it reserved."""
+def test_a_rejected_write_is_a_reservation_conflict(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The kernel returns EBADE when another node has reserved the disk."""
     place = tmp_path / "disk"
     create_file(str(place), SIZE_BYTES)
     device = open_device(str(place), initiator="", timeout_ms=1_000)
@@ -365,8 +363,8 @@ def test_a_write_that_the_device_refuses_is_told_apart(tmp_path: Path, monkeypat
     device.close()
 
 
-def test_nvme_is_told_what_takes_the_place_of_what(tmp_path: Path) -> None:
-    """NVMe refuses a first registration of somebody who is registered with another key."""
+def test_an_nvme_key_is_changed_by_replacement(tmp_path: Path) -> None:
+    """NVMe refuses a first registration from a host that is registered with another key."""
     file = tmp_path / "disk"
     create_file(str(file), SIZE_BYTES)
     asked: list[tuple[int, int]] = []
@@ -387,8 +385,8 @@ def test_nvme_is_told_what_takes_the_place_of_what(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("over_a_fabric", [False, True])
-def test_who_leaves_an_nvme_disk_is_registered_no_more(tmp_path: Path, over_a_fabric: bool) -> None:
-    """Linux' own call would leave a registration behind, and hosts on a fabric have longer identifiers."""
+def test_unregistering_from_an_nvme_disk_removes_the_registration(tmp_path: Path, over_a_fabric: bool) -> None:
+    """Linux's own call would leave a registration behind, and hosts on a fabric have longer identifiers."""
     file = tmp_path / "disk"
     create_file(str(file), SIZE_BYTES)
     disk = KernelDisk(file, "nvme")
@@ -409,14 +407,14 @@ def test_who_leaves_an_nvme_disk_is_registered_no_more(tmp_path: Path, over_a_fa
     second.close()
 
 
-def test_the_kernel_is_asked_for_registrants_as_its_headers_say() -> None:
+def test_the_passthrough_structures_match_the_kernel_headers() -> None:
     assert (hex(SG_IO), hex(NVME_ID), hex(NVME_IO)) == ("0x2285", "0x4e40", "0xc0484e43")
     assert (ctypes.sizeof(NvmeCommand), ctypes.sizeof(ScsiCommand)) == (72, 88)
     assert (ScsiCommand.data.offset, ScsiCommand.timeout_ms.offset, ScsiCommand.status.offset) == (16, 40, 64)
 
 
 @pytest.mark.parametrize("kind", ["scsi", "nvme"])
-def test_a_device_that_does_not_tell_its_registrants_is_believed_nothing(tmp_path: Path, kind: Any) -> None:
+def test_registrants_are_unknown_if_the_device_does_not_report_them(tmp_path: Path, kind: Any) -> None:
     file = tmp_path / "disk"
     create_file(str(file), SIZE_BYTES)
     disk = KernelDisk(file, kind)
@@ -428,7 +426,7 @@ def test_a_device_that_does_not_tell_its_registrants_is_believed_nothing(tmp_pat
 
 
 def test_an_open_quorum_disk_cannot_be_mounted_and_a_mounted_one_not_opened(tmp_path: Path) -> None:
-    """One claim at a time; the kernel sees to it for whatever holds a device."""
+    """The kernel allows only one exclusive user of a block device."""
     file, point = tmp_path / "disk", tmp_path / "point"
     create_file(str(file), SIZE_BYTES)
     point.mkdir()
@@ -451,14 +449,14 @@ def test_an_open_quorum_disk_cannot_be_mounted_and_a_mounted_one_not_opened(tmp_
                 open_device(place, initiator="", timeout_ms=1_000)
             assert caught.value.code == "device-unsuitable"
         finally:
-            # A mount namespace that another test has made meanwhile keeps its copy, so the device may stay in use.
+            # A mount namespace created by another test may keep a copy of the mount, so the device can stay in use.
             subprocess.run(["umount", str(point)], check=True)
     finally:
         detach(place)
 
 
 def test_a_share_without_direct_access_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A node would be shown what its own memory has of it. A file system of one machine has no such trouble."""
+    """A node would read stale data from its own cache. A local file system does not have that problem."""
     place = tmp_path / "disk"
     create_file(str(place), SIZE_BYTES)
     really_open = os.open
@@ -470,13 +468,13 @@ def test_a_share_without_direct_access_is_refused(tmp_path: Path, monkeypatch: p
 
     monkeypatch.setattr(os, "open", no_direct_access)
     open_device(str(place), initiator="", timeout_ms=1_000).close()
-    monkeypatch.setattr(shared_file, "file_system_of", lambda path: FileSystem(kind="9p"))
+    monkeypatch.setattr(shared_file, "file_system_of", lambda path: ContainingFileSystem(kind="9p"))
     with pytest.raises(ClusterError, match="O_DIRECT") as caught:
         open_device(str(place), initiator="", timeout_ms=1_000)
     assert caught.value.code == "device-unsuitable"
 
 
-def test_a_device_that_may_not_be_written_is_unsuitable(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_read_only_device_is_unsuitable(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     place = tmp_path / "disk"
     create_file(str(place), SIZE_BYTES)
 
@@ -489,7 +487,7 @@ def test_a_device_that_may_not_be_written_is_unsuitable(tmp_path: Path, monkeypa
     assert caught.value.code == "device-unsuitable"
 
 
-# --- places that are none --------------------------------------------------------------------------------------------
+# --- invalid paths and URLs -------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -502,7 +500,7 @@ def test_a_device_that_may_not_be_written_is_unsuitable(tmp_path: Path, monkeypa
         ("iscsi://host:99/target", "device-unsuitable"),
     ],
 )
-def test_what_is_no_device_is_refused(place: str, code: str) -> None:
+def test_an_invalid_path_or_url_is_refused(place: str, code: str) -> None:
     with pytest.raises(ClusterError) as caught:
         open_device(place, initiator="iqn.2026-11.test:node1", timeout_ms=1_000)
     assert (caught.value.code, place in caught.value.message) == (code, True)

@@ -1,4 +1,4 @@
-"""The log on a quorum disk on real threads: a proposal and an answer of the device may be made by whoever has them."""
+"""Tests of the quorum disk log on real threads, where any thread may deliver a proposal or a device reply."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.global_update.disk.disk_thread import DiskLogThread
+from clussvc.consensus.disk.thread import DiskLogThread
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LAN, disk_timing
 from clussvc.ports import Outcome, OutcomeKind
 from clussvc.quorum.devices.shared_file import SharedFile, create_file
-from clussvc.quorum_disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, Superblock, encode_superblock, used_sectors
-from clussvc.quorum_disk.messages import DiskNews, Held, Lost
+from clussvc.quorum.disk.layout import DISK_BYTES_MIN, SECTOR_BYTES, Superblock, encode_superblock, used_sectors
+from clussvc.quorum.disk.messages import DiskEvent, DiskLeaseRenewed, DiskLost
 
 LIMIT_S = 20.0
 CLUSTER = "c" * 32
@@ -24,18 +24,17 @@ QUORUM = Quorum(kind=QuorumKind.DISK, device="x", disk=f"{7:016x}", sectors=SECT
 
 
 class Gate(SharedFile):
-    """A file that answers nothing while the gate is closed."""
+    """A file whose writes block while the gate is closed."""
 
     open: threading.Event
 
     def write(self, sector: int, data: bytes) -> None:
-        """See QuorumDevice."""
         assert self.open.wait(LIMIT_S)
         super().write(sector, data)
 
 
 class Entries:
-    """Counts, and sees that nobody else is at it."""
+    """A state machine that records commands and asserts that it is never called concurrently."""
 
     retired = False
 
@@ -44,11 +43,9 @@ class Entries:
     mark = "-"
 
     def has_applied(self, command: bytes) -> bool:
-        """See StateMachine."""
         return True
 
     def precedes(self, image: bytes) -> bool:
-        """See StateMachine."""
         return True
 
     def __init__(self) -> None:
@@ -57,7 +54,6 @@ class Entries:
         self.fail_on = b""
 
     def apply(self, index: int, command: bytes) -> bytes:
-        """See StateMachine."""
         assert self.busy.acquire(blocking=False), "two let the log act at the same time"
         self.applied.append(command)
         time.sleep(0)
@@ -67,15 +63,13 @@ class Entries:
         return b""
 
     def snapshot_for_reset(self) -> bytes:
-        """See StateMachine."""
         return self.snapshot()
 
     def snapshot(self) -> bytes:
-        """See StateMachine."""
         return b"all"
 
     def restore(self, index: int, image: bytes) -> None:
-        """See StateMachine."""
+        """Do nothing: no test restores a snapshot."""
 
 
 class Member:
@@ -103,7 +97,7 @@ class Member:
             state_machine=self.entries,
             index=0,
             send=lambda node, frame: None,
-            tell=self.told,
+            notify=self.told,
             on_leader_changed=lambda leader, leads: None,
             on_fatal=self.fatal,
         )
@@ -112,25 +106,25 @@ class Member:
         assert self.owns.wait(LIMIT_S)
 
     def device(self) -> Gate:
-        """The disk."""
+        """Open the disk."""
         gate = Gate(str(self._path))
         gate.open = self.gate
         return gate
 
-    def told(self, what: DiskNews) -> None:
-        """What the core would hear."""
-        if isinstance(what, Held):
+    def told(self, what: DiskEvent) -> None:
+        """Record an event for the core."""
+        if isinstance(what, DiskLeaseRenewed):
             self.owns.set()
-        elif isinstance(what, Lost):
+        elif isinstance(what, DiskLost):
             self.lost.set()
 
     def fatal(self, error: Exception) -> None:
-        """The process would end."""
+        """Record an error that would end the process."""
         self.errors.append(error)
         self.failed.set()
 
     def propose(self, command: bytes, timeout_s: float = LIMIT_S) -> list[Outcome]:
-        """Its outcome, when there is one."""
+        """Propose a command, and return the list that receives its outcome."""
         outcomes: list[Outcome] = []
         self.log.propose(command, timeout_s, outcomes.append)
         return outcomes
@@ -138,7 +132,7 @@ class Member:
 
 @pytest.fixture
 def owner(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Member]:
-    """A hold that a slow write on a busy machine does not end."""
+    """An owner whose disk lease is long enough to survive a slow write on a busy machine."""
     made = Member(tmp_path / "disk", getattr(request, "param", 5_000))
     yield made
     made.gate.set()
@@ -154,8 +148,8 @@ def wait_for(outcomes: list[Outcome]) -> Outcome:
     return outcomes[0]
 
 
-def test_many_proposers_and_one_order(owner: Member) -> None:
-    """Every proposal is answered once, every entry is there once, and the log acts for one at a time."""
+def test_concurrent_proposals_are_applied_in_one_order(owner: Member) -> None:
+    """Every proposal is answered once and applied once, and the log is never entered concurrently."""
     found: list[Outcome] = []
 
     def client(name: int) -> None:
@@ -176,13 +170,15 @@ def test_many_proposers_and_one_order(owner: Member) -> None:
 
 
 @pytest.mark.parametrize("owner", [2_000], indirect=True)
-def test_a_device_that_hangs_holds_up_no_proposer_and_no_clock(owner: Member) -> None:
-    """The hold ends on time, though the thread of the device is not back; what was under way is unknown."""
+def test_a_hanging_device_blocks_neither_proposers_nor_timers(owner: Member) -> None:
+    """The disk lease expires on time although the device thread is blocked. The write in flight has an
+    unknown outcome.
+    """
     owner.gate.clear()
     first = owner.propose(b"first")
     second = owner.propose(b"second")
     assert owner.lost.wait(LIMIT_S)
-    # The renewal may have been under way before the first was written; then that never came to be.
+    # If a renewal was in flight first, the command was never written.
     assert wait_for(first).kind in (OutcomeKind.UNKNOWN, OutcomeKind.REFUSED)
     assert OutcomeKind.REFUSED is wait_for(second).kind
     owner.gate.set()
@@ -191,8 +187,8 @@ def test_a_device_that_hangs_holds_up_no_proposer_and_no_clock(owner: Member) ->
     assert OutcomeKind.COMMITTED is wait_for(owner.propose(b"third")).kind
 
 
-def test_a_failure_on_any_thread_ends_the_log(owner: Member) -> None:
-    """Entries are applied on the thread of the device; what happens there is not lost with it."""
+def test_a_failure_on_any_thread_stops_the_log(owner: Member) -> None:
+    """Entries are applied on the device thread, and an exception there must not be lost."""
     owner.entries.fail_on = b"bad"
     owner.propose(b"bad")
     assert owner.failed.wait(LIMIT_S)
@@ -200,8 +196,8 @@ def test_a_failure_on_any_thread_ends_the_log(owner: Member) -> None:
     assert OutcomeKind.REFUSED is wait_for(owner.propose(b"next")).kind
 
 
-def test_it_ends_while_the_device_hangs(owner: Member, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("clussvc.global_update.disk.device_worker.STOP_TIMEOUT_S", 0.2)
+def test_the_log_stops_while_the_device_hangs(owner: Member, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("clussvc.consensus.disk.device_worker.STOP_TIMEOUT_S", 0.2)
     owner.gate.clear()
     owner.propose(b"first")
     owner.log.stop()

@@ -1,4 +1,4 @@
-"""The register on a share: written once, whoever comes when; refused where it cannot be; and the thread that asks."""
+"""Tests of the file share witness: write-once decisions, unsuitable shares and the worker thread."""
 
 from __future__ import annotations
 
@@ -9,29 +9,29 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.events import Event, WitnessSeen
-from clussvc.membership.witness_watch import AskWitness, WitnessAnswered
+from clussvc.core.events import Event, WitnessChecked
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.witness import Witness
-from clussvc.quorum.devices import FileShareWitness, Writer, prepare_witness
+from clussvc.quorum.devices import FileShareWitness, WitnessWriter, prepare_witness
 from clussvc.quorum.devices import file_share_witness as module
-from clussvc.quorum.devices.facts import file_system_of, mount_source_of
-from clussvc.quorum.devices.file_share_witness import hosted_by, server_of
-from clussvc.quorum.stand_in import Decision
-from clussvc.service.witness import WitnessKeeper
+from clussvc.quorum.devices.discovery import file_system_of, mount_source_of
+from clussvc.quorum.devices.file_share_witness import not_independent_reason, server_of
+from clussvc.quorum.virtual_voter import WitnessDecision
+from clussvc.quorum.witness import QueryWitness, WitnessAnswered
+from clussvc.service.workers.witness import WitnessManager
 
 TOKEN = "0123456789abcdef"
 CLUSTER = "cluster-1"
 N1, N2, N3, N4 = (NodeId(number) for number in (1, 2, 3, 4))
 
 
-def writer(node: int, boot: int = 1) -> Writer:
-    return Writer(node=NodeId(node), boot=boot)
+def writer(node: int, boot: int = 1) -> WitnessWriter:
+    return WitnessWriter(node=NodeId(node), boot=boot)
 
 
-def wanted(dropped: NodeId, version: int = 7) -> Decision:
-    return Decision(version=version, voters=frozenset({N1, N2}), dropped=dropped)
+def wanted(dropped: NodeId, version: int = 7) -> WitnessDecision:
+    return WitnessDecision(version=version, voters=frozenset({N1, N2}), dropped=dropped)
 
 
 @pytest.fixture
@@ -54,7 +54,7 @@ def refused(tmp_path: Path, *, cluster: str = CLUSTER, force: bool = True, path:
     return caught.value
 
 
-def test_the_first_decision_stands_for_everybody_and_for_ever(witness: Witness) -> None:
+def test_the_first_decision_is_permanent_for_all_nodes(witness: Witness) -> None:
     one, other = seen_by(witness, 1), seen_by(witness, 2)
     assert other.read(7) is None
 
@@ -66,13 +66,15 @@ def test_the_first_decision_stands_for_everybody_and_for_ever(witness: Witness) 
     assert one.read(7) == wanted(N2)
 
 
-def test_of_many_at_once_one_decides(witness: Witness) -> None:
-    """Eight threads with eight wishes, forty versions: all are told the same."""
+def test_one_of_many_concurrent_writers_decides(witness: Witness) -> None:
+    """Eight threads compete for each of forty versions, and all get the same result."""
     for version in range(40):
-        told: list[Decision] = []
+        told: list[WitnessDecision] = []
         gate = threading.Barrier(8)
 
-        def ask(node: int, version: int = version, told: list[Decision] = told, gate: threading.Barrier = gate) -> None:
+        def ask(
+            node: int, version: int = version, told: list[WitnessDecision] = told, gate: threading.Barrier = gate
+        ) -> None:
             gate.wait()
             told.append(seen_by(witness, node).decide(wanted(N1 if node % 2 else N2, version)))
 
@@ -86,7 +88,7 @@ def test_of_many_at_once_one_decides(witness: Witness) -> None:
 
 
 def test_a_link_that_takes_effect_late_finds_the_name_taken(witness: Witness, monkeypatch: pytest.MonkeyPatch) -> None:
-    """What another node decides between this node's look and its link is what this node is told."""
+    """Another node decides between this node's read and its link, and that decision is returned."""
     link = os.link
 
     def late(*args: object, **kwargs: object) -> None:
@@ -99,8 +101,8 @@ def test_a_link_that_takes_effect_late_finds_the_name_taken(witness: Witness, mo
         assert seen_by(witness, 1).decide(wanted(N2)) == wanted(N1)
 
 
-def test_an_answer_that_was_lost_is_no_decision_of_its_own(witness: Witness, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The link was made, and the node is told of an error; the next question finds what was decided."""
+def test_a_decision_stands_even_if_its_reply_was_lost(witness: Witness, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The link succeeded but the node got an error. The next query finds the decision."""
     link = os.link
 
     def loses(*args: object, **kwargs: object) -> None:
@@ -109,7 +111,7 @@ def test_an_answer_that_was_lost_is_no_decision_of_its_own(witness: Witness, mon
 
     with monkeypatch.context() as patched:
         patched.setattr(os, "link", loses)
-        with pytest.raises(ClusterError, match="does not answer"):
+        with pytest.raises(ClusterError, match="is not accessible"):
             seen_by(witness, 1).decide(wanted(N2))
     assert seen_by(witness, 2).decide(wanted(N1)) == wanted(N2)
 
@@ -126,27 +128,27 @@ def test_an_empty_mount_point_is_not_taken_for_the_share(witness: Witness, tmp_p
     assert list(elsewhere.iterdir()) == []
 
 
-def test_another_cluster_or_a_foreign_folder_is_refused(witness: Witness, tmp_path: Path) -> None:
+def test_another_cluster_or_a_foreign_directory_is_refused(witness: Witness, tmp_path: Path) -> None:
     assert "witness of cluster PAYROLL" in refused(tmp_path, cluster="cluster-2").message
-    with pytest.raises(ClusterError, match="belongs to something else"):
+    with pytest.raises(ClusterError, match="belongs to another cluster"):
         FileShareWitness(witness, "cluster-2", writer(1)).read(7)
 
 
-def test_what_is_no_folder_or_not_writable_is_refused(tmp_path: Path) -> None:
+def test_a_missing_or_unwritable_directory_is_refused(tmp_path: Path) -> None:
     assert "mount the share first" in refused(tmp_path, path=str(tmp_path / "nothing")).message
     assert "absolute" in refused(tmp_path, path="share").message
-    assert "cannot be written" in refused(tmp_path, path="/proc/self").message
+    assert "does not support the writes" in refused(tmp_path, path="/proc/self").message
 
 
 def test_a_share_without_exclusive_links_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "link", lambda *_, **__: None)
 
-    assert "may take a name that exists" in refused(tmp_path).message
+    assert "can replace an existing name" in refused(tmp_path).message
 
 
 @pytest.mark.parametrize("content", [b"", b"{}", b'{"version": 7}\n00000000', b"\xff" * 5_000])
-def test_a_damaged_decision_is_read_by_nobody(witness: Witness, content: bytes) -> None:
-    """Nor is it replaced: what it said may be what somebody goes by."""
+def test_a_damaged_decision_is_an_error(witness: Witness, content: bytes) -> None:
+    """It is not replaced either, because some node may be relying on its content."""
     path = Path(witness.path) / "clussvc-witness" / TOKEN / "decision-7"
     path.write_bytes(content)
 
@@ -159,7 +161,7 @@ def test_a_damaged_decision_is_read_by_nobody(witness: Witness, content: bytes) 
     assert path.read_bytes() == content
 
 
-def test_what_an_earlier_life_began_is_removed(witness: Witness) -> None:
+def test_temporary_files_of_an_earlier_boot_are_removed(witness: Witness) -> None:
     folder = Path(witness.path) / "clussvc-witness" / TOKEN
     (folder / ".decision-1-1-3").write_bytes(b"half")
     (folder / ".decision-2-1-3").write_bytes(b"of another node")
@@ -192,49 +194,50 @@ def test_the_server_of_a_mount(source: str, server: str) -> None:
     assert server_of(source) == server
 
 
-def test_who_serves_the_share_is_looked_at(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_server_of_the_share_is_checked(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "file_system_of", lambda path: file_system_of(path, MOUNTS))
     monkeypatch.setattr(module, "mount_source_of", lambda path: mount_source_of(path, MOUNTS))
     monkeypatch.setattr(module, "_addresses_of", lambda name: {"192.0.2.2"} if name == "node2.example" else set())
 
-    assert hosted_by("/mnt/nfs/folder", ("NODE1", "192.0.2.1")) == ""
-    assert hosted_by("/mnt/smb", ("NODE1", "192.0.2.1")) == ""
-    assert "of this machine alone (ext4)" in hosted_by("/srv", ())
-    assert "served by a node of this cluster (192.0.2.90)" in hosted_by("/mnt/nfs", ("NODE1", "192.0.2.90"))
-    assert "served by a node of this cluster (192.0.2.2)" in hosted_by("/mnt/own", ("NODE2", "192.0.2.2"))
-    assert "served by a node of this cluster (filer)" in hosted_by("/mnt/smb", ("FILER",))
+    assert not_independent_reason("/mnt/nfs/folder", ("NODE1", "192.0.2.1")) == ""
+    assert not_independent_reason("/mnt/smb", ("NODE1", "192.0.2.1")) == ""
+    assert "on a local file system (ext4)" in not_independent_reason("/srv", ())
+    assert "served by a node of this cluster (192.0.2.90)" in not_independent_reason(
+        "/mnt/nfs", ("NODE1", "192.0.2.90")
+    )
+    assert "served by a node of this cluster (192.0.2.2)" in not_independent_reason("/mnt/own", ("NODE2", "192.0.2.2"))
+    assert "served by a node of this cluster (filer)" in not_independent_reason("/mnt/smb", ("FILER",))
 
 
-def test_a_share_of_this_machine_is_refused_under_every_name_of_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Also by an address that the cluster does not use; an address of nobody, or of others, is fine."""
+def test_a_share_served_by_this_machine_is_refused_at_any_address(monkeypatch: pytest.MonkeyPatch) -> None:
+    """That includes addresses that the cluster does not use. Other machines' addresses are accepted."""
     monkeypatch.setattr(module, "file_system_of", lambda path: file_system_of(path, MOUNTS))
     for server, own in (("127.0.0.1", True), ("::1", True), ("192.0.2.77", False), ("2001:db8::7", False)):
         monkeypatch.setattr(module, "mount_source_of", lambda path, server=server: f"[{server}]:/share")
-        assert ("served by this node itself" in hosted_by("/mnt/nfs", ("NODE1",))) is own
+        assert ("served by this node itself" in not_independent_reason("/mnt/nfs", ("NODE1",))) is own
 
 
-def test_a_folder_of_this_machine_needs_force(tmp_path: Path) -> None:
-    """Of its own file systems, or of a share that it serves itself."""
+def test_a_local_directory_requires_force(tmp_path: Path) -> None:
     assert "use /force" in refused(tmp_path, force=False).message
 
 
-def test_the_thread_answers_and_looks_after_the_share(witness: Witness) -> None:
+def test_the_worker_answers_queries_and_checks_the_share(witness: Witness) -> None:
     inbox: queue.Queue[Event] = queue.Queue()
-    keeper = WitnessKeeper(CLUSTER, writer(1), inbox.put)
+    keeper = WitnessManager(CLUSTER, writer(1), inbox.put)
     keeper.watch(witness)
-    assert inbox.get(timeout=30) == WitnessSeen(trouble="")
-    keeper.ask(AskWitness(witness=witness, version=7, voters=frozenset({N1, N2}), drop=None))
+    assert inbox.get(timeout=30) == WitnessChecked(problem="")
+    keeper.submit(QueryWitness(witness=witness, version=7, voters=frozenset({N1, N2}), drop=None))
     assert inbox.get(timeout=30) == WitnessAnswered(version=7, decision=None)
-    keeper.ask(AskWitness(witness=witness, version=7, voters=frozenset({N1, N2}), drop=N2))
+    keeper.submit(QueryWitness(witness=witness, version=7, voters=frozenset({N1, N2}), drop=N2))
     assert inbox.get(timeout=30) == WitnessAnswered(version=7, decision=wanted(N2))
     lost = Witness(path=witness.path, token="f" * 16)
     keeper.watch(lost)
     seen = inbox.get(timeout=30)
-    assert isinstance(seen, WitnessSeen)
-    assert "no witness of this cluster" in seen.trouble
-    keeper.ask(AskWitness(witness=lost, version=7, voters=frozenset({N1, N2}), drop=N2))
+    assert isinstance(seen, WitnessChecked)
+    assert "no witness of this cluster" in seen.problem
+    keeper.submit(QueryWitness(witness=lost, version=7, voters=frozenset({N1, N2}), drop=N2))
     answer = inbox.get(timeout=30)
     assert isinstance(answer, WitnessAnswered)
     assert answer.decision is None
-    assert answer.trouble
+    assert answer.problem
     keeper.stop()

@@ -12,17 +12,17 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.events import Event, WitnessSeen
-from clussvc.membership.witness_watch import AskWitness, WitnessAnswered
+from clussvc.core.events import Event, WitnessChecked
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.witness import Witness
-from clussvc.quorum.devices import FileShareWitness, Writer, create_file, open_device, prepare_witness
-from clussvc.quorum_disk.layout import SECTOR_BYTES
-from clussvc.service.witness import WitnessKeeper
+from clussvc.quorum.devices import FileShareWitness, WitnessWriter, create_file, open_device, prepare_witness
+from clussvc.quorum.disk.layout import SECTOR_BYTES
+from clussvc.quorum.witness import QueryWitness, WitnessAnswered
+from clussvc.service.workers.witness import WitnessManager
 
 SECTOR = bytes(SECTOR_BYTES)
-WRITER = Writer(node=NodeId(1), boot=1)
+WRITER = WitnessWriter(node=NodeId(1), boot=1)
 
 
 def replace_by_copy(path: Path) -> None:
@@ -68,7 +68,7 @@ def loop_devices(tmp_path: Path) -> Iterator[list[str]]:
             subprocess.run(["losetup", "--detach", device], check=True)
 
 
-def test_a_link_that_leads_to_another_block_device_is_noticed(tmp_path: Path, loop_devices: list[str]) -> None:
+def test_a_symlink_redirected_to_another_block_device_is_noticed(tmp_path: Path, loop_devices: list[str]) -> None:
     link, other = tmp_path / "by-id", tmp_path / "next"
     link.symlink_to(loop_devices[0])
     other.symlink_to(loop_devices[1])
@@ -96,11 +96,11 @@ def test_a_copy_of_the_witness_does_not_show_a_new_marker(witness: Witness, tmp_
 
 def test_a_decision_that_a_restore_removed_is_written_again(witness: Witness) -> None:
     told: queue.SimpleQueue[Event] = queue.SimpleQueue()
-    keeper = WitnessKeeper("c", WRITER, told.put)
+    keeper = WitnessManager("c", WRITER, told.put)
     keeper.watch(witness)
     try:
-        assert told.get(timeout=10) == WitnessSeen(trouble="")
-        keeper.ask(AskWitness(witness=witness, version=3, voters=frozenset(map(NodeId, (1, 2))), drop=NodeId(2)))
+        assert told.get(timeout=10) == WitnessChecked(problem="")
+        keeper.submit(QueryWitness(witness=witness, version=3, voters=frozenset(map(NodeId, (1, 2))), drop=NodeId(2)))
         answer = told.get(timeout=10)
         assert isinstance(answer, WitnessAnswered) and answer.decision is not None
         next(Path(witness.path).rglob("decision-3")).unlink()
@@ -108,7 +108,7 @@ def test_a_decision_that_a_restore_removed_is_written_again(witness: Witness) ->
         keeper.watch(witness)
 
         seen = told.get(timeout=10)
-        assert isinstance(seen, WitnessSeen) and "restored from a copy" in seen.trouble
+        assert isinstance(seen, WitnessChecked) and "restored from a backup" in seen.problem
         assert FileShareWitness(witness, "c", WRITER).read(3) == answer.decision
     finally:
         keeper.stop()

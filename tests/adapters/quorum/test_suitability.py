@@ -1,4 +1,4 @@
-"""Which disks are refused as a quorum disk, with what words; that nothing is written then, and what force overrules."""
+"""Tests of which disks are refused as a quorum disk, that nothing is written to them, and what /force overrides."""
 
 from __future__ import annotations
 
@@ -8,33 +8,33 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.global_update.disk.device_worker import DeviceWorker, check_identity
-from clussvc.global_update.disk.disk_thread import reservation_key
+from clussvc.consensus.disk.device_worker import DeviceWorker, check_identity
+from clussvc.consensus.disk.thread import reservation_key
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
-from clussvc.quorum.devices.facts import DeviceFacts
-from clussvc.quorum_disk.layout import (
+from clussvc.quorum.devices.discovery import DeviceFacts
+from clussvc.quorum.disk.layout import (
     DISK_BYTES_MIN,
     FIRST_AREA_SECTOR,
     SECTOR_BYTES,
-    Slot,
+    NodeSlot,
     Superblock,
     decode_superblock,
     encode_slot,
     encode_superblock,
     slot_sector,
 )
-from clussvc.quorum_disk.messages import DiskFailed, Read, Register, Reserve, Write
+from clussvc.quorum.disk.messages import DiskFailed, Read, Register, Reserve, Write
 from clussvc.setup import quorum_choice
-from clussvc.setup.node_file import NodeFile
-from clussvc.setup.quorum_choice import Wanted, choose
+from clussvc.setup.node_config import NodeConfig
+from clussvc.setup.quorum_choice import QuorumRequest, choose
 from tests.adapters.quorum.fake_disks import KernelDisk, MemoryDisk
 
 OURS, OTHERS = "d9a6711baebd41b591887906406e16f2", "0123456789abcdef0123456789abcdef"
 PLACE = "/dev/quorum"
-WANTED = Wanted(place=PLACE)
-FORCED = Wanted(place=PLACE, force=True)
+WANTED = QuorumRequest(place=PLACE)
+FORCED = QuorumRequest(place=PLACE, force=True)
 Setting = Callable[[MemoryDisk], None]
 
 
@@ -44,11 +44,11 @@ def disk() -> MemoryDisk:
 
 
 @pytest.fixture
-def file(tmp_path: Path, disk: MemoryDisk, monkeypatch: pytest.MonkeyPatch) -> NodeFile:
-    """A node that finds the disk at its place."""
+def file(tmp_path: Path, disk: MemoryDisk, monkeypatch: pytest.MonkeyPatch) -> NodeConfig:
+    """A node that finds the disk at PLACE."""
     monkeypatch.setattr(quorum_choice, "open_device", lambda place, **_: disk.open(1))
-    monkeypatch.setattr(quorum_choice, "examine", lambda place: DeviceFacts(place=place))
-    return NodeFile(
+    monkeypatch.setattr(quorum_choice, "examine", lambda place: DeviceFacts(path=place))
+    return NodeConfig(
         cluster="PAYROLL",
         cluster_id=OURS,
         node="NODE1",
@@ -61,14 +61,14 @@ def file(tmp_path: Path, disk: MemoryDisk, monkeypatch: pytest.MonkeyPatch) -> N
     )
 
 
-def refused(wanted: Wanted, file: NodeFile, pause: Callable[[float], None]) -> str:
+def refused(wanted: QuorumRequest, file: NodeConfig, pause: Callable[[float], None]) -> str:
     with pytest.raises(ClusterError) as caught:
         choose(wanted, file, generation=5, pause=pause)
     assert caught.value.code == "device-unsuitable"
     return caught.value.message
 
 
-# --- what may be on a disk -------------------------------------------------------------------------------------------
+# --- existing content -------------------------------------------------------------------------------------------------
 
 
 def superblock(cluster: str, *, generation: int = 0) -> Superblock:
@@ -77,7 +77,7 @@ def superblock(cluster: str, *, generation: int = 0) -> Superblock:
 
 
 def write_slot(disk: MemoryDisk, counter: int, *, hold_ms: int = 1_000) -> None:
-    slot = Slot(node=NodeId(3), boot=1, counter=counter, epoch=4, held=True, hold_ms=hold_ms)
+    slot = NodeSlot(node=NodeId(3), boot=1, counter=counter, epoch=4, held=True, hold_ms=hold_ms)
     at = slot_sector(NodeId(3), counter % 4) * SECTOR_BYTES
     disk.content[at : at + SECTOR_BYTES] = encode_slot(slot, 77)
 
@@ -120,7 +120,7 @@ FOREIGN = pytest.mark.parametrize(
     ("setting", "words"),
     [
         (of_another_cluster, ["quorum disk of cluster 'OTHER'", OTHERS, "/force"]),
-        (of_an_older_generation, ["of this very cluster", "number 3", "/force"]),
+        (of_an_older_generation, ["a quorum disk of this cluster", "generation 3", "/force"]),
         (with_a_damaged_superblock, ["damaged", "/resetquorumlog", "/force"]),
         (with_data, ["holds data", "/force", "another disk"]),
         (reserved, ["reserved by another machine", "0xabc", "/force clears"]),
@@ -132,10 +132,10 @@ FOREIGN = pytest.mark.parametrize(
 
 
 @FOREIGN
-def test_what_is_not_ours_is_refused_and_left_alone(
-    file: NodeFile, disk: MemoryDisk, setting: Setting, words: list[str]
+def test_a_foreign_disk_is_refused_and_left_alone(
+    file: NodeConfig, disk: MemoryDisk, setting: Setting, words: list[str]
 ) -> None:
-    """With the reason and the way out; not a byte and not a registration is changed, and nobody waits."""
+    """The refusal gives reason and remedy without waiting, and changes no byte and no registration."""
     setting(disk)
     content, keys = bytes(disk.content), dict(disk.state.keys)
 
@@ -149,10 +149,10 @@ def test_what_is_not_ours_is_refused_and_left_alone(
 
 
 @FOREIGN
-def test_force_overrules_it_when_nobody_uses_the_disk(
-    file: NodeFile, disk: MemoryDisk, setting: Setting, words: list[str]
+def test_force_takes_a_foreign_disk_that_is_not_in_use(
+    file: NodeConfig, disk: MemoryDisk, setting: Setting, words: list[str]
 ) -> None:
-    """What was reserved or registered is gone: such a key could write on the disk whoever owns it."""
+    """Foreign registrations are cleared, because such a key could write to the disk whoever owns it."""
     setting(disk)
     paused: list[float] = []
     quorum = choose(FORCED, file, generation=5, pause=paused.append)
@@ -179,19 +179,19 @@ def register_one_more(disk: MemoryDisk) -> None:
 @pytest.mark.parametrize(
     ("setting", "use", "words"),
     [
-        (of_another_cluster, renew_the_slot, "node 3 of cluster 'OTHER' writes on it"),
-        (of_an_older_generation, renew_the_slot, "node 3 of cluster 'PAYROLL' writes on it"),
-        (with_a_damaged_superblock, renew_the_slot, "it changes"),
-        (with_data, write_somewhere, "it changes"),
-        (reserved, write_somewhere, "it changes"),
-        (reserved, register_one_more, "its registrations do"),
+        (of_another_cluster, renew_the_slot, "node 3 of cluster 'OTHER' is writing to it"),
+        (of_an_older_generation, renew_the_slot, "node 3 of cluster 'PAYROLL' is writing to it"),
+        (with_a_damaged_superblock, renew_the_slot, "its contents or registrations are changing"),
+        (with_data, write_somewhere, "its contents or registrations are changing"),
+        (reserved, write_somewhere, "its contents or registrations are changing"),
+        (reserved, register_one_more, "its contents or registrations are changing"),
     ],
     ids=lambda value: getattr(value, "__name__", None),
 )
-def test_not_even_force_takes_a_disk_that_somebody_uses(
-    file: NodeFile, disk: MemoryDisk, setting: Setting, use: Setting, words: str
+def test_force_does_not_take_a_disk_in_use(
+    file: NodeConfig, disk: MemoryDisk, setting: Setting, use: Setting, words: str
 ) -> None:
-    """As far as can be seen: by looking twice."""
+    """Use is detected by reading the disk twice."""
     setting(disk)
     seen: list[tuple[bytes, dict[object, int]]] = []
 
@@ -205,7 +205,7 @@ def test_not_even_force_takes_a_disk_that_somebody_uses(
     assert seen == [(bytes(disk.content), disk.state.keys)]
 
 
-def test_an_owner_with_a_long_hold_is_watched_for_so_long(file: NodeFile, disk: MemoryDisk) -> None:
+def test_an_owner_with_a_long_disk_lease_is_watched_for_that_long(file: NodeConfig, disk: MemoryDisk) -> None:
     of_another_cluster(disk)
     write_slot(disk, 2, hold_ms=20_000)
     paused: list[float] = []
@@ -213,8 +213,8 @@ def test_an_owner_with_a_long_hold_is_watched_for_so_long(file: NodeFile, disk: 
     assert paused == [22.0]
 
 
-def test_what_the_cluster_itself_has_registered_is_no_hindrance(file: NodeFile, disk: MemoryDisk) -> None:
-    """Such as a preparation that was broken off. It is cleared, so that no old key can write."""
+def test_the_clusters_own_registrations_are_no_obstacle(file: NodeConfig, disk: MemoryDisk) -> None:
+    """They can remain from an aborted initialization. They are cleared, so that no old key can write."""
     key = reservation_key(OURS, 2, 7)
     disk.state.register(9, 0, key, ignore=True)
     disk.state.reserve(9, key)
@@ -224,17 +224,17 @@ def test_what_the_cluster_itself_has_registered_is_no_hindrance(file: NodeFile, 
 
 @pytest.mark.parametrize("force", [False, True])
 def test_a_disk_in_use_on_this_machine_is_never_taken(
-    file: NodeFile, disk: MemoryDisk, force: bool, monkeypatch: pytest.MonkeyPatch
+    file: NodeConfig, disk: MemoryDisk, force: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for use in ("sdb1 is mounted at /srv", "sdb is used as swap", "sdb is a part of md0", "/dev/loop3 is made of it"):
-        monkeypatch.setattr(quorum_choice, "examine", lambda place, use=use: DeviceFacts(place=place, used_by=use))
+    for use in ("sdb1 is mounted at /srv", "sdb is used as swap", "sdb is part of md0", "it backs /dev/loop3"):
+        monkeypatch.setattr(quorum_choice, "examine", lambda place, use=use: DeviceFacts(path=place, used_by=use))
         said = refused(replace(WANTED, force=force), file, lambda seconds: None)
         assert use in said and "another disk" in said
     assert not disk.content.strip(b"\0")
 
 
 @pytest.mark.parametrize("force", [False, True])
-def test_a_disk_that_is_too_small_is_never_taken(file: NodeFile, disk: MemoryDisk, force: bool) -> None:
+def test_a_disk_that_is_too_small_is_never_taken(file: NodeConfig, disk: MemoryDisk, force: bool) -> None:
     del disk.content[-SECTOR_BYTES:]
     said = refused(replace(WANTED, force=force), file, lambda seconds: None)
     assert PLACE in said and "50 MB" in said and "larger" in said
@@ -242,10 +242,10 @@ def test_a_disk_that_is_too_small_is_never_taken(file: NodeFile, disk: MemoryDis
 
 
 @pytest.mark.parametrize("taken", [False, True])
-def test_a_device_that_does_not_tell_its_registrants_is_tried(
-    file: NodeFile, tmp_path: Path, taken: bool, monkeypatch: pytest.MonkeyPatch
+def test_a_device_that_does_not_report_its_registrants_is_test_reserved(
+    file: NodeConfig, tmp_path: Path, taken: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The kernel has no call for it on some disks: whether it can be reserved shows whether somebody else has."""
+    """The kernel cannot query them on some disks. A trial reservation shows whether another machine holds one."""
     place = tmp_path / "disk"
     place.write_bytes(bytes(DISK_BYTES_MIN))
     kernel = KernelDisk(place, "scsi")
@@ -255,7 +255,7 @@ def test_a_device_that_does_not_tell_its_registrants_is_tried(
         kernel.state.register(9, 0, 0xABC, ignore=True)
         kernel.state.reserve(9, 0xABC)
         said = refused(WANTED, file, lambda seconds: None)
-        assert "reserved by another machine, and does not tell which" in said
+        assert "reserved by another machine, and does not report which" in said
         assert kernel.state.keys == {9: 0xABC}
         assert not place.read_bytes().strip(b"\0")
         assert choose(FORCED, file, pause=lambda seconds: None).on_disk
@@ -268,10 +268,10 @@ def test_a_device_that_does_not_tell_its_registrants_is_tried(
 
 
 @pytest.fixture
-def quorum(file: NodeFile, disk: MemoryDisk) -> Quorum:
-    """The quorum of the cluster, whose disk is prepared, and has been used by node 3."""
+def quorum(file: NodeConfig, disk: MemoryDisk) -> Quorum:
+    """The cluster's quorum, on an initialized disk that node 3 has used."""
     made = choose(WANTED, file, generation=5)
-    slot = Slot(node=NodeId(3), boot=1, counter=1)
+    slot = NodeSlot(node=NodeId(3), boot=1, counter=1)
     at = slot_sector(NodeId(3), 1) * SECTOR_BYTES
     disk.content[at : at + SECTOR_BYTES] = encode_slot(slot, int(made.disk, 16))
     return made
@@ -300,9 +300,9 @@ def other_cluster(block: Superblock) -> Superblock:
 @pytest.mark.parametrize(
     ("change", "words"),
     [
-        (other_preparation, ["prepared for it, and that it does not use"]),
-        (older_generation, ["its quorum number 4, and it has number 5 now"]),
-        (newer_generation, ["its quorum number 6, and this node knows of no later one than", "Start any other node"]),
+        (other_preparation, ["prepared for it and is not in use"]),
+        (older_generation, ["its quorum generation 4; the current generation is 5"]),
+        (newer_generation, ["its quorum generation 6; this node only knows generation", "Start any other node"]),
         (other_cluster, ["of cluster 'OTHER'", "clussvc run /forcequorum:", "cluster node /forcecleanup"]),
         (erased, ["no quorum disk was prepared there", "clussvc run /forcequorum:"]),
     ],
@@ -310,7 +310,7 @@ def other_cluster(block: Superblock) -> Superblock:
 def test_another_disk_is_not_taken_for_the_clusters(
     disk: MemoryDisk, quorum: Quorum, change: Callable[[Superblock], Superblock | None], words: list[str]
 ) -> None:
-    """The refusal says what it is instead, and every way out."""
+    """The refusal describes the disk that was found, and lists every remedy."""
     block = decode_superblock(bytes(disk.content[:SECTOR_BYTES]))
     assert block is not None
     check_identity(disk.open(1), quorum, OURS)
@@ -319,19 +319,19 @@ def test_another_disk_is_not_taken_for_the_clusters(
     with pytest.raises(ClusterError) as caught:
         check_identity(disk.open(1), quorum, OURS)
     assert caught.value.code == "device-unsuitable"
-    expected = [*words, "same disk under that name", "'quorum_device' in this node's file"]
+    expected = [*words, "same disk under that name", "'quorum_device' in this node's configuration file"]
     assert all(word in caught.value.message for word in expected), caught.value.message
 
 
-def test_a_disk_that_has_become_smaller_is_another_one(disk: MemoryDisk, quorum: Quorum) -> None:
+def test_a_disk_that_has_shrunk_is_refused(disk: MemoryDisk, quorum: Quorum) -> None:
     del disk.content[-SECTOR_BYTES:]
-    with pytest.raises(ClusterError, match="was made smaller") as caught:
+    with pytest.raises(ClusterError, match="was shrunk") as caught:
         check_identity(disk.open(1), quorum, OURS)
     assert caught.value.code == "device-unsuitable"
 
 
 def answers(disk: MemoryDisk, quorum: Quorum, *, repair: bool) -> list[str]:
-    """The codes of failures when a node takes its disk."""
+    """Return the error codes of the requests with which a node takes its disk."""
     worker = DeviceWorker(quorum, OURS, lambda: disk.open(1), lambda answer: None, repair=repair)
     asked = [worker._perform(request) for request in (Read(sector=1, count=1), Register(key=5), Reserve(key=5))]
     asked.append(worker._perform(Write(sector=600, data=b"x" * SECTOR_BYTES)))
@@ -339,8 +339,8 @@ def answers(disk: MemoryDisk, quorum: Quorum, *, repair: bool) -> list[str]:
     return [answer.code if isinstance(answer, DiskFailed) else "" for answer in asked]
 
 
-def test_a_damaged_superblock_is_written_anew_when_somebody_says_so(disk: MemoryDisk, quorum: Quorum) -> None:
-    """By ``resetquorumlog``, on a disk whose slots show that it is the cluster's; nobody does it by himself."""
+def test_a_damaged_superblock_is_rewritten_only_on_request(disk: MemoryDisk, quorum: Quorum) -> None:
+    """It takes ``resetquorumlog``, and slots which show that the disk belongs to this cluster."""
     good = bytes(disk.content[:SECTOR_BYTES])
     disk.content[60] ^= 1
     damaged = bytes(disk.content)
@@ -365,10 +365,10 @@ def test_a_damaged_disk_that_is_not_the_clusters_is_never_repaired(disk: MemoryD
     assert damaged == bytes(disk.content)
 
 
-def test_the_present_disk_is_not_looked_at_again(
-    file: NodeFile, disk: MemoryDisk, quorum: Quorum, monkeypatch: pytest.MonkeyPatch
+def test_the_current_disk_is_not_reopened(
+    file: NodeConfig, disk: MemoryDisk, quorum: Quorum, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The service has it open: another look would be refused, or end its session."""
+    """The service has it open, so opening it again would fail or end the service's session."""
 
     def never(place: str, **_: object) -> None:
         raise AssertionError("it was opened")

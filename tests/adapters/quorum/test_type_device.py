@@ -1,4 +1,4 @@
-"""The quorum of a third-party type: the example of the documentation, and types that do everything wrong."""
+"""Tests of third-party quorum types: the example from the documentation, and misbehaving types."""
 
 from __future__ import annotations
 
@@ -16,22 +16,23 @@ from typing import ClassVar
 
 import pytest
 
-from clussvc.global_update.disk.device_worker import DeviceWorker
-from clussvc.global_update.disk.disk_thread import DiskLogThread
+from clussvc.consensus.disk.device_worker import DeviceWorker
+from clussvc.consensus.disk.thread import DiskLogThread
+from clussvc.framing import LENGTH
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LOOPBACK, disk_timing
 from clussvc.ports import Outcome, OutcomeKind
 from clussvc.quorum.devices import open_device, type_device
 from clussvc.quorum.devices.type_device import TypeDevice, TypeProcess
-from clussvc.quorum.devices.type_protocol import LENGTH, Done, Lost, Release, TypePlace, frame, parse_place
-from clussvc.quorum_disk import messages
-from clussvc.quorum_disk.layout import Superblock, encode_superblock
-from clussvc.quorum_disk.messages import DiskFailed, DiskRequest, Held, Read, Register, Write
-from clussvc.service.quorum_type_main import Host
-from clussvc.setup.node_file import NodeFile
-from clussvc.setup.quorum_choice import Wanted, choose
-from tests.adapters.quorum.places import sector
+from clussvc.quorum.devices.type_protocol import Done, Lost, Release, TypeUrl, frame, parse_url
+from clussvc.quorum.disk import messages
+from clussvc.quorum.disk.layout import Superblock, encode_superblock
+from clussvc.quorum.disk.messages import DiskFailed, DiskLeaseRenewed, DiskRequest, Read, Register, Write
+from clussvc.service.quorum_type_main import QuorumTypeServer
+from clussvc.setup.node_config import NodeConfig
+from clussvc.setup.quorum_choice import QuorumRequest, choose
+from tests.adapters.quorum.device_fixtures import sector
 from tests.adapters.quorum.type_site import install, install_locked_file
 from tests.waiting import wait_until
 
@@ -104,7 +105,7 @@ class Plain(Odd):
 
 @pytest.fixture
 def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Packages of types that the processes find."""
+    """A directory of type packages on the helper processes' PYTHONPATH."""
     made = tmp_path / "site"
     install_locked_file(made)
     install(made, "odd_quorum", ODD, "Odd Quorum = odd_quorum:Odd\nPlain = odd_quorum:Plain")
@@ -114,7 +115,7 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.fixture
 def started(site: Path) -> Iterator[Callable[[str], TypeProcess]]:
-    """Starts processes of types, and ends them."""
+    """Function that starts type processes, which are killed after the test."""
     made: list[TypeProcess] = []
 
     def start(place: str, timeout_ms: int = 5_000) -> TypeProcess:
@@ -132,7 +133,7 @@ def code_of(call: Callable[[], object]) -> str:
     return caught.value.code
 
 
-# --- places ----------------------------------------------------------------------------------------------------------
+# --- URLs -------------------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -147,15 +148,15 @@ def code_of(call: Callable[[], object]) -> str:
         ("9p://x", None),
     ],
 )
-def test_a_type_is_written_as_a_place(place: str, found: tuple[str, dict[str, str]] | None) -> None:
-    wanted = None if found is None else TypePlace(type=found[0], properties=found[1])
-    assert wanted == parse_place(place)
+def test_type_urls_are_parsed(place: str, found: tuple[str, dict[str, str]] | None) -> None:
+    wanted = None if found is None else TypeUrl(type=found[0], properties=found[1])
+    assert wanted == parse_url(place)
 
 
 @pytest.mark.parametrize("place", ["a://x?y", "a://x?=1", "a://x?b=1&b=2"])
-def test_a_place_that_is_written_wrongly_is_refused(place: str) -> None:
-    with pytest.raises(ClusterError, match="write each property once") as caught:
-        parse_place(place)
+def test_a_malformed_url_is_refused(place: str) -> None:
+    with pytest.raises(ClusterError, match="give each property once") as caught:
+        parse_url(place)
     assert caught.value.code == "device-unsuitable"
 
 
@@ -171,7 +172,7 @@ def test_a_place_that_is_written_wrongly_is_refused(place: str) -> None:
         ("locked-file:///srv/x?SizeMB=7", "SizeMB is 7"),
     ],
 )
-def test_what_cannot_be_a_quorum_is_refused(site: Path, place: str, words: str) -> None:
+def test_an_unusable_type_or_property_is_refused(site: Path, place: str, words: str) -> None:
     with pytest.raises(ClusterError, match=words) as caught:
         open_device(place, initiator="", timeout_ms=5_000)
     assert caught.value.code == "device-unsuitable"
@@ -181,23 +182,23 @@ def test_what_cannot_be_a_quorum_is_refused(site: Path, place: str, words: str) 
 
 
 def test_one_node_at_a_time_has_the_storage(started: Callable[[str], TypeProcess], tmp_path: Path) -> None:
-    """What one wrote the next one reads; neither writes when it is not its turn."""
+    """The next owner reads what the previous one wrote, and neither can write out of turn."""
     place = f"locked-file://{tmp_path}/quorum?SizeMB=64"
     one, two = started(place), started(place)
-    first = TypeDevice(one, ends=False)
+    first = TypeDevice(one, owns_process=False)
     assert (first.sectors, first.reservations) == (64 * 256, True)
     long = b"".join(sector(f"number {number}") for number in range(700))
     first.write(100, long)
-    assert code_of(lambda: TypeDevice(two, ends=False)) == "reservation-conflict"
+    assert code_of(lambda: TypeDevice(two, owns_process=False)) == "reservation-conflict"
     first.release(1)
     assert code_of(lambda: first.write(1, sector("late"))) == "device-lost"
-    second = TypeDevice(two, ends=False)
+    second = TypeDevice(two, owns_process=False)
     assert second.read(100, 700) == long
     assert code_of(lambda: second.read(64 * 256 - 1, 2)) == "device-lost"
-    assert code_of(lambda: TypeDevice(one, ends=False)) == "reservation-conflict"
+    assert code_of(lambda: TypeDevice(one, owns_process=False)) == "reservation-conflict"
     second.close()
     pid = one.pid
-    again = TypeDevice(one, ends=True)
+    again = TypeDevice(one, owns_process=True)
     assert one.pid == pid, "the process is used again"
     again.close()
     assert one.pid is None
@@ -205,10 +206,10 @@ def test_one_node_at_a_time_has_the_storage(started: Callable[[str], TypeProcess
     wait_until(lambda: not Path(f"/proc/{pid}").exists())
 
 
-def test_who_loses_the_file_has_lost_the_quorum(started: Callable[[str], TypeProcess], tmp_path: Path) -> None:
-    """The type says so by itself; everything is refused then, until the quorum is won anew."""
+def test_losing_the_file_loses_the_quorum(started: Callable[[str], TypeProcess], tmp_path: Path) -> None:
+    """The type reports the loss itself, and every request fails until the quorum is won again."""
     process = started(f"locked-file://{tmp_path}/quorum?SizeMB=64")
-    device = TypeDevice(process, ends=False)
+    device = TypeDevice(process, owns_process=False)
     device.write(1, sector("before"))
     (tmp_path / "quorum").rename(tmp_path / "taken away")
     said: list[str] = []
@@ -224,26 +225,26 @@ def test_who_loses_the_file_has_lost_the_quorum(started: Callable[[str], TypePro
     assert said == ["reservation-conflict"]
     assert "No such file" in process.lost_because
     assert code_of(lambda: device.read(1, 1)) == "device-lost"
-    assert TypeDevice(process, ends=False).read(1, 1) == bytes(4096)
+    assert TypeDevice(process, owns_process=False).read(1, 1) == bytes(4096)
 
 
 def test_a_service_that_is_stuck_does_not_keep_the_quorum(site: Path, tmp_path: Path) -> None:
-    """It asks for nothing any more; when it does again, another node has it."""
+    """It sends no more requests. When it resumes, another node has the quorum."""
     place = f"locked-file://{tmp_path}/quorum?SizeMB=64"
     stuck, other = TypeProcess(place, timeout_ms=5_000, silence_ms=2_000), TypeProcess(place, timeout_ms=5_000)
-    TypeDevice(other, ends=False).close()  # Its start may take longer than the silence.
-    device = TypeDevice(stuck, ends=True)
+    TypeDevice(other, owns_process=False).close()  # Its start may take longer than the idle timeout.
+    device = TypeDevice(stuck, owns_process=True)
     device.write(1, sector("x"))
-    assert code_of(lambda: TypeDevice(other, ends=False)) == "reservation-conflict"
+    assert code_of(lambda: TypeDevice(other, owns_process=False)) == "reservation-conflict"
     found: list[TypeDevice] = []
 
     def won() -> bool:
         with contextlib.suppress(ClusterError):
-            found.append(TypeDevice(other, ends=False))
+            found.append(TypeDevice(other, owns_process=False))
         return bool(found)
 
     wait_until(won)
-    with pytest.raises(ClusterError, match="asked for nothing for 2 s") as caught:
+    with pytest.raises(ClusterError, match="sent no request for 2 s") as caught:
         device.write(1, sector("late"))
     assert caught.value.code == "reservation-conflict"
     assert found[0].read(1, 1) == sector("x")
@@ -251,8 +252,8 @@ def test_a_service_that_is_stuck_does_not_keep_the_quorum(site: Path, tmp_path: 
     other.kill()
 
 
-def test_a_node_that_is_gone_has_nothing_any_more(site: Path, tmp_path: Path) -> None:
-    """The service was killed: the process of the type sees that its end of the connection is gone."""
+def test_a_killed_service_releases_the_quorum(site: Path, tmp_path: Path) -> None:
+    """The type's process notices that the connection has closed."""
     place = f"locked-file://{tmp_path}/quorum?SizeMB=64"
     code = (
         "import sys, time; from clussvc.quorum.devices import open_device;"
@@ -263,7 +264,7 @@ def test_a_node_that_is_gone_has_nothing_any_more(site: Path, tmp_path: Path) ->
     assert service.stdout is not None
     pid = 0
     for line in service.stdout:
-        # The type's words in the log come before.
+        # The type's log lines come first.
         if line.strip().isdecimal():
             pid = int(line)
             break
@@ -275,10 +276,10 @@ def test_a_node_that_is_gone_has_nothing_any_more(site: Path, tmp_path: Path) ->
     open_device(place, initiator="", timeout_ms=5_000).close()
 
 
-def test_the_log_of_a_cluster_is_prepared_on_it(site: Path, tmp_path: Path) -> None:
-    """As on any disk: empty at first, and refused when it is another cluster's."""
+def test_a_quorum_log_is_initialized_on_the_types_storage(site: Path, tmp_path: Path) -> None:
+    """As on any disk, the storage must be empty, and is refused once it belongs to a cluster."""
     place = f"locked-file://{tmp_path}/quorum?SizeMB=64"
-    file = NodeFile(
+    file = NodeConfig(
         cluster="PAYROLL",
         cluster_id="c" * 32,
         node="NODE1",
@@ -289,55 +290,55 @@ def test_the_log_of_a_cluster_is_prepared_on_it(site: Path, tmp_path: Path) -> N
         data=tmp_path,
         socket=tmp_path / "socket",
     )
-    quorum = choose(Wanted(place=place), file)
+    quorum = choose(QuorumRequest(place=place), file)
     assert (quorum.kind, quorum.device, quorum.reservations) == (QuorumKind.DISK, place, True)
     before = (tmp_path / "quorum").read_bytes()
-    with pytest.raises(ClusterError, match="quorum disk of this very cluster"):
-        choose(Wanted(place=place), file)
+    with pytest.raises(ClusterError, match="quorum disk of this cluster"):
+        choose(QuorumRequest(place=place), file)
     assert (tmp_path / "quorum").read_bytes() == before
 
 
-# --- types that do everything wrong ----------------------------------------------------------------------------------
+# --- misbehaving types ------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
     ("does", "code"), [("held", "reservation-conflict"), ("raise", "device-lost")], ids=["held", "raise"]
 )
-def test_an_arbitration_that_fails_says_why(started: Callable[[str], TypeProcess], does: str, code: str) -> None:
+def test_a_failed_arbitration_reports_the_reason(started: Callable[[str], TypeProcess], does: str, code: str) -> None:
     process = started(f"odd-quorum://{does}")
     with pytest.raises(ClusterError) as caught:
-        TypeDevice(process, ends=False)
-    words = "another node has it" if does == "held" else "RuntimeError: no way (odd_quorum.py line"
+        TypeDevice(process, owns_process=False)
+    words = "another node owns it" if does == "held" else "RuntimeError: no way (odd_quorum.py line"
     assert (caught.value.code, words in caught.value.message) == (code, True)
 
 
-def test_an_arbitration_that_hangs_is_given_up(
+def test_a_hanging_arbitration_times_out(
     started: Callable[[str], TypeProcess], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(type_device, "ARBITRATE_TIMEOUT_MS", 2_000)
     process = started("odd-quorum://sleep")
-    with pytest.raises(ClusterError, match="did not answer in time") as caught:
-        TypeDevice(process, ends=False)
+    with pytest.raises(ClusterError, match="did not reply in time") as caught:
+        TypeDevice(process, owns_process=False)
     assert (caught.value.code, process.pid) == ("device-lost", None)
 
 
 @pytest.mark.parametrize(
     ("does", "code", "words", "ended"),
     [
-        ("hang", "device-lost", "did not answer in time", True),
-        ("crash", "device-lost", "its process has ended", True),
+        ("hang", "device-lost", "did not reply in time", True),
+        ("crash", "device-lost", "its process has exited", True),
         ("lose", "reservation-conflict", "somebody else came", False),
         ("fail", "device-lost", "OSError: a broken disk (odd_quorum.py line", False),
         ("short", "device-lost", "1 bytes instead of 4096", False),
         ("text", "device-lost", "TypeError", False),
     ],
 )
-def test_what_a_type_does_wrong_is_a_failed_request(
+def test_a_fault_in_the_type_fails_the_request(
     started: Callable[[str, int], TypeProcess], does: str, code: str, words: str, ended: bool
 ) -> None:
-    """It ends in time, and the quorum can be won anew, by a new process if need be."""
+    """The request returns in time, and the quorum can be won again, by a new process if necessary."""
     process = started(f"odd-quorum://{does}", 1_000)
-    device = TypeDevice(process, ends=False)
+    device = TypeDevice(process, owns_process=False)
     device.write(7, sector("seven"))
     pid = process.pid
     with pytest.raises(ClusterError) as caught:
@@ -345,27 +346,27 @@ def test_what_a_type_does_wrong_is_a_failed_request(
     assert (caught.value.code, words in caught.value.message) == (code, True), caught.value
     assert (process.pid is None) is ended
     device.close()
-    again = TypeDevice(process, ends=False)
+    again = TypeDevice(process, owns_process=False)
     again.write(8, sector("eight"))
     assert again.read(8, 1) == sector("eight")
     assert (process.pid != pid) is ended
 
 
-def test_an_ended_process_is_started_again(started: Callable[[str], TypeProcess]) -> None:
-    """As after a time without work."""
+def test_an_exited_process_is_restarted(started: Callable[[str], TypeProcess]) -> None:
+    """The process exits on its own when it is idle."""
     process = started("odd-quorum://nothing")
-    TypeDevice(process, ends=False).close()
+    TypeDevice(process, owns_process=False).close()
     pid = process.pid
     assert pid is not None
     os.kill(pid, signal.SIGKILL)
-    TypeDevice(process, ends=False).close()
+    TypeDevice(process, owns_process=False).close()
     assert process.pid not in (None, pid)
 
 
-def test_a_type_that_does_not_let_go_is_ended(started: Callable[[str], TypeProcess]) -> None:
-    """Whatever it holds goes with its process."""
+def test_a_type_that_does_not_release_is_killed(started: Callable[[str], TypeProcess]) -> None:
+    """Killing the process frees whatever it holds."""
     process = started("odd-quorum://stay")
-    device = TypeDevice(process, ends=False)
+    device = TypeDevice(process, owns_process=False)
     pid = process.pid
     assert pid is not None
     device.close()
@@ -383,10 +384,10 @@ def test_a_type_that_does_not_let_go_is_ended(started: Callable[[str], TypeProce
         pytest.param(frame(Release(1)), id="a-question"),
     ],
 )
-def test_a_process_that_breaks_the_protocol_is_ended(
+def test_a_process_that_violates_the_protocol_is_killed(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, said: bytes
 ) -> None:
-    """Whatever it says, within bounds and without a word being believed."""
+    """Its output is read within limits, and none of it is trusted."""
     script = tmp_path / "clussvc_broken_type.py"
     script.write_text(
         f"import socket, sys, time\nsocket.socket(fileno=int(sys.argv[2])).sendall({said!r})\ntime.sleep(60)\n"
@@ -394,12 +395,12 @@ def test_a_process_that_breaks_the_protocol_is_ended(
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     monkeypatch.setattr(type_device, "PROGRAM", "clussvc_broken_type")
     process = TypeProcess("odd-quorum://x", timeout_ms=5_000)
-    assert code_of(lambda: TypeDevice(process, ends=False)) == "device-lost"
+    assert code_of(lambda: TypeDevice(process, owns_process=False)) == "device-lost"
     assert process.pid is None
 
 
-def test_the_far_end_takes_nothing_but_questions() -> None:
-    """It ends when the service does, or says what no service says."""
+def test_the_type_process_accepts_only_requests() -> None:
+    """It exits when the service closes the connection or sends anything else."""
     for said in (b"", LENGTH.pack(1 << 30), frame(Lost("x")), LENGTH.pack(2) + b"{}"):
         ours, theirs = socket.socketpair()
         ended: list[int] = []
@@ -414,9 +415,9 @@ def test_the_far_end_takes_nothing_but_questions() -> None:
 
 
 def run_host(connection: socket.socket) -> int:
-    """A far end whose threads end this process only when they are needed for that."""
+    """Run the type's side of the protocol without the watchdog that would end this process."""
 
-    class Patient(Host):
+    class Patient(QuorumTypeServer):
         _watchdog = staticmethod(lambda seconds: None)
 
     def find(name: str) -> type[object]:
@@ -428,14 +429,14 @@ def run_host(connection: socket.socket) -> int:
 # --- as the log sees it ----------------------------------------------------------------------------------------------
 
 
-def test_what_was_won_anew_was_lost_before(started: Callable[[str], TypeProcess]) -> None:
-    """The process of the owner crashed; another node may have owned the quorum until it was there again."""
+def test_a_reopened_quorum_counts_as_lost(started: Callable[[str], TypeProcess]) -> None:
+    """The owner's process crashed, and another node may have owned the quorum until it was restarted."""
     process = started("odd-quorum://crash")
     block = Superblock(cluster="c" * 32, cluster_name="", disk=7, sectors=2048, prepared_ms=0)
-    quorum = Quorum(kind=QuorumKind.DISK, device=process.place, disk=f"{7:016x}", sectors=2048, reservations=True)
+    quorum = Quorum(kind=QuorumKind.DISK, device=process.url, disk=f"{7:016x}", sectors=2048, reservations=True)
 
     def opened() -> TypeDevice:
-        device = TypeDevice(process, ends=False)
+        device = TypeDevice(process, owns_process=False)
         device.write(0, encode_superblock(block))
         return device
 
@@ -454,7 +455,7 @@ def test_what_was_won_anew_was_lost_before(started: Callable[[str], TypeProcess]
 
 
 class Member:
-    """A node's part of the log, on real threads, whose quorum is the locked file."""
+    """One node's log on real threads, with the locked file as its quorum."""
 
     highest_node = 2
     retired = False
@@ -462,11 +463,9 @@ class Member:
     mark = "-"
 
     def has_applied(self, command: bytes) -> bool:
-        """See StateMachine."""
         return True
 
     def precedes(self, image: bytes) -> bool:
-        """See StateMachine."""
         return True
 
     def __init__(self, node: int, place: str, quorum: Quorum) -> None:
@@ -480,11 +479,11 @@ class Member:
             boot=1,
             quorum=quorum,
             timing=disk_timing(LOOPBACK),
-            open_device=lambda: TypeDevice(self.process, ends=False),
+            open_device=lambda: TypeDevice(self.process, owns_process=False),
             state_machine=self,
             index=0,
             send=lambda to, frame: None,
-            tell=self.told,
+            notify=self.told,
             on_leader_changed=lambda leader, leads: None,
             on_fatal=self.failed.append,
             standby_reads=False,
@@ -493,51 +492,47 @@ class Member:
     failed: ClassVar[list[Exception]] = []
 
     def take_part(self) -> None:
-        """Begin to contest."""
+        """Start the log and seek the quorum."""
         self.log.start()
         self.log.contest(wanted=True, client_networks=1)
 
-    def told(self, what: messages.DiskNews) -> None:
-        """What the core would hear."""
-        if isinstance(what, Held):
+    def told(self, what: messages.DiskEvent) -> None:
+        """Record an event for the core."""
+        if isinstance(what, DiskLeaseRenewed):
             self.held.set()
-        elif isinstance(what, messages.Lost):
+        elif isinstance(what, messages.DiskLost):
             self.because = what.because
             self.held.clear()
             self.lost.set()
 
     def propose(self, command: bytes) -> None:
-        """It is acknowledged."""
+        """Propose a command and assert that it commits."""
         done: queue.SimpleQueue[Outcome] = queue.SimpleQueue()
         self.log.propose(command, LIMIT_S, done.put)
         assert done.get(timeout=LIMIT_S).kind is OutcomeKind.COMMITTED
 
     def apply(self, index: int, command: bytes) -> bytes:
-        """See StateMachine."""
         self.applied.append(command)
         return b""
 
     def snapshot_for_reset(self) -> bytes:
-        """See StateMachine."""
         return self.snapshot()
 
     def snapshot(self) -> bytes:
-        """See StateMachine."""
         return b" ".join(self.applied)
 
     def restore(self, index: int, image: bytes) -> None:
-        """See StateMachine."""
         self.applied = image.split()
 
     def stop(self) -> None:
-        """Leave."""
+        """Stop the log and the type's process."""
         self.log.stop()
         self.process.kill()
 
 
 @pytest.fixture
 def members(site: Path, tmp_path: Path) -> Iterator[tuple[Member, Member]]:
-    """Two that do not hear each other; the first one owns the quorum."""
+    """Two nodes that cannot reach each other. The first owns the quorum."""
     place = f"locked-file://{tmp_path}/quorum?SizeMB=64"
     block = Superblock(cluster=CLUSTER, cluster_name="", disk=7, sectors=64 * 256, prepared_ms=0)
     device = open_device(place, initiator="", timeout_ms=5_000)
@@ -580,15 +575,15 @@ def give_back(first: Member, tmp_path: Path) -> None:
     [
         (take_the_file_away, "this node has lost the quorum"),
         (kill, ""),
-        (freeze, "hold on it has ended"),
-        (give_back, "given back"),
+        (freeze, "disk lease has expired"),
+        (give_back, "released"),
     ],
     ids=["lost", "crashes", "hangs", "gives-back"],
 )
-def test_the_owner_lets_go_and_one_of_the_two_goes_on(
+def test_a_node_takes_over_after_the_owner_loses_the_quorum(
     members: tuple[Member, Member], tmp_path: Path, what: Callable[[Member, Path], None], because: str
 ) -> None:
-    """Whatever happens to the type's process, nothing that was acknowledged is lost, and there is an owner again."""
+    """Whatever happens to the type's process, no acknowledged entry is lost and there is an owner again."""
     first, second = members
     first.propose(b"kept")
     assert not second.held.is_set()

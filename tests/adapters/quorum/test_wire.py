@@ -1,4 +1,4 @@
-"""What nodes say about the log on a quorum disk, as bytes."""
+"""Tests of the wire format of quorum disk log messages."""
 
 from __future__ import annotations
 
@@ -6,36 +6,38 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clussvc.global_update.disk.disk_thread import reservation_key
-from clussvc.global_update.disk.wire import decode, encode
+from clussvc.consensus.disk.thread import reservation_key
+from clussvc.consensus.disk.wire import decode, encode
 from clussvc.model.errors import ClusterError
-from clussvc.quorum_disk.messages import (
-    Answer,
+from clussvc.quorum.disk.messages import (
+    Ack,
     Entries,
-    Fate,
     Forward,
-    Have,
-    Image,
-    Leading,
+    ForwardResult,
     LogMark,
     LogMessage,
+    OwnerAnnouncement,
+    ProposalResult,
     SlotWritten,
+    SnapshotChunk,
 )
 
 NUMBERS = st.integers(0, 2**63 - 1)
 MESSAGES: st.SearchStrategy[LogMessage] = st.one_of(
-    st.builds(Leading, epoch=NUMBERS, index=NUMBERS),
+    st.builds(OwnerAnnouncement, epoch=NUMBERS, index=NUMBERS),
     st.builds(LogMark, epoch=NUMBERS, index=NUMBERS, mark=st.text(max_size=16)),
     st.builds(SlotWritten, epoch=NUMBERS, counter=NUMBERS),
-    st.builds(Have, epoch=NUMBERS, index=NUMBERS),
+    st.builds(Ack, epoch=NUMBERS, index=NUMBERS),
     st.builds(Entries, epoch=NUMBERS, first_index=NUMBERS, commands=st.lists(st.binary(), max_size=4).map(tuple)),
-    st.builds(Image, epoch=NUMBERS, index=NUMBERS, number=st.integers(0, 7), total=st.just(8), data=st.binary()),
+    st.builds(
+        SnapshotChunk, epoch=NUMBERS, index=NUMBERS, number=st.integers(0, 7), total=st.just(8), data=st.binary()
+    ),
     st.builds(Forward, boot=NUMBERS, request=NUMBERS, command=st.binary()),
     st.builds(
-        Answer,
+        ForwardResult,
         boot=st.integers(1, 2**63 - 1),
         request=NUMBERS,
-        fate=st.sampled_from(Fate),
+        fate=st.sampled_from(ProposalResult),
         index=NUMBERS,
         detail=st.text(max_size=9),
     ),
@@ -43,12 +45,12 @@ MESSAGES: st.SearchStrategy[LogMessage] = st.one_of(
 
 
 @given(MESSAGES)
-def test_what_is_said_is_understood(message: LogMessage) -> None:
+def test_message_round_trip(message: LogMessage) -> None:
     assert decode(encode(message)) == message
 
 
 def code_of(data: bytes) -> str:
-    """Of the refusal; empty if the bytes are a message."""
+    """Return the error code, or an empty string if the bytes are a valid message."""
     try:
         decode(data)
     except ClusterError as error:
@@ -62,7 +64,7 @@ def test_noise_is_refused(data: bytes) -> None:
 
 
 @given(MESSAGES, st.data())
-def test_a_bent_message_is_refused_or_another_one(message: LogMessage, data: st.DataObject) -> None:
+def test_a_corrupted_message_is_refused_or_decodes_as_another(message: LogMessage, data: st.DataObject) -> None:
     said = bytearray(encode(message))
     at = data.draw(st.integers(0, len(said) - 1))
     said[at] ^= 1 << data.draw(st.integers(0, 7))
@@ -71,8 +73,8 @@ def test_a_bent_message_is_refused_or_another_one(message: LogMessage, data: st.
 
 
 @pytest.mark.parametrize("wrong", [{"number": 8}, {"total": 5_000}])
-def test_an_image_of_too_many_pieces_is_refused(wrong: dict[str, int]) -> None:
-    image = Image(**({"epoch": 1, "index": 1, "number": 0, "total": 8, "data": b"x"} | wrong))  # type: ignore[arg-type]
+def test_a_snapshot_with_too_many_chunks_is_refused(wrong: dict[str, int]) -> None:
+    image = SnapshotChunk(**({"epoch": 1, "index": 1, "number": 0, "total": 8, "data": b"x"} | wrong))  # type: ignore[arg-type]
     with pytest.raises(ClusterError):
         decode(encode(image))
 

@@ -1,16 +1,16 @@
-"""Quorum types as if their packages were installed: a folder for PYTHONPATH."""
+"""Test helper: installs type packages into a directory for PYTHONPATH."""
 
 from __future__ import annotations
 
 import re
 from pathlib import Path
 
-PAGE = Path(__file__).parents[3] / "docs" / "writing-resources.md"
+PAGE = Path(__file__).parents[3] / "docs/reference/writing-resources.md"
 
 
 def printed(label: str) -> str:
-    """The code block of that label on the page."""
-    found = re.search(rf"^```\w+ {label}\n(.*?)^```$", PAGE.read_text(encoding="utf-8"), re.M | re.S)
+    """Return the code block with this title from the documentation page."""
+    found = re.search(rf'^```\w+ title="{label}"\n(.*?)^```$', PAGE.read_text(encoding="utf-8"), re.M | re.S)
     assert found is not None, f"the page has no block {label}"
     return found[1]
 
@@ -25,11 +25,16 @@ def install(site: Path, module: str, code: str, entry: str) -> None:
 
 
 def install_marker_file(site: Path) -> None:
-    """The example of a type that is no quorum."""
-    install(site, "marker_file", printed("type"), printed("entry-point").splitlines()[1].replace('"', ""))
+    """Install the documentation's example of an ordinary type."""
+    install(
+        site,
+        "marker_file",
+        printed("marker_file.py"),
+        printed("marker-file/pyproject.toml").splitlines()[1].replace('"', ""),
+    )
 
 
 def install_locked_file(site: Path) -> None:
-    """The example of a quorum of one's own."""
-    entry = printed("quorum-entry-point").splitlines()[1].replace('"', "")
-    install(site, "locked_file", printed("quorum-type"), entry)
+    """Install the documentation's example of a quorum type."""
+    entry = printed("locked-file/pyproject.toml").splitlines()[1].replace('"', "")
+    install(site, "locked_file", printed("locked_file.py"), entry)

@@ -1,4 +1,4 @@
-"""A cluster under test that is closed afterwards."""
+"""Fixtures for Raft clusters that are closed after the test."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.global_update.raft.replicator import RaftSettings
+from clussvc.consensus.raft.api import RaftSettings
 from tests.adapters.raft.world import SETTINGS, World
 
 MakeWorld = Callable[..., World]
@@ -15,7 +15,7 @@ MakeWorld = Callable[..., World]
 
 @pytest.fixture
 def make_world(tmp_path: Path) -> Iterator[MakeWorld]:
-    """Make clusters of a size; a seed decides all chance."""
+    """Return a factory for clusters of a given size. A seed determines all randomness."""
     worlds: list[World] = []
 
     def make(size: int, *, seed: int = 1, settings: RaftSettings = SETTINGS) -> World:

@@ -1,7 +1,7 @@
-"""One story for two clusters: the library as it is shipped, and the library between our guard and journal.
+"""Runs one scenario on two clusters: the stock PySyncObj, and PySyncObj with our guard and journal.
 
-A *story* is a function of a cluster; it does damage and returns what a user would have seen. It runs on both kinds,
-and a test beside it says what the stock library does with it and what ours does.
+A *scenario* is a function of a cluster that injects faults and returns what a user would have seen. A pair of tests
+states the result with the stock library and with ours.
 """
 
 from __future__ import annotations
@@ -11,8 +11,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from clussvc.global_update.raft import wire
-from clussvc.global_update.raft.replicator import OutcomeKind, RaftSettings
+from clussvc.consensus.raft import wire
+from clussvc.consensus.raft.api import OutcomeKind, RaftSettings
 from tests.adapters.raft.stock import StockCluster, commands, stock_library
 from tests.adapters.raft.world import World
 
@@ -20,7 +20,7 @@ __all__ = ["Cluster", "Ours", "StockCluster", "acknowledged", "commands", "messa
 
 
 class Ours(World):
-    """Our world with the words of the stories."""
+    """Our simulated cluster, with the methods that scenarios use."""
 
     def __init__(self, folder: Path, size: int, *, seed: int, settings: RaftSettings) -> None:
         self.ended: dict[int, Exception] = {}
@@ -40,7 +40,7 @@ class Ours(World):
         self.on_apply(node_id, command)
 
     def claims(self, node_id: int) -> bool:
-        """Whether a node believes that it leads."""
+        """Return whether a node regards itself as the leader."""
         return self.node(node_id).statistics().is_leader
 
     def term(self, node_id: int) -> int:
@@ -56,7 +56,7 @@ class Ours(World):
         return self.node(node_id).statistics().log_first
 
     def members(self, node_id: int) -> frozenset[int]:
-        """Who counts, by a node's reckoning."""
+        """Return the members according to a node."""
         return self.node(node_id).members
 
     def cut(self, a: int, b: int) -> None:
@@ -64,15 +64,15 @@ class Ours(World):
         self.network.cut |= {(a, b), (b, a)}
 
     def reset(self, a: int, b: int) -> None:
-        """Break one connection; what is under way is gone, and it is made again at once."""
+        """Reset one connection. Frames in flight are lost, and it reconnects at once."""
         self.frames = [frame for frame in self.frames if {frame[2], frame[3]} != {a, b}]
         for end, other in ((a, b), (b, a)):
             self.node(end).peer_disconnected(other)
             self.node(end).peer_connected(other)
 
     def compact(self, node_id: int) -> None:
-        """Have a node write its snapshot at its next step, however short its log is."""
-        # Only the number of entries asks for it otherwise, and the stories want a moment.
+        """Make a node write a snapshot at its next step, however short its log is."""
+        # Normally only the number of entries triggers compaction, but scenarios need to choose the moment.
         self.node(node_id)._raft.forceLogCompaction()
 
     def tick(self, node_id: int) -> None:
@@ -85,7 +85,7 @@ Cluster = Ours | StockCluster
 
 @contextmanager
 def ours(folder: Path, size: int, *, seed: int = 1, compaction_entries: int = 1_000) -> Iterator[Ours]:
-    """A cluster between guard and journal."""
+    """Create a cluster with our guard and journal."""
     settings = RaftSettings(election_timeout_ms=300, heartbeat_ms=60, compaction_entries=compaction_entries)
     cluster = Ours(folder / "ours", size, seed=seed, settings=settings)
     try:
@@ -98,7 +98,7 @@ def ours(folder: Path, size: int, *, seed: int = 1, compaction_entries: int = 1_
 def stock(
     folder: Path, size: int, *, seed: int = 1, compaction_entries: int = 1_000, **options: Any
 ) -> Iterator[StockCluster]:
-    """A cluster of the library as it is shipped."""
+    """Create a cluster of the stock library."""
     with stock_library(
         folder / "stock", size, seed=seed, logCompactionMinEntries=compaction_entries, **options
     ) as cluster:
@@ -106,7 +106,7 @@ def stock(
 
 
 def acknowledged(cluster: Cluster, wanted: list[bytes]) -> list[bytes]:
-    """Those of the commands that a user was told are safe."""
+    """Return the commands that were acknowledged to a user."""
     return [
         command
         for command in wanted
@@ -115,19 +115,19 @@ def acknowledged(cluster: Cluster, wanted: list[bytes]) -> list[bytes]:
 
 
 def message_kind(frame: bytes | Mapping[str, Any]) -> str:
-    """What a message is, by the library's word for it, in both clusters."""
+    """Return the library's name for the type of a message, in either cluster."""
     if isinstance(frame, Mapping):
         return str(frame["type"])
     match wire.decode(frame):
         case wire.Append() | wire.Alive() | wire.Chunk():
             return "append_entries"
-        case wire.Reply() | wire.ChunkReply():
+        case wire.AppendReply() | wire.ChunkReply():
             return "next_node_idx"
         case wire.VoteRequest():
             return "request_vote"
         case wire.VoteReply():
             return "response_vote"
-        case wire.Forward():
+        case wire.ForwardRequest():
             return "apply_command"
         case wire.ForwardReply():
             return "apply_command_response"

@@ -1,13 +1,13 @@
-"""Several nodes of the library as it is shipped, on one virtual clock, with its own journal, dump and protocol.
+"""A cluster of stock PySyncObj nodes on one virtual clock, with the library's own journal, dump and protocol.
 
-The transport here does what the library's TCP transport does, without sockets: the library's own messages, pickled and
-unpickled as they are, in order on each connection; a connection that is lost takes its messages with it and is noticed
-by both ends; one that is only cut holds them until it is healed or times out. Nothing of the library is changed or
-subclassed beyond what its users subclass. Only its clock and its dice are replaced, and reading the clock takes a
-little virtual time, or loops that wait for it would never end.
+The transport imitates the library's TCP transport without sockets. It pickles and unpickles the library's own messages
+and keeps their order on each connection. A lost connection drops its messages, and both ends notice. A cut connection
+holds them until it is healed or times out. The library is not modified, and is subclassed only as its users do. Only
+its clock and random numbers are replaced. Reading the clock advances virtual time slightly, so that busy-wait loops
+end.
 
-:class:`StockCluster` has the methods of the :class:`~tests.adapters.raft.world.World` that stories need, so that one
-story can be told of both.
+:class:`StockCluster` has the methods of :class:`~tests.adapters.raft.world.World` that scenarios need, so one scenario
+runs on both.
 """
 
 from __future__ import annotations
@@ -30,8 +30,8 @@ from pysyncobj.journal import createJournal
 from pysyncobj.node import Node
 from pysyncobj.transport import Transport
 
-from clussvc.global_update.raft.library import install
-from clussvc.global_update.raft.replicator import Outcome, OutcomeKind
+from clussvc.consensus.raft.api import Outcome, OutcomeKind
+from clussvc.consensus.raft.library import install
 
 CLOCK_READ_S = 20e-6
 TICK_S = 0.01
@@ -47,13 +47,13 @@ _KINDS = {
     FAIL_REASON.LEADER_CHANGED: OutcomeKind.UNKNOWN,
     FAIL_REASON.UNKNOWN_OUTCOME: OutcomeKind.UNKNOWN,
 }
-"""What the library's answers mean; all others say that the command was not applied."""
+"""The meaning of the library's result codes. All others mean that the command was not applied."""
 
 Tap = Callable[[int, int, Mapping[str, Any]], bool]
 
 
 class StockPeer(Node):  # type: ignore[misc]  # The library has no types.
-    """A node whose hash does not depend on the process, so that a story is the same every time."""
+    """A node whose hash does not depend on the process, so that scenarios are reproducible."""
 
     def __hash__(self) -> int:
         return int(self.id)
@@ -63,10 +63,10 @@ class StockPeer(Node):  # type: ignore[misc]  # The library has no types.
 
 
 class StockNode(SyncObj):  # type: ignore[misc]
-    """A user's object as the library's manual writes it: a replicated list."""
+    """A replicated list, written as the library's manual shows."""
 
     def __init__(self, on_apply: Callable[[bytes], None], *args: Any, **kwargs: Any) -> None:
-        # What is set before belongs to this process, what is set after to the dump: so the library tells them apart.
+        # The library treats attributes set before this call as local, and those set afterwards as part of the dump.
         self.on_apply = on_apply
         self.errors: list[Exception] = []
         super().__init__(*args, **kwargs)
@@ -74,14 +74,14 @@ class StockNode(SyncObj):  # type: ignore[misc]
 
     @replicated  # type: ignore[untyped-decorator]
     def put(self, command: bytes) -> int:
-        """Append a command, and say at which place."""
+        """Append a command and return its position."""
         self.on_apply(command)
         self.history.append(command)
         return len(self.history)
 
 
 class _StockTransport(Transport):  # type: ignore[misc]
-    """What the library sends through."""
+    """The transport that the library sends through."""
 
     def __init__(self, cluster: StockCluster, node_id: int, known: set[int]) -> None:
         super().__init__(None, None, [])
@@ -137,7 +137,7 @@ class _Dice:
 
 
 class StockCluster:
-    """The library's nodes under test. Use it inside :func:`stock_library`, which puts the clock in place."""
+    """A cluster of stock nodes. Use it inside :func:`stock_library`, which installs the virtual clock."""
 
     def __init__(
         self,
@@ -148,9 +148,11 @@ class StockCluster:
         hooks: Callable[[int], Mapping[str, Any]] = lambda node_id: {},
         **options: Any,
     ) -> None:
-        """``options`` are the library's own, ``hooks`` those that differ from node to node; what is not given is its
-        default, except that it is ticked by hand, writes its dump without a fork (a fork inside a test would not be
-        repeatable) and does not batch."""
+        """``options`` are library options for all nodes, and ``hooks`` are those that differ between nodes.
+
+        The library's defaults apply, except that it is ticked manually, does not batch, and writes its dump without
+        forking (a fork would not be reproducible).
+        """
         self.now_s = 1_000.0
         self.rng = random.Random(seed)
         self.founders = frozenset(range(1, size + 1))
@@ -169,11 +171,11 @@ class StockCluster:
         self._journal: Any = None
 
     def begin(self) -> None:
-        """Boot all founders."""
+        """Start all initial members."""
         for node_id in sorted(self.founders):
             self.boot(node_id)
 
-    # The library's surroundings.
+    # The library's environment.
 
     def read_clock(self) -> float:
         """The library's clock."""
@@ -181,14 +183,14 @@ class StockCluster:
         return self.now_s
 
     def make_journal(self, path: str | None = None) -> Any:
-        """The library's own journal; kept, so that a killed process can be told from one that ends in order."""
+        """Create the library's own journal, and keep it to distinguish a killed process from a clean exit."""
         self._journal = createJournal(path)
         return self._journal
 
     # Machines.
 
     def folder(self, node_id: int) -> Path:
-        """Where a node keeps its files."""
+        """Return the directory of a node's files."""
         return self._folder / f"n{node_id}"
 
     def boot(
@@ -219,14 +221,14 @@ class StockCluster:
         return raft
 
     def crash(self, node_id: int) -> None:
-        """Kill the process. What it wrote stays, as the kernel keeps it; nothing is written in farewell."""
+        """Kill the process. Its writes survive in the kernel, but it writes nothing on exit."""
         process = self._processes.pop(node_id)
         for other in list(self._processes):
             self.disconnect(node_id, other)
         process.journal._destroy()
 
     def close(self) -> None:
-        """End all processes."""
+        """Stop all processes."""
         for node_id in list(self._processes):
             self.crash(node_id)
 
@@ -241,7 +243,7 @@ class StockCluster:
     # Network.
 
     def post(self, sender: int, receiver: int, message: Mapping[str, Any]) -> bool:
-        """What the library's transport does with a message: false when there is no connection."""
+        """Send a message like the library's transport. Returns False if there is no connection."""
         connection = self._connection(sender, receiver)
         if not connection.up:
             return False
@@ -250,7 +252,7 @@ class StockCluster:
         return True
 
     def inject(self, sender: int, receiver: int, message: Mapping[str, Any]) -> None:
-        """Put a message on its way, whoever made it."""
+        """Deliver an arbitrary message."""
         self._put(sender, receiver, bytes(library_pickle.dumps(message)))
 
     def _put(self, sender: int, receiver: int, data: bytes) -> None:
@@ -271,7 +273,7 @@ class StockCluster:
         self._cut.add(frozenset((a, b)))
 
     def heal(self) -> None:
-        """All links work; what was held is delivered, in order."""
+        """Restore all links and deliver the held messages in order."""
         self._cut.clear()
         for connection in self._connections.values():
             connection.cut_s = None
@@ -287,7 +289,7 @@ class StockCluster:
         return self._connections.setdefault(frozenset((a, b)), _Connection())
 
     def disconnect(self, a: int, b: int) -> None:
-        """Both ends notice; what was under way is gone."""
+        """Drop a connection and its messages in flight. Both ends notice."""
         connection = self._connection(a, b)
         if not connection.up:
             return
@@ -369,7 +371,7 @@ class StockCluster:
         self.tick(receiver)
 
     def tick(self, node_id: int) -> None:
-        """One turn of the library's own loop, which logs what is raised and goes on."""
+        """Run one iteration of the library's loop, which logs exceptions and continues."""
         process = self._processes[node_id]
         try:
             process.raft.doTick(0)
@@ -380,7 +382,7 @@ class StockCluster:
     # Work.
 
     def propose(self, node_id: int, command: bytes, timeout_s: float = 5.0) -> None:
-        """Propose at a node. The library knows no time-out; what it answers, and when, is kept."""
+        """Propose at a node and record the answer and its time. The library has no timeout."""
         del timeout_s
 
         def done(result: int | None, reason: int) -> None:
@@ -405,21 +407,21 @@ class StockCluster:
         return holder
 
     def holder(self) -> int | None:
-        """The leader of the newest term, once all of its log is committed."""
+        """Return the leader of the newest term, once its whole log is committed."""
         leaders = {self.term(node_id): node_id for node_id in self._processes if self.claims(node_id)}
         if not leaders:
             return None
         newest = leaders[max(leaders)]
         return newest if int(self.node(newest).raftCommitIndex) == self.log_last(newest) else None
 
-    # What is seen.
+    # Observations.
 
     def history(self, node_id: int) -> list[bytes]:
-        """What a node's state holds."""
+        """Return the commands in a node's state."""
         return self.node(node_id).history
 
     def claims(self, node_id: int) -> bool:
-        """Whether a node believes that it leads."""
+        """Return whether a node regards itself as the leader."""
         return bool(self.node(node_id)._isLeader())
 
     def term(self, node_id: int) -> int:
@@ -435,24 +437,24 @@ class StockCluster:
         return int(self.journal(node_id)[0][1])
 
     def members(self, node_id: int) -> frozenset[int]:
-        """Who counts, by a node's reckoning."""
+        """Return the members according to a node."""
         return frozenset(int(other.id) for other in self.node(node_id).otherNodes) | {node_id}
 
     def compact(self, node_id: int) -> None:
-        """Have a node write its dump at its next tick."""
+        """Make a node write its dump at its next tick."""
         self.node(node_id).forceLogCompaction()
 
 
 @contextmanager
 def stock_library(folder: Path, size: int, *, seed: int = 1, **options: Any) -> Iterator[StockCluster]:
-    """A cluster of the library as it is shipped; afterwards all is as before."""
+    """Create a cluster of the stock library, and undo all patches afterwards."""
     install()
     cluster = StockCluster(folder, size, seed=seed, **options)
     with ExitStack() as opened, pytest.MonkeyPatch.context() as patch:
         patch.setattr(library, "monotonicTime", cluster.read_clock)
         patch.setattr(library, "random", _Dice(cluster.rng))
         patch.setattr(library, "createJournal", cluster.make_journal)
-        # What it logs while it fails, often in a loop, is of no interest here and costs more than all the rest.
+        # The library logs its failures, often in a loop. That is irrelevant here and slower than everything else.
         for module in (library, library_serializer):
             patch.setattr(module.logger, "disabled", True)
         keep_open_files(opened, patch)
@@ -464,8 +466,8 @@ def stock_library(folder: Path, size: int, *, seed: int = 1, **options: Any) -> 
 
 
 def keep_open_files(opened: ExitStack, patch: pytest.MonkeyPatch) -> None:
-    """Close in the end what the library leaves to the garbage collector."""
-    # Our own seams first: put in place later, they would be undone with these.
+    """Close the files that the library leaves to the garbage collector."""
+    # Install our own replacements first. Otherwise they would be undone together with these patches.
     install()
 
     def keep(path: str, mode: str) -> IO[Any]:

@@ -1,4 +1,6 @@
-"""Random weather over a whole cluster: each seed is another storm; all checkers of the world run after every step."""
+"""Random fault injection on a whole Raft cluster. Each seed is another run, and all invariants are checked after every
+step.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +9,7 @@ from collections import Counter
 
 import pytest
 
-from clussvc.global_update.raft.replicator import Outcome, OutcomeKind, RaftSettings
+from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftSettings
 from tests.adapters.raft.conftest import MakeWorld
 from tests.adapters.raft.world import World
 
@@ -15,17 +17,19 @@ SMALL_LOG = RaftSettings(election_timeout_ms=300, heartbeat_ms=60, compaction_en
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_nothing_acknowledged_is_lost_in_a_storm(make_world: MakeWorld, seed: int) -> None:
-    """Loss, duplication, reordering, cuts, crashes with torn writes, failing disks, and snapshots all the time."""
+def test_nothing_acknowledged_is_lost_under_random_faults(make_world: MakeWorld, seed: int) -> None:
+    """The faults are loss, duplication, reordering, partitions, torn writes and disk failures, with frequent
+    snapshots.
+    """
     world = make_world(5 if seed % 4 == 3 else 3, seed=seed, settings=SMALL_LOG)
-    storm(world, random.Random(seed), seconds=10.0)
+    inject_faults(world, random.Random(seed), seconds=10.0)
     world.converge()
     kinds = [outcome.kind for outcome in world.outcomes.values()]
     assert kinds.count(OutcomeKind.COMMITTED) > 25, "the storm left nothing to lose"
 
 
-def storm(world: World, rng: random.Random, *, seconds: float) -> None:
-    """Do damage and propose commands for a while."""
+def inject_faults(world: World, rng: random.Random, *, seconds: float) -> None:
+    """Inject faults and propose commands for a while."""
     world.network.fifo = rng.random() < 0.5
     world.network.loss = rng.choice([0.0, 0.02, 0.1])
     world.network.duplication = rng.choice([0.0, 0.02, 0.1])
@@ -43,7 +47,7 @@ def storm(world: World, rng: random.Random, *, seconds: float) -> None:
 
 
 def damage(world: World, rng: random.Random) -> None:
-    """At most one misfortune or repair."""
+    """Inject at most one fault or repair."""
     nodes = sorted(world.founders)
     up = [node_id for node_id, _ in world.up()]
     dice = rng.random()
@@ -68,7 +72,7 @@ def damage(world: World, rng: random.Random) -> None:
 
 
 @pytest.mark.parametrize("seed", range(2))
-def test_members_change_in_a_storm(make_world: MakeWorld, seed: int) -> None:
+def test_members_change_under_random_faults(make_world: MakeWorld, seed: int) -> None:
     """Nodes join and are removed while links fail and machines crash; each new one has a new number."""
     world = make_world(3, seed=seed, settings=SMALL_LOG)
     rng = random.Random(seed)
@@ -96,7 +100,7 @@ def test_members_change_in_a_storm(make_world: MakeWorld, seed: int) -> None:
 
 
 def remove_one(world: World, rng: random.Random, leader: int, changes: Counter[OutcomeKind]) -> None:
-    """Ask for the removal of a member; the machine is scrapped once that is certain."""
+    """Request the removal of a member, and discard its machine once that is committed."""
     gone = rng.choice(sorted(world.node(leader).members - {leader}))
 
     def done(outcome: Outcome) -> None:
@@ -108,7 +112,7 @@ def remove_one(world: World, rng: random.Random, leader: int, changes: Counter[O
 
 
 def disturb(world: World, rng: random.Random) -> None:
-    """Crash or cut one, and repair most of the time."""
+    """Crash or isolate one node, and usually repair it."""
     for node_id in sorted(world.scrap & set(world.machines)):
         if world.machines[node_id].node is not None:
             world.crash(node_id)

@@ -1,4 +1,4 @@
-"""Whatever happens to a journal or a snapshot: what opens has lost nothing in silence, the rest says what to do."""
+"""Fuzzing of journal and snapshot files: they either open without silent data loss or are refused with a remedy."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc.global_update.raft.entries import Entry, command_entry_bytes
-from clussvc.global_update.raft.journal import Journal, JournalIdentity
-from clussvc.global_update.raft.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
-from clussvc.global_update.raft.storage import DiskStorage
+from clussvc.consensus.raft.persistence.entries import Entry, command_entry_bytes
+from clussvc.consensus.raft.persistence.journal import Journal, JournalIdentity
+from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
+from clussvc.consensus.raft.persistence.storage import DiskStorage
 from clussvc.model.errors import ClusterError
 from clussvc.native import crc32c
 
@@ -26,12 +26,12 @@ BATCHES = 6
 
 
 def entry(index: int, term: int) -> Entry:
-    """An entry that says its index and term."""
+    """Return an entry whose command contains its index and term."""
     return command_entry_bytes(b"%d of %d" % (index, term)), index, term
 
 
 class Written:
-    """A journal with several terms, votes, a cut and entries written again, and what it held after each sync."""
+    """A journal with several terms, votes, a truncation and rewritten entries, and its content after each sync."""
 
     def __init__(self, path: Path) -> None:
         self.states: list[tuple[int, str | None, list[Entry]]] = []
@@ -62,7 +62,7 @@ def written(tmp_path_factory: pytest.TempPathFactory) -> Written:
 
 
 def outcome(data: bytes) -> tuple[int, str | None, list[Entry]] | ClusterError:
-    """What a journal of these bytes holds, or how it is refused."""
+    """Return the content of a journal with these bytes, or the error that refuses it."""
     with tempfile.TemporaryDirectory() as name:
         path = Path(name) / "journal"
         path.write_bytes(data)
@@ -75,8 +75,8 @@ def outcome(data: bytes) -> tuple[int, str | None, list[Entry]] | ClusterError:
         return found
 
 
-def is_honest(written: Written, data: bytes) -> bool:
-    """Whether it was refused with the way out, or holds all but the newest batch at most, and nothing else."""
+def loses_nothing_silently(written: Written, data: bytes) -> bool:
+    """Return whether the journal is refused with a remedy, or lacks at most its newest batch and has nothing extra."""
     found = outcome(data)
     if isinstance(found, ClusterError):
         assert found.code == "journal-damaged"
@@ -89,12 +89,12 @@ def is_honest(written: Written, data: bytes) -> bool:
 
 
 def is_prefix(short: list[Entry], long: list[Entry]) -> bool:
-    """Whether one list begins the other."""
+    """Return whether the first list is a prefix of the second."""
     return long[: len(short)] == short
 
 
 def common(one: list[Entry], other: list[Entry]) -> list[Entry]:
-    """The beginning that both have."""
+    """Return the common prefix."""
     same = 0
     while same < min(len(one), len(other)) and one[same] == other[same]:
         same += 1
@@ -103,45 +103,43 @@ def common(one: list[Entry], other: list[Entry]) -> list[Entry]:
 
 @settings(max_examples=100, deadline=None)
 @given(place=st.integers(0, 10**6), change=st.integers(1, 255))
-def test_a_changed_byte(written: Written, place: int, change: int) -> None:
-    """Anywhere."""
+def test_changed_byte_causes_no_silent_loss(written: Written, place: int, change: int) -> None:
     data = bytearray(written.data)
     data[place % len(data)] ^= change
-    assert is_honest(written, bytes(data))
+    assert loses_nothing_silently(written, bytes(data))
 
 
 @settings(max_examples=100, deadline=None)
 @given(place=st.integers(0, 10**6), extra=st.binary(min_size=1, max_size=80))
-def test_inserted_bytes(written: Written, place: int, extra: bytes) -> None:
-    """Anywhere."""
+def test_inserted_bytes_cause_no_silent_loss(written: Written, place: int, extra: bytes) -> None:
     place %= len(written.data) + 1
-    assert is_honest(written, written.data[:place] + extra + written.data[place:])
+    assert loses_nothing_silently(written, written.data[:place] + extra + written.data[place:])
 
 
 @settings(max_examples=100, deadline=None)
 @given(place=st.integers(0, 10**6), count=st.integers(1, 400))
-def test_removed_bytes(written: Written, place: int, count: int) -> None:
-    """Anywhere but at the end, where it cannot be told from a write that was interrupted."""
+def test_removed_bytes_cause_no_silent_loss(written: Written, place: int, count: int) -> None:
+    """Bytes are removed anywhere but at the end, where it would look like a torn write."""
     place %= len(written.data) - 450
     if place + count < written.records[-6]:
-        assert is_honest(written, written.data[:place] + written.data[place + count :])
+        assert loses_nothing_silently(written, written.data[:place] + written.data[place + count :])
 
 
 @settings(max_examples=100, deadline=None)
 @given(number=st.integers(0, 10**6), copies=st.integers(1, 3), target=st.integers(0, 10**6))
-def test_a_record_that_stands_twice(written: Written, number: int, copies: int, target: int) -> None:
-    """A valid record, copied to any other place before the newest batch, and behind the end."""
+def test_duplicated_record_causes_no_silent_loss(written: Written, number: int, copies: int, target: int) -> None:
+    """A valid record is copied to any position before the newest batch, and to the end of the file."""
     number %= len(written.records) - 1
     record = written.record(number)
     places = [at for at in written.records if at <= written.records[-6]]
     place = places[target % len(places)]
-    assert is_honest(written, written.data[:place] + record * copies + written.data[place:])
+    assert loses_nothing_silently(written, written.data[:place] + record * copies + written.data[place:])
     if number < len(written.records) - 7:
         assert isinstance(outcome(written.data + record * copies), ClusterError)
 
 
-def test_a_record_that_is_missing(written: Written) -> None:
-    """Each one before the newest batch: a vote that vanished without a trace could be given twice."""
+def test_missing_record_is_refused(written: Written) -> None:
+    """Each record before the newest batch is removed in turn. A vote that vanished unnoticed could be cast twice."""
     for number in range(len(written.records) - 7):
         found = outcome(written.data[: written.records[number]] + written.data[written.records[number + 1] :])
         assert isinstance(found, ClusterError), f"record {number}"
@@ -150,8 +148,8 @@ def test_a_record_that_is_missing(written: Written) -> None:
 
 @settings(max_examples=100, deadline=None)
 @given(length=st.integers(0, 10**6))
-def test_a_cut_keeps_a_beginning(written: Written, length: int) -> None:
-    """What is left is what was once written; how much is gone cannot be known, as with every write-ahead log."""
+def test_truncated_file_keeps_a_prefix(written: Written, length: int) -> None:
+    """The remaining entries were really written. As with any write-ahead log, the amount lost cannot be known."""
     found = outcome(written.data[: length % len(written.data)])
     if isinstance(found, ClusterError):
         assert "journal-damaged" == found.code
@@ -162,7 +160,7 @@ def test_a_cut_keeps_a_beginning(written: Written, length: int) -> None:
 @settings(max_examples=100, deadline=None)
 @given(kind=st.integers(0, 7), payload=st.binary(max_size=60))
 def test_a_valid_record_with_an_odd_payload(written: Written, kind: int, payload: bytes) -> None:
-    """Its checksum fits, so it is not rot; it is read, or refused with the way out."""
+    """The checksum is valid, so the record is either read or refused with a remedy."""
     covered = struct.pack("<IQB", len(payload), len(written.data), kind)
     checksum = crc32c(payload, crc32c(covered))
     record = struct.pack("<4sIIQB", MARKER, len(payload), checksum, len(written.data), kind) + payload
@@ -171,8 +169,8 @@ def test_a_valid_record_with_an_odd_payload(written: Written, kind: int, payload
         assert found.code in ("journal-damaged", "journal-foreign")
 
 
-def test_a_lying_length_of_a_record_reserves_no_memory(written: Written) -> None:
-    """Every length field claims 4 GB: refused within 1 MB."""
+def test_false_record_length_allocates_no_memory(written: Written) -> None:
+    """Every length field claims 4 GB, and the journal is refused using less than 1 MB."""
     data = bytearray(written.data)
     for at in written.records[1:-1]:
         data[at + 4 : at + 8] = b"\xff\xff\xff\xff"
@@ -194,7 +192,7 @@ HEAD_BYTES = 20
 
 
 def refusal(data: bytes) -> ClusterError | None:
-    """How a snapshot of these bytes is refused."""
+    """Return the error for a snapshot with these bytes, or None."""
     try:
         decode_snapshot(data, cluster_id="c", source="the-file")
     except ClusterError as error:
@@ -202,14 +200,14 @@ def refusal(data: bytes) -> ClusterError | None:
     else:
         return None
     assert "the-file" in found.message
-    assert "evict the node" in found.message or "data folder" in found.message
+    assert "evict the node" in found.message or "data directory" in found.message
     return found
 
 
 @settings(max_examples=100, deadline=None)
 @given(seed=st.integers(0, 2**32))
 def test_a_damaged_snapshot_file_is_refused(seed: int) -> None:
-    """Changed, cut, lengthened or with bytes put in: always."""
+    """A changed, truncated, extended or padded snapshot is always refused."""
     rng = random.Random(seed)
     place = rng.randrange(len(GOOD))
     changed = bytearray(GOOD)
@@ -221,8 +219,8 @@ def test_a_damaged_snapshot_file_is_refused(seed: int) -> None:
         assert "snapshot-damaged" == error.code
 
 
-def sealed(body: bytes) -> bytes:
-    """A body with a head that fits."""
+def with_valid_header(body: bytes) -> bytes:
+    """Return the body with a valid header."""
     return struct.pack("<8sIQ", b"CLSNAP\x00\x01", crc32c(body), len(body)) + body
 
 
@@ -241,10 +239,10 @@ anything = st.recursive(
 @settings(max_examples=100, deadline=None)
 @given(field=st.sampled_from([*SNAPSHOT.__struct_fields__, "another"]), value=anything, whole=st.booleans())
 def test_a_sealed_snapshot_with_an_odd_body(field: str, value: object, whole: bool) -> None:
-    """Any field of any type: it is read or refused, and nothing else is raised."""
+    """With any field of any type, the snapshot is read or refused, and no other exception is raised."""
     fields = msgspec.msgpack.decode(GOOD[HEAD_BYTES:])
     fields[field] = value
-    refusal(sealed(msgspec.msgpack.encode(value if whole else fields)))
+    refusal(with_valid_header(msgspec.msgpack.encode(value if whole else fields)))
 
 
 @pytest.mark.parametrize(
@@ -257,9 +255,9 @@ def test_a_sealed_snapshot_with_an_odd_body(field: str, value: object, whole: bo
     ],
     ids=["text that is none", "nesting", "lying map", "lying text"],
 )
-def test_bodies_that_msgpack_refuses_in_its_own_way(body: bytes) -> None:
-    """Within 1 MB beyond the bytes themselves."""
-    data = sealed(body)
+def test_unusual_msgpack_errors_are_refused(body: bytes) -> None:
+    """Decoding uses less than 1 MB beyond the input."""
+    data = with_valid_header(body)
     tracemalloc.start()
     try:
         error = refusal(data)

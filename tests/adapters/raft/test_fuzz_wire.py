@@ -1,4 +1,4 @@
-"""Whatever a peer sends: it is read, or refused and counted, and the log goes on."""
+"""Fuzzing of Raft messages: each is either decoded or dropped and counted, and the log keeps working."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from clussvc.global_update.raft import wire
-from clussvc.global_update.raft.entries import NO_OPERATION, command_entry_bytes
-from clussvc.global_update.raft.replicator import RaftSettings, RaftThread
-from clussvc.global_update.raft.snapshot_file import Snapshot, encode_snapshot
-from clussvc.global_update.raft.transfers import CHUNK_BYTES, CHUNKS_MAX
+from clussvc.consensus.raft import wire
+from clussvc.consensus.raft.api import RaftSettings, RaftThread
+from clussvc.consensus.raft.persistence.entries import NO_OPERATION, command_entry_bytes
+from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, encode_snapshot
+from clussvc.consensus.raft.protocol.snapshot_sender import CHUNK_BYTES, CHUNKS_MAX
 from tests.adapters.raft.conftest import MakeWorld
 from tests.adapters.raft.pair import commands, ours
 from tests.adapters.raft.test_thread import Counter
@@ -29,15 +29,15 @@ MESSAGES: tuple[wire.Message, ...] = (
     wire.Append(3, 2, 1, 1, ((NO_OPERATION, 2, 3), (command_entry_bytes(b"x"), 3, 3)), 1.5),
     wire.Append(3, 2, None, None, (), 1.5),
     wire.Alive(3, 1.5),
-    wire.Reply(3, 4, True, False, 1.5),
+    wire.AppendReply(3, 4, True, False, 1.5),
     wire.Chunk(3, 1, 20, 2, 0, 2, b"piece", 1.5),
     wire.ChunkReply(3, 1, 0, 1.5),
     wire.PreVote(1, 4, 3, 3),
     wire.PreVoteReply(1, 3, True),
     wire.VoteRequest(4, 3, 3),
     wire.VoteReply(4),
-    wire.Newer(5),
-    wire.Forward(7, 1, b"command"),
+    wire.NewerTerm(5),
+    wire.ForwardRequest(7, 1, b"command"),
     wire.ForwardReply(7, 1, "committed", 3, b"result"),
 )
 REASONS = frozenset(
@@ -46,10 +46,10 @@ REASONS = frozenset(
         "entry refused",
         "message of an older term",
         "term that is known already",
-        "reply of another term, or nobody's",
-        "vote of another term, or nobody's",
-        "vote asked while a leader is heard",
-        "pre-vote of another round, or nobody's",
+        "reply of another term or a non-member",
+        "vote of another term or a non-member",
+        "vote request while a leader is known",
+        "pre-vote of another round or a non-member",
         "late answer to a forwarded command",
         "chunk out of range",
         "snapshot refused: snapshot-damaged",
@@ -58,7 +58,7 @@ REASONS = frozenset(
         "snapshot refused: an entry that must not enter the log",
     }
 )
-"""Every reason that these tests can meet; a reason that quoted what was sent would make their number endless."""
+"""All drop reasons that these tests can cause. A reason that quoted its input would make the set unbounded."""
 
 anything = st.recursive(
     st.none()
@@ -73,8 +73,8 @@ anything = st.recursive(
 
 
 @st.composite
-def bent(draw: st.DrawFn) -> bytes:
-    """A message in which a field has any value of any type, is missing, or is one too many."""
+def mistyped(draw: st.DrawFn) -> bytes:
+    """Draw a message with one field of arbitrary type and value, or with a missing or extra field."""
     fields = msgspec.msgpack.decode(wire.encode(draw(st.sampled_from(MESSAGES)))[1:])
     place = draw(st.integers(0, len(fields) - 1))
     match draw(st.sampled_from(("replace", "remove", "insert", "whole"))):
@@ -91,7 +91,7 @@ def bent(draw: st.DrawFn) -> bytes:
 
 @st.composite
 def broken(draw: st.DrawFn) -> bytes:
-    """A message with changed, missing or additional bytes, or just bytes."""
+    """Draw a message with changed, missing or extra bytes, or random bytes."""
     data = bytearray(wire.encode(draw(st.sampled_from(MESSAGES))))
     place = draw(st.integers(0, len(data) - 1))
     match draw(st.sampled_from(("flip", "cut", "insert", "rubbish"))):
@@ -106,11 +106,11 @@ def broken(draw: st.DrawFn) -> bytes:
     return bytes(data)
 
 
-frames = bent() | broken()
+frames = mistyped() | broken()
 
 
 def is_refused(frame: bytes) -> bool:
-    """Whether decoding refuses it; anything else that it raises is the defect that is looked for."""
+    """Return whether decoding refuses the frame. Any other exception is the defect that these tests look for."""
     try:
         wire.decode(frame)
     except wire.FrameError:
@@ -121,7 +121,7 @@ def is_refused(frame: bytes) -> bool:
 @settings(max_examples=100, deadline=None)
 @given(frames)
 def test_a_frame_is_read_or_refused(frame: bytes) -> None:
-    """What is read can be written, and is then read as the same."""
+    """A decoded message survives another round trip unchanged."""
     if not is_refused(frame):
         again = wire.encode(wire.decode(frame))
         assert again == wire.encode(wire.decode(again))
@@ -137,15 +137,15 @@ def test_a_frame_is_read_or_refused(frame: bytes) -> None:
     ],
     ids=["text that is none", "tag that is none", "nesting", "nested entries"],
 )
-def test_frames_that_msgpack_refuses_in_its_own_way(frame: bytes) -> None:
+def test_unusual_msgpack_errors_are_refused(frame: bytes) -> None:
     """Not every failure of the decoder is one of its own exceptions."""
     assert is_refused(frame)
 
 
 @pytest.mark.parametrize("header", [b"\xdd\xff\xff\xff\xff", b"\xc6\xff\xff\xff\xff", b"\xdb\xff\xff\xff\xff"])
 @pytest.mark.parametrize("place", range(1, 7))
-def test_a_lying_length_reserves_no_memory(header: bytes, place: int) -> None:
-    """In place of every field of an append: at most 1 MB for a frame of 10 kB."""
+def test_false_length_allocates_no_memory(header: bytes, place: int) -> None:
+    """A false length in any field of an append costs at most 1 MB for a 10 kB frame."""
     head = [b"\xa1a", b"\x03", b"\x02", b"\x01", b"\x01", b"\x90", b"\xcb" + bytes(8)][:place]
     frame = b"\x01\x97" + b"".join(head) + header + bytes(10_000)
     tracemalloc.start()
@@ -156,18 +156,18 @@ def test_a_lying_length_reserves_no_memory(header: bytes, place: int) -> None:
         tracemalloc.stop()
 
 
-# --- a node that is sent such things ---------------------------------------------------------------------------------
+# --- A running node that receives such frames -------------------------------------------------------------------------
 
 
 def drops(world: World, node_id: int) -> dict[str, int]:
-    """What a node has dropped, by reason."""
+    """Return a node's drop counters by reason."""
     found = dict(world.node(node_id).statistics().drops)
     assert set(found) <= REASONS, "a reason that is not in the table"
     return found
 
 
 def in_a_world(story: Callable[[World], None], *, compaction_entries: int = 1_000) -> None:
-    """Tell a story of three nodes that are up and have a leader, and expect them to agree in the end."""
+    """Run a scenario on three nodes that have a leader, and assert that they converge."""
     with tempfile.TemporaryDirectory() as name, ours(Path(name), 3, compaction_entries=compaction_entries) as world:
         world.commit(world.lead(), *commands("before", 5))
         world.run(0.3)
@@ -177,10 +177,10 @@ def in_a_world(story: Callable[[World], None], *, compaction_entries: int = 1_00
 
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large])
 @given(rubbish=st.lists(frames.filter(is_refused), min_size=5, max_size=40))
-def test_a_node_that_is_sent_rubbish_goes_on(rubbish: list[bytes]) -> None:
-    """Each frame is counted, the leader stays, what is proposed meanwhile is committed."""
+def test_node_survives_garbage_frames(rubbish: list[bytes]) -> None:
+    """Each frame is counted, the leader stays, and commands proposed meanwhile are committed."""
 
-    def story(world: World) -> None:
+    def scenario(world: World) -> None:
         leader, term = world.lead(), world.node(world.lead()).statistics().term
         peer = min(world.founders - {leader})
         before = {node_id: drops(world, node_id).get("unreadable frame", 0) for node_id in (leader, peer)}
@@ -194,7 +194,7 @@ def test_a_node_that_is_sent_rubbish_goes_on(rubbish: list[bytes]) -> None:
         for node_id, count in before.items():
             assert len(rubbish) == drops(world, node_id)["unreadable frame"] - count
 
-    in_a_world(story)
+    in_a_world(scenario)
 
 
 naturals = st.integers(0, 30) | st.integers(0, 2**62)
@@ -202,17 +202,17 @@ stamps = st.floats()
 
 
 def stale_messages(term: int) -> st.SearchStrategy[wire.Message]:
-    """Well-formed messages of terms that are over, with anything in them."""
+    """Draw well-formed messages of past terms with arbitrary content."""
     old = st.integers(0, max(0, term - 1))
     return st.one_of(
         st.builds(wire.Append, old, naturals, naturals, st.just(0), st.just(()), stamps),
         st.builds(wire.Alive, old, stamps),
-        st.builds(wire.Reply, old, naturals, st.booleans(), st.booleans(), stamps),
+        st.builds(wire.AppendReply, old, naturals, st.booleans(), st.booleans(), stamps),
         st.builds(wire.Chunk, old, naturals, naturals, naturals, naturals, naturals, st.binary(max_size=9), stamps),
         st.builds(wire.ChunkReply, old, naturals, naturals, stamps),
         st.builds(wire.VoteRequest, old, naturals, naturals),
         st.builds(wire.VoteReply, old),
-        st.builds(wire.Newer, old),
+        st.builds(wire.NewerTerm, old),
         st.builds(wire.ForwardReply, naturals, naturals, st.text(max_size=9), naturals, st.binary(max_size=9)),
     )
 
@@ -220,9 +220,9 @@ def stale_messages(term: int) -> st.SearchStrategy[wire.Message]:
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large])
 @given(data=st.data())
 def test_old_messages_change_nothing_and_are_counted(data: st.DataObject) -> None:
-    """Whatever they claim: the leader stays, the term stays, nothing is lost, and each is counted under a reason."""
+    """The leader and the term stay, nothing is lost, and each message is counted under a reason."""
 
-    def story(world: World) -> None:
+    def scenario(world: World) -> None:
         leader = world.lead()
         term = world.node(leader).statistics().term
         peer = min(world.founders - {leader})
@@ -235,7 +235,7 @@ def test_old_messages_change_nothing_and_are_counted(data: st.DataObject) -> Non
         world.commit(peer, b"after")
         assert (leader, term) == (world.holder(), world.node(leader).statistics().term)
 
-    in_a_world(story)
+    in_a_world(scenario)
 
 
 # --- snapshots from a peer -------------------------------------------------------------------------------------------
@@ -256,7 +256,7 @@ def a_snapshot(*, cluster: str = CLUSTER, index: int = 500, term: int = 1, last:
 
 
 def send_snapshot(world: World, leader: int, peer: int, blob: bytes, *, transfer: int, index: int, term: int) -> None:
-    """Send it in two pieces, as that leader."""
+    """Send the snapshot in two chunks, as that leader."""
     now = world.node(leader).statistics()
     half = len(blob) // 2
     for number, piece in enumerate((blob[:half], blob[half:])):
@@ -267,9 +267,9 @@ def send_snapshot(world: World, leader: int, peer: int, blob: bytes, *, transfer
 @settings(max_examples=15, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(seed=st.integers(0, 2**32))
 def test_damaged_snapshots_of_a_peer_are_refused_and_counted(seed: int) -> None:
-    """Changed, cut, lengthened, foreign, not the announced one, or with an entry that must not be unpickled."""
+    """The snapshot is changed, truncated, extended, foreign, not the announced one, or has an unsafe entry."""
 
-    def story(world: World) -> None:
+    def scenario(world: World) -> None:
         rng = random.Random(seed)
         leader = world.lead()
         peer = min(world.founders - {leader})
@@ -292,11 +292,11 @@ def test_damaged_snapshots_of_a_peer_are_refused_and_counted(seed: int) -> None:
         assert 0 == world.node(peer).statistics().snapshots_installed
         world.commit(leader, b"after")
 
-    in_a_world(story)
+    in_a_world(scenario)
 
 
-def test_pieces_without_end_take_no_memory(make_world: MakeWorld) -> None:
-    """A transfer of more pieces than the longest snapshot has is not begun; empty ones are no way around the bound."""
+def test_endless_chunks_use_no_memory(make_world: MakeWorld) -> None:
+    """A transfer with more chunks than the largest snapshot is rejected, even if the chunks are empty."""
     world = make_world(3, settings=RaftSettings(inbox_frames_max=100_000))
     leader = world.lead()
     peer = min(world.founders - {leader})
@@ -320,14 +320,14 @@ def test_pieces_without_end_take_no_memory(make_world: MakeWorld) -> None:
     world.converge()
 
 
-def test_frames_without_room_are_counted(tmp_path: Path) -> None:
-    """A thread that has not come to its frames holds as many as it may, and counts those that it had to drop."""
+def test_frames_beyond_the_queue_limit_are_counted(tmp_path: Path) -> None:
+    """A thread that has not read its frames keeps as many as allowed and counts those that it drops."""
     state = Counter()
     thread = RaftThread(
         node_id=1,
         cluster_id="threads",
         members=frozenset({1}),
-        folder=tmp_path,
+        directory=tmp_path,
         first_boot=True,
         state_machine=state,
         settings=RaftSettings(inbox_frames_max=3, inbox_bytes_max=100),

@@ -1,13 +1,13 @@
-"""One test for each known hole of the library, driven through real nodes: the guard closes it."""
+"""The guard: one test for each known PySyncObj defect, run on real nodes."""
 
 from __future__ import annotations
 
 import pytest
 
-from clussvc.global_update.raft import wire
-from clussvc.global_update.raft.beginning import JOURNAL_NAME, SNAPSHOT_NAME
-from clussvc.global_update.raft.entries import NO_OPERATION, command_entry_bytes
-from clussvc.global_update.raft.replicator import Outcome, OutcomeKind, RaftSettings
+from clussvc.consensus.raft import wire
+from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftSettings
+from clussvc.consensus.raft.persistence.entries import NO_OPERATION, command_entry_bytes
+from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME
 from clussvc.model.errors import ClusterError
 from tests.adapters.raft.conftest import MakeWorld
 from tests.adapters.raft.world import World
@@ -21,12 +21,12 @@ def commands(name: str, count: int) -> list[bytes]:
 
 
 def others(world: World, *nodes: int) -> list[int]:
-    """The founders but these."""
+    """Return the initial members except these."""
     return sorted(world.founders - set(nodes))
 
 
 def test_a_cluster_elects_commits_and_agrees(make_world: MakeWorld) -> None:
-    """Three and five nodes and one: a leader, commands from every node, equal histories."""
+    """Clusters of one, three and five nodes elect a leader, accept commands on every node and agree on the history."""
     for size in (1, 3, 5):
         world = make_world(size)
         world.lead()
@@ -36,7 +36,7 @@ def test_a_cluster_elects_commits_and_agrees(make_world: MakeWorld) -> None:
 
 
 def test_one_node_leads_at_once(make_world: MakeWorld) -> None:
-    """Alone there is nobody to wait for, at the first boot and later, and its log is there again."""
+    """A single node becomes the leader immediately, at the first boot and later, and recovers its log."""
     world = make_world(1)
     before = world.now_s
     world.lead()
@@ -51,7 +51,9 @@ def test_one_node_leads_at_once(make_world: MakeWorld) -> None:
 
 
 def test_s1_isolated_leader_acknowledges_nothing(make_world: MakeWorld) -> None:
-    """The majority goes on and compacts; the old leader's own commands are unknown, never falsely committed."""
+    """The majority continues and compacts. The old leader's commands end as unknown and are never reported
+    committed.
+    """
     world = make_world(3, settings=SMALL_LOG)
     old = world.lead()
     world.commit(old, *commands("before", 5))
@@ -89,7 +91,9 @@ def test_s2_crash_between_snapshot_and_trim_keeps_the_log(make_world: MakeWorld)
 
 
 def test_s3_repeated_appends_never_shorten_a_log(make_world: MakeWorld) -> None:
-    """Every append is delivered again later, out of order; a follower's log only grows and keeps its promises."""
+    """Every append is delivered again later and out of order. A follower's log only grows and keeps acknowledged
+    entries.
+    """
     world = make_world(3)
     leader = world.lead()
     follower = others(world, leader)[0]
@@ -136,7 +140,7 @@ def test_s7_damaged_snapshot_stops_the_node(make_world: MakeWorld) -> None:
 
 
 def test_s9_reply_of_an_older_term_counts_for_nothing(make_world: MakeWorld) -> None:
-    """An answer to a former leadership commits nothing; one of a newer term ends the leadership."""
+    """A reply from an earlier term commits nothing. One from a newer term makes the leader step down."""
     world = make_world(3)
     leader = world.lead()
     world.commit(leader, b"x")
@@ -150,16 +154,16 @@ def test_s9_reply_of_an_older_term_counts_for_nothing(make_world: MakeWorld) -> 
     world.tap = lambda sender, receiver, frame: False
     world.frames.clear()
     for peer in (a, b):
-        world.inject(peer, leader, wire.encode(wire.Reply(term - 1, 1_000, False, True, world.now_s)))
+        world.inject(peer, leader, wire.encode(wire.AppendReply(term - 1, 1_000, False, True, world.now_s)))
     world.run(0.05)
     assert commit == world.node(leader).statistics().commit_index
-    world.inject(a, leader, wire.encode(wire.Reply(term + 5, 1, False, False, world.now_s)))
+    world.inject(a, leader, wire.encode(wire.AppendReply(term + 5, 1, False, False, world.now_s)))
     world.run(0.01)
     assert not world.node(leader).statistics().is_leader
     assert term + 5 == world.node(leader).statistics().term
 
 
-def test_s10_late_answer_of_an_earlier_life_completes_nothing(make_world: MakeWorld) -> None:
+def test_s10_late_reply_to_an_earlier_process_completes_nothing(make_world: MakeWorld) -> None:
     """Request numbers start again after a restart; the answer to the former process is dropped."""
     world = make_world(3)
     leader = world.lead()
@@ -214,7 +218,7 @@ def test_s11_one_vote_counts_once(make_world: MakeWorld) -> None:
 
 
 def test_s12_a_lagging_peer_is_not_flooded(make_world: MakeWorld) -> None:
-    """A snapshot of many pieces travels with few pieces in flight, survives losses, and the lease holds meanwhile."""
+    """A large snapshot is sent with few chunks in flight and survives losses, and the lease holds meanwhile."""
     world = make_world(3, settings=SMALL_LOG)
     leader = world.lead()
     lagging = others(world, leader)[0]
@@ -241,8 +245,8 @@ def test_s12_a_lagging_peer_is_not_flooded(make_world: MakeWorld) -> None:
     world.converge()
 
 
-def test_snapshot_answer_lost_is_asked_again(make_world: MakeWorld) -> None:
-    """When only the word that a snapshot is installed gets lost, the transfer does not hang."""
+def test_lost_snapshot_reply_is_retried(make_world: MakeWorld) -> None:
+    """The transfer does not hang if only the reply that the snapshot is installed gets lost."""
     world = make_world(3, settings=SMALL_LOG)
     leader = world.lead()
     lagging = others(world, leader)[0]
@@ -253,7 +257,7 @@ def test_snapshot_answer_lost_is_asked_again(make_world: MakeWorld) -> None:
     def lose(sender: int, receiver: int, frame: bytes) -> bool:
         nonlocal lost
         message = wire.decode(frame)
-        if sender == lagging and isinstance(message, wire.Reply) and message.success and lost < 1:
+        if sender == lagging and isinstance(message, wire.AppendReply) and message.success and lost < 1:
             lost += 1
             return False
         return True
@@ -278,7 +282,7 @@ def change(world: World, node_id: int, *, add: int | None = None, remove: int | 
     return outcomes[0]
 
 
-def test_members_come_and_go(make_world: MakeWorld) -> None:
+def test_members_can_be_added_and_removed(make_world: MakeWorld) -> None:
     """One node becomes three, then two; snapshots carry the members, and restarts find them."""
     world = make_world(1, settings=SMALL_LOG)
     leader = world.lead()
@@ -304,8 +308,10 @@ def test_members_come_and_go(make_world: MakeWorld) -> None:
     assert frozenset(rest) == world.node(rest[0]).members == world.node(rest[1]).members
 
 
-def test_membership_is_gated(make_world: MakeWorld) -> None:
-    """One change at a time, by a settled leader, of a node that answers; every refusal says why."""
+def test_membership_changes_have_preconditions(make_world: MakeWorld) -> None:
+    """An established leader makes one change at a time and adds only reachable nodes. Every refusal gives its
+    reason.
+    """
     world = make_world(3)
     leader = world.lead()
     follower = others(world, leader)[0]
@@ -313,21 +319,21 @@ def test_membership_is_gated(make_world: MakeWorld) -> None:
     assert "not connected" in change(world, leader, add=4).detail
     assert "cannot add or remove itself" in change(world, leader, remove=leader).detail
     assert "not a member" in change(world, leader, remove=7).detail
-    assert "member already" in change(world, leader, add=follower).detail
+    assert "already a member" in change(world, leader, add=follower).detail
     world.boot(4, world.founders | {4}, joining=True)
     world.boot(5, world.founders | {5}, joining=True)
     first: list[Outcome] = []
     second: list[Outcome] = []
     world.node(leader).add_member(4, first.append)
     world.node(leader).add_member(5, second.append)
-    assert "under way" in second[0].detail
+    assert "in progress" in second[0].detail
     world.machines[leader].wake_s = world.now_s
     world.settle(lambda: bool(first))
     assert OutcomeKind.COMMITTED is first[0].kind
 
 
 def test_s13_uncommitted_change_is_in_force_after_a_restart(make_world: MakeWorld) -> None:
-    """The newest membership entry of the log counts, committed or not, before and after the restart."""
+    """The newest membership entry applies whether or not it is committed, both before and after a restart."""
     world = make_world(3)
     leader = world.lead()
     world.boot(4, world.founders | {4}, joining=True)
@@ -343,7 +349,7 @@ def test_s13_uncommitted_change_is_in_force_after_a_restart(make_world: MakeWorl
 
 
 def test_a_replayed_change_does_not_undo_a_later_one(make_world: MakeWorld) -> None:
-    """A follower that applies an old addition after it has read the removal keeps to the removal."""
+    """A follower that applies an old addition after it has appended the removal keeps the removal."""
     world = make_world(3)
     leader = world.lead()
     world.boot(4, world.founders | {4}, joining=True)
@@ -359,8 +365,10 @@ def test_a_replayed_change_does_not_undo_a_later_one(make_world: MakeWorld) -> N
     assert world.founders == world.node(follower).members
 
 
-def test_isolated_leader_yields_and_the_lease_is_one(make_world: MakeWorld) -> None:
-    """Cut off, it loses the lease before another gains one, and steps down; a follower cut off changes nothing."""
+def test_isolated_leader_steps_down_and_leases_never_overlap(make_world: MakeWorld) -> None:
+    """An isolated leader loses its lease before another gains one, and steps down. An isolated follower changes
+    nothing.
+    """
     world = make_world(3)
     old = world.lead()
     world.isolate(old)
@@ -381,7 +389,7 @@ def test_isolated_leader_yields_and_the_lease_is_one(make_world: MakeWorld) -> N
 
 
 def test_one_cut_link_changes_no_leader(make_world: MakeWorld) -> None:
-    """A follower that misses the leader, but whose peer hears it, gets no votes."""
+    """A follower that cannot reach the leader gets no votes from a peer that can."""
     world = make_world(3)
     leader = world.lead()
     term = world.node(leader).statistics().term
@@ -392,13 +400,15 @@ def test_one_cut_link_changes_no_leader(make_world: MakeWorld) -> None:
 
 
 def test_refusals_are_certain(make_world: MakeWorld) -> None:
-    """Too large, too many, no leader, stopped: refused with the reason, and never applied."""
+    """A proposal that is too large, exceeds the queue, has no leader or meets a stopped node is refused and never
+    applied.
+    """
     world = make_world(3, settings=RaftSettings(pending_max=5, command_bytes_max=100))
     world.propose(1, b"x" * 101)
     assert "at most 100" in world.outcomes[b"x" * 101].detail
     for command in commands("full", 6):
         world.propose(1, command, timeout_s=0.01)
-    assert "waiting already" in world.outcomes[b"full 5"].detail
+    assert "already waiting" in world.outcomes[b"full 5"].detail
     world.run(0.02)
     assert "no leader" in world.outcomes[b"full 0"].detail
     assert {OutcomeKind.REFUSED} == {outcome.kind for outcome in world.outcomes.values()}
@@ -407,7 +417,7 @@ def test_refusals_are_certain(make_world: MakeWorld) -> None:
 
 
 def test_a_forwarded_command_survives_the_leader(make_world: MakeWorld) -> None:
-    """It is sent again to the next leader and takes effect once."""
+    """The command is resent to the next leader and takes effect once."""
     world = make_world(3)
     leader = world.lead()
     follower = others(world, leader)[0]
@@ -430,14 +440,14 @@ def test_a_forwarded_command_survives_the_leader(make_world: MakeWorld) -> None:
         b"\x02\x91\xa1n",
         b"\x01\xff\xff",
         b"\x80\x02cos\nsystem\n.",
-        wire.encode(wire.Newer(3))[:-1],
+        wire.encode(wire.NewerTerm(3))[:-1],
         b"\x01" + b"\x92\xa1n\xff",
         wire.encode(wire.Append(9, 9, 5, 9, ((NO_OPERATION, 7, 9),), 0.0)),
         wire.encode(wire.Append(9, 9, 5, 9, ((NO_OPERATION, 6, 8),), 0.0)),
     ],
 )
 def test_broken_frames_are_dropped(make_world: MakeWorld, frame: bytes) -> None:
-    """They are counted, and nothing else happens."""
+    """The frames are counted, and nothing else happens."""
     world = make_world(3)
     leader = world.lead()
     follower = others(world, leader)[0]
@@ -448,7 +458,7 @@ def test_broken_frames_are_dropped(make_world: MakeWorld, frame: bytes) -> None:
 
 
 def test_harmful_entries_are_dropped(make_world: MakeWorld) -> None:
-    """A frame with an entry that unpickling would run does not reach the library."""
+    """A frame with an entry that would run code when unpickled never reaches the library."""
     world = make_world(3)
     leader = world.lead()
     follower = others(world, leader)[0]
@@ -463,8 +473,8 @@ def test_harmful_entries_are_dropped(make_world: MakeWorld) -> None:
     assert statistics.log_last == world.node(follower).statistics().log_last
 
 
-def test_a_stale_leader_is_told(make_world: MakeWorld) -> None:
-    """It gets the newer term as an answer and steps down at once."""
+def test_stale_leader_is_notified(make_world: MakeWorld) -> None:
+    """The stale leader receives the newer term and steps down at once."""
     world = make_world(3)
     leader = world.lead()
     follower = others(world, leader)[0]
@@ -479,11 +489,11 @@ def test_a_stale_leader_is_told(make_world: MakeWorld) -> None:
     entries = ((command_entry_bytes(b"old"), 3, term - 1),)
     world.inject(leader, follower, wire.encode(wire.Append(term - 1, 0, 2, term - 1, entries, 0.0)))
     world.run(0.01)
-    assert wire.Newer(term) in answers
+    assert wire.NewerTerm(term) in answers
 
 
-def test_nobody_waits_for_a_leader_that_is_certainly_dead(make_world: MakeWorld) -> None:
-    """Those who know it elect at once, well within the time for which a leader that is only silent is kept to."""
+def test_known_leader_exit_triggers_an_immediate_election(make_world: MakeWorld) -> None:
+    """The nodes elect a new leader well within the stickiness period of a leader that is merely unreachable."""
     world = make_world(3)
     old = world.lead()
     world.commit(old, *commands("x", 3))
@@ -496,8 +506,8 @@ def test_nobody_waits_for_a_leader_that_is_certainly_dead(make_world: MakeWorld)
     assert world.now_s - before < 0.1
 
 
-def test_a_leader_that_one_node_forgets_goes_on(make_world: MakeWorld) -> None:
-    """A mistake of one costs nothing: the others keep to the leader they hear."""
+def test_false_leader_exit_on_one_node_is_harmless(make_world: MakeWorld) -> None:
+    """The other nodes keep their leader, because they still receive its messages."""
     world = make_world(3)
     old = world.lead()
     elections = sum(world.node(node).statistics().elections_started for node in world.founders)
@@ -509,8 +519,8 @@ def test_a_leader_that_one_node_forgets_goes_on(make_world: MakeWorld) -> None:
     assert now == elections
 
 
-def test_a_lost_connection_to_the_leader_hastens_the_election(make_world: MakeWorld) -> None:
-    """All that is saved is the time between the shortest and the longest patience: nobody votes earlier."""
+def test_lost_connection_to_the_leader_speeds_up_the_election(make_world: MakeWorld) -> None:
+    """Only the time between the minimum and maximum election timeout is saved. No node votes earlier."""
     patience_s = RaftSettings().election_timeout_ms / 1_000
     for seed in range(5):
         world = make_world(3, seed=seed)
@@ -522,8 +532,8 @@ def test_a_lost_connection_to_the_leader_hastens_the_election(make_world: MakeWo
         assert 0.5 * patience_s < world.now_s - before < 1.3 * patience_s
 
 
-def test_other_times_hold_from_then_on(make_world: MakeWorld) -> None:
-    """Slower ones: the leader that speaks seldom is kept. Faster ones: a dead leader is replaced sooner."""
+def test_changed_timing_takes_effect(make_world: MakeWorld) -> None:
+    """With slower times, a leader with rare heartbeats stays. With faster ones, a dead leader is replaced sooner."""
     world = make_world(3)
     old = world.lead()
     for heartbeat_ms, election_ms in ((500, 3_000), (25, 100)):
@@ -535,7 +545,7 @@ def test_other_times_hold_from_then_on(make_world: MakeWorld) -> None:
         world.run(10.0)
         assert world.lead() == old
         assert sum(world.node(node).statistics().elections_started for node in world.founders) == elections
-        # Two followers, each asked and answering.
+        # Two followers, each with a request and a reply.
         assert 0.8 < (world.sent - sent) / (4 * 10_000 / heartbeat_ms) < 1.3
         world.commit(old, *commands(f"every {heartbeat_ms}", 3))
     world.converge()
@@ -545,7 +555,7 @@ def test_other_times_hold_from_then_on(make_world: MakeWorld) -> None:
     assert world.now_s - before < 0.3
 
 
-def test_other_times_are_checked(make_world: MakeWorld) -> None:
+def test_changed_timing_is_validated(make_world: MakeWorld) -> None:
     world = make_world(1)
     with pytest.raises(ValueError, match="at least 4 x"):
         world.node(1).set_timing(heartbeat_ms=100, election_timeout_ms=300)

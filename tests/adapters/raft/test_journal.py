@@ -1,4 +1,4 @@
-"""The journal: what a crash leaves is cut, what rot leaves is refused, and promises survive both."""
+"""The Raft journal: torn writes are truncated, corruption is refused, and acknowledged data survives both."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc.global_update.raft.entries import (
+from clussvc.consensus.raft.persistence.entries import (
     NO_OPERATION,
     Entry,
     command_entry_bytes,
@@ -19,9 +19,9 @@ from clussvc.global_update.raft.entries import (
     membership_change,
     membership_entry_bytes,
 )
-from clussvc.global_update.raft.journal import Journal, JournalIdentity, reconcile
-from clussvc.global_update.raft.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
-from clussvc.global_update.raft.storage import DiskStorage
+from clussvc.consensus.raft.persistence.journal import Journal, JournalIdentity, reconcile
+from clussvc.consensus.raft.persistence.snapshot_file import Snapshot, decode_snapshot, encode_snapshot
+from clussvc.consensus.raft.persistence.storage import DiskStorage
 from clussvc.model.errors import ClusterError
 from tests.adapters.raft.world import VirtualDisk
 
@@ -29,12 +29,12 @@ IDENTITY = JournalIdentity(cluster_id="c", node_id=1, members=(1, 2, 3), joining
 
 
 def entry(index: int, term: int = 1) -> Entry:
-    """A command entry that says its index."""
+    """Return a command entry that contains its index."""
     return command_entry_bytes(b"%d" % index), index, term
 
 
 def open_journal(folder: Path, *, create: bool = False, identity: JournalIdentity = IDENTITY) -> Journal:
-    """The journal of a folder on the real disk."""
+    """Open the journal in a directory on the real disk."""
     return Journal(folder / "journal", identity, DiskStorage(), create=create)
 
 
@@ -51,13 +51,13 @@ def written(folder: Path, count: int, *, batches: int = 1) -> Path:
 
 
 def indexes(journal: Journal) -> list[int]:
-    """The indexes held, after closing."""
+    """Close the journal and return its indexes."""
     journal.close()
     return [index for _, index, _ in journal[:]]
 
 
 def held_or_refused(folder: Path) -> list[int] | None:
-    """The indexes held, or None when the journal is refused as damaged."""
+    """Return the journal's indexes, or None if it is refused as damaged."""
     try:
         return indexes(open_journal(folder))
     except ClusterError as error:
@@ -66,8 +66,8 @@ def held_or_refused(folder: Path) -> list[int] | None:
         return None
 
 
-def test_what_was_synced_is_there_again(tmp_path: Path) -> None:
-    """Term, vote, entries and cuts survive a reopening; what was not synced does not."""
+def test_synced_data_survives_reopening(tmp_path: Path) -> None:
+    """The term, vote, entries and truncations survive, but unsynced data does not."""
     journal = open_journal(tmp_path, create=True)
     journal.setCurrentTerm(4, "3")
     for index in range(1, 11):
@@ -83,8 +83,8 @@ def test_what_was_synced_is_there_again(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("cut", [1, 5, 20, 33])
-def test_torn_tail_is_cut(tmp_path: Path, cut: int) -> None:
-    """A write that was interrupted loses its last record, and appending goes on."""
+def test_torn_tail_is_truncated(tmp_path: Path, cut: int) -> None:
+    """An interrupted write loses its last record, and appending continues."""
     path = written(tmp_path, 10)
     path.write_bytes(path.read_bytes()[:-cut])
 
@@ -98,8 +98,8 @@ def test_torn_tail_is_cut(tmp_path: Path, cut: int) -> None:
 
 @settings(max_examples=50, deadline=None)
 @given(seed=st.integers(0, 2**32))
-def test_rot_before_the_last_batch_is_refused(tmp_path_factory: pytest.TempPathFactory, seed: int) -> None:
-    """Any changed byte that later records know to have been durable stops the node, with the file named."""
+def test_corruption_before_the_last_batch_is_refused(tmp_path_factory: pytest.TempPathFactory, seed: int) -> None:
+    """A changed byte that later records show to have been durable stops the node with an error that names the file."""
     rng = random.Random(seed)
     folder = tmp_path_factory.mktemp("rot")
     path = written(folder, 20, batches=4)
@@ -117,7 +117,7 @@ def test_rot_before_the_last_batch_is_refused(tmp_path_factory: pytest.TempPathF
 @settings(max_examples=50, deadline=None)
 @given(seed=st.integers(0, 2**32), garbage=st.integers(1, 60))
 def test_random_bytes_never_become_entries(tmp_path_factory: pytest.TempPathFactory, seed: int, garbage: int) -> None:
-    """Overwriting any place ends in a refusal or in a prefix of what was written."""
+    """Overwriting any position results in a refusal or in a prefix of the written entries."""
     rng = random.Random(seed)
     folder = tmp_path_factory.mktemp("garbage")
     path = written(folder, 20, batches=4)
@@ -131,7 +131,7 @@ def test_random_bytes_never_become_entries(tmp_path_factory: pytest.TempPathFact
 
 @pytest.mark.parametrize("content", [b"", b"\0" * 400, b"PYSYNCOBJ" + b"\0" * 100])
 def test_a_file_that_is_no_journal_is_refused(tmp_path: Path, content: bytes) -> None:
-    """An empty or foreign file is damage, not a new beginning, even at a first boot."""
+    """An empty or foreign file counts as damage, not as a new journal, even at the first boot."""
     (tmp_path / "journal").write_bytes(content)
     with pytest.raises(ClusterError, match="journal-damaged"):
         open_journal(tmp_path, create=True)
@@ -152,7 +152,7 @@ def test_missing_and_foreign_journals_are_refused(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("operations", range(6))
 def test_s4_power_failure_inside_a_trim_loses_nothing(tmp_path: Path, operations: int) -> None:
-    """Wherever the power goes off, the journal is the old or the new one."""
+    """The journal is either the old or the new one, wherever the power fails."""
     disk = VirtualDisk(random.Random(operations))
     journal = Journal(tmp_path / "journal", IDENTITY, disk, create=True)
     journal.setCurrentTerm(2, "1")
@@ -174,7 +174,7 @@ def test_s4_power_failure_inside_a_trim_loses_nothing(tmp_path: Path, operations
 
 
 def test_a_failed_write_is_final(tmp_path: Path) -> None:
-    """After a failed sync nothing may be promised any more."""
+    """After a failed sync, the journal accepts nothing more."""
     disk = VirtualDisk(random.Random(1))
     journal = Journal(tmp_path / "journal", IDENTITY, disk, create=True)
     journal.add(*entry(1))
@@ -186,10 +186,10 @@ def test_a_failed_write_is_final(tmp_path: Path) -> None:
         journal.sync()
 
 
-def test_what_a_killed_process_had_written_is_synced_before_it_counts(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Killed between write and sync: the next process finds the entries, would confirm them, and the power goes off."""
+def test_writes_of_a_killed_process_are_synced_on_open(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A process is killed between write and sync. The next one would acknowledge the entries just before a power
+    failure.
+    """
     killed = open_journal(tmp_path, create=True)
     killed.add(*entry(1))
     with monkeypatch.context() as patch:
@@ -209,8 +209,8 @@ def test_what_a_killed_process_had_written_is_synced_before_it_counts(
     assert str(tmp_path / "journal") in synced
 
 
-def test_fuses(tmp_path: Path) -> None:
-    """Gaps, older terms, second votes, cuts below the commit index and stray clearing end the process."""
+def test_invariant_violations_are_fatal(tmp_path: Path) -> None:
+    """Index gaps, older terms, second votes, truncation below the commit index and stray clearing are all fatal."""
     journal = open_journal(tmp_path, create=True)
     journal.setCurrentTerm(5, "1")
     for index in range(1, 6):
@@ -243,8 +243,8 @@ def snapshot_at(index: int, term: int = 1) -> Snapshot:
     )
 
 
-def test_s2_journal_and_snapshot_are_made_to_fit(tmp_path: Path) -> None:
-    """A crash before the trim keeps what follows the snapshot; a crash inside an installation completes it."""
+def test_s2_journal_and_snapshot_are_reconciled(tmp_path: Path) -> None:
+    """A crash before the trim keeps the entries after the snapshot. An interrupted installation is completed."""
     written(tmp_path, 20)
     journal = open_journal(tmp_path)
     reconcile(journal, snapshot_at(10), tmp_path / "snapshot")
@@ -279,20 +279,19 @@ def test_a_damaged_snapshot_is_refused(place: int, bit: int) -> None:
 
 
 def test_a_foreign_snapshot_is_refused() -> None:
-    """Another cluster's state is not ours."""
+    """The snapshot belongs to another cluster."""
     with pytest.raises(ClusterError, match="snapshot-foreign"):
         decode_snapshot(encode_snapshot(snapshot_at(10)), cluster_id="d", source="file")
 
 
 @given(command=st.binary(max_size=300))
 def test_our_own_entries_pass(command: bytes) -> None:
-    """What this node would write is accepted."""
     assert entry_problem(command_entry_bytes(command), command_bytes_max=300) is None
 
 
 @given(node_id=st.integers(1, 10**9 - 1), adding=st.booleans())
 def test_membership_entries_are_read_without_unpickling(node_id: int, adding: bool) -> None:
-    """A change reads back as it was written, and passes."""
+    """A membership entry round-trips and passes validation."""
     command = membership_entry_bytes(adding=adding, node_id=node_id)
     change = membership_change((command, 7, 1))
     assert change is not None
@@ -315,5 +314,5 @@ def test_membership_entries_are_read_without_unpickling(node_id: int, adding: bo
     ],
 )
 def test_foreign_entries_are_refused(command: bytes) -> None:
-    """Nothing that the library would unpickle differently from ours gets in."""
+    """Any entry that differs from our own encoding is refused."""
     assert entry_problem(command, command_bytes_max=300) is not None

@@ -1,4 +1,4 @@
-"""The log on real threads, the real clock and a real disk, with queues for a network."""
+"""The Raft log on real threads, the real clock and a real disk, with queues as the network."""
 
 from __future__ import annotations
 
@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.global_update.raft.replicator import Outcome, OutcomeKind, RaftSettings, RaftThread, beginning
-from clussvc.global_update.raft.stored_log import begin_offline, read_stored_log
+from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftSettings, RaftThread
+from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
+from clussvc.consensus.raft.persistence.stored_log import initialize_offline, read_stored_log
 from clussvc.model.errors import ClusterError
 
 SETTINGS = RaftSettings(election_timeout_ms=600, heartbeat_ms=100, compaction_entries=100)
@@ -17,7 +18,7 @@ LIMIT_S = 30.0
 
 
 class Counter:
-    """A state machine that keeps what it has seen, and tells waiting tests."""
+    """A state machine that records its commands and wakes waiting tests."""
 
     retired = False
 
@@ -64,7 +65,7 @@ class Trio:
             node_id=node_id,
             cluster_id="threads",
             members=frozenset({1, 2, 3}),
-            folder=self.folder / str(node_id),
+            directory=self.folder / str(node_id),
             first_boot=first_boot,
             joining=joining,
             state_machine=self.states[node_id],
@@ -133,7 +134,7 @@ def trio(tmp_path: Path) -> Iterator[Trio]:
 
 
 def test_commits_failover_and_restart_on_real_threads(trio: Trio) -> None:
-    """Commands from every node, the leader stops, the others go on, and it catches up after its return."""
+    """Every node proposes commands. The leader stops, the others continue, and it catches up after its restart."""
     leader = trio.lead()
     for number in range(30):
         trio.commit(1 + number % 3, b"first %d" % number)
@@ -151,8 +152,8 @@ def test_commits_failover_and_restart_on_real_threads(trio: Trio) -> None:
     assert not trio.failures
 
 
-def test_what_is_stored_can_be_read_without_taking_part(tmp_path: Path) -> None:
-    """Image and commands together are what the node has applied; its last entry is the newest; damage is refused."""
+def test_stored_log_can_be_read_offline(tmp_path: Path) -> None:
+    """The image and the commands together equal what the node has applied. Damaged files are refused."""
     trio = Trio(tmp_path)
     for node_id in (1, 2, 3):
         trio.start(node_id, first_boot=True)
@@ -178,13 +179,13 @@ def test_what_is_stored_can_be_read_without_taking_part(tmp_path: Path) -> None:
     assert not trio.failures
 
 
-def test_a_node_joins_a_log_that_began_with_a_state(tmp_path: Path) -> None:
-    """As after a change of the quorum: what the log began with reaches a node that was no part of it, like the rest."""
+def test_node_joins_a_log_that_started_from_a_snapshot(tmp_path: Path) -> None:
+    """As after a quorum change, the initial state must also reach a node that was not an initial member."""
     trio = Trio(tmp_path)
     image = b"\n".join(b"old %d" % number for number in range(5))
     for node_id in (1, 2):
-        snapshot = beginning(cluster_id="threads", members=frozenset({1, 2}), index=1_000, image=image)
-        begin_offline(tmp_path / str(node_id), snapshot, node_id=node_id)
+        snapshot = initial_snapshot(cluster_id="threads", members=frozenset({1, 2}), index=1_000, image=image)
+        initialize_offline(tmp_path / str(node_id), snapshot, node_id=node_id)
     for node_id in (1, 2):
         trio.start(node_id, first_boot=False)
     for number in range(3):
@@ -210,8 +211,10 @@ def test_a_node_joins_a_log_that_began_with_a_state(tmp_path: Path) -> None:
         trio.stop(node_id)
 
 
-def test_a_failing_state_machine_ends_the_node(tmp_path: Path) -> None:
-    """An exception while applying is fatal, once, and the proposal's outcome is unknown; later ones are refused."""
+def test_failing_state_machine_stops_the_node(tmp_path: Path) -> None:
+    """An exception in ``apply`` is reported once as fatal. That proposal's outcome is unknown, and later ones are
+    refused.
+    """
 
     class Broken(Counter):
         def apply(self, index: int, command: bytes) -> bytes:
@@ -236,14 +239,14 @@ def test_a_failing_state_machine_ends_the_node(tmp_path: Path) -> None:
 
 
 def test_another_release_of_the_library_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Safety was shown for one release only; the message says how to get it."""
-    monkeypatch.setattr("clussvc.global_update.raft.library.VERSION", "0.3.18")
+    """Safety was verified for one version of the library only. The error says how to install that version."""
+    monkeypatch.setattr("clussvc.consensus.raft.library.VERSION", "0.3.18")
     with pytest.raises(ClusterError, match=r"pip install pysyncobj==0\.3\.17"):
         one_node(tmp_path, Counter(), lambda error: None)
 
 
-def test_a_failing_callback_ends_the_node(tmp_path: Path) -> None:
-    """An exception in a callback never runs through the library, which would apply the command again."""
+def test_failing_callback_stops_the_node(tmp_path: Path) -> None:
+    """An exception in a callback never passes through the library, which would apply the command again."""
     failed = threading.Event()
     state = Counter()
     thread = one_node(tmp_path, state, lambda error: failed.set())
@@ -269,7 +272,7 @@ def one_node(folder: Path, state: Counter, on_fatal: Callable[[Exception], None]
         node_id=1,
         cluster_id="one",
         members=frozenset({1}),
-        folder=folder,
+        directory=folder,
         first_boot=True,
         state_machine=state,
         settings=SETTINGS,

@@ -1,8 +1,8 @@
-"""Several real nodes of the log, with the real library inside, on one virtual clock, network and set of disks.
+"""Simulated Raft cluster: real nodes with the real library on a virtual clock, network and disks.
 
-The disks lose what was not synced, tear the last write, forget renames that were not made durable, and fail after a
-given number of operations. Checkers run after every step: one command at one index everywhere, one leader in a term,
-never two leases, and what was acknowledged is there in the end.
+The disks lose unsynced data, tear the last write, undo renames that were not made durable, and fail after a given
+number of operations. Invariants are checked after every step: each index has the same command everywhere, each term has
+one leader, leases never overlap, and acknowledged commands survive.
 """
 
 from __future__ import annotations
@@ -14,18 +14,18 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from clussvc.global_update.raft.beginning import JOURNAL_NAME, SNAPSHOT_NAME
-from clussvc.global_update.raft.replicator import Outcome, OutcomeKind, RaftNode, RaftSettings
-from clussvc.global_update.raft.storage import AppendFile
-from clussvc.global_update.raft.values import NO_PAST, Past
-from clussvc.quorum.stand_in import split
+from clussvc.consensus.raft.api import Outcome, OutcomeKind, RaftNode, RaftSettings
+from clussvc.consensus.raft.persistence.initial_snapshot import JOURNAL_NAME, SNAPSHOT_NAME
+from clussvc.consensus.raft.persistence.storage import AppendFile
+from clussvc.consensus.raft.values import NO_PRIOR_PROGRESS, PriorProgress
+from clussvc.quorum.virtual_voter import split_members
 
 SETTINGS = RaftSettings(election_timeout_ms=300, heartbeat_ms=60, compaction_entries=1_000)
 CLUSTER = "cluster-under-test"
 
 
 class VirtualDisk:
-    """One node's disk: real files, with an own idea of what is durable."""
+    """One node's disk. It uses real files, but tracks separately what is durable."""
 
     def __init__(self, rng: random.Random) -> None:
         self._rng = rng
@@ -69,21 +69,21 @@ class VirtualDisk:
         path.write_bytes(data)
 
     def replace(self, path: Path, data: bytes) -> None:
-        self.sync_folder(path.parent)
+        self.sync_directory(path.parent)
         fresh = path.with_name(path.name + ".new")
         self.write_synced(fresh, data)
         self._operate()
         fresh.rename(path)
         self._synced[path] = len(data)
-        self.sync_folder(path.parent)
+        self.sync_directory(path.parent)
 
-    def sync_folder(self, folder: Path) -> None:
+    def sync_directory(self, folder: Path) -> None:
         self._operate()
         snapshot = folder / SNAPSHOT_NAME
         self._names[snapshot] = snapshot.read_bytes() if snapshot.exists() else None
 
     def lose_power(self, folder: Path) -> None:
-        """Leave what a crash would leave: synced bytes, a torn rest, and perhaps not the newest names."""
+        """Simulate a power failure: keep synced bytes, tear the rest, and possibly undo the newest renames."""
         journal = folder / JOURNAL_NAME
         if journal.exists():
             size, synced = journal.stat().st_size, self._synced.get(journal, 0)
@@ -111,11 +111,11 @@ class _VirtualAppendFile:
         self._disk.sync_file(self._path)
 
     def close(self) -> None:
-        """Nothing is held open."""
+        """Do nothing, because no file is kept open."""
 
 
 class Recorder:
-    """A state machine that is its own history; a command seen before changes nothing and gets the first answer."""
+    """A state machine that records its history. A repeated command changes nothing and gets its first result."""
 
     retired = False
 
@@ -151,7 +151,7 @@ class Recorder:
 
 @dataclass(slots=True)
 class Network:
-    """What happens to frames; all times in seconds."""
+    """Network fault settings. All times are in seconds."""
 
     delay_s: tuple[float, float] = (0.0005, 0.002)
     loss: float = 0.0
@@ -164,7 +164,7 @@ class Network:
 
 @dataclass(slots=True)
 class Machine:
-    """One computer: its disk outlives its node."""
+    """One machine, whose disk outlives its node."""
 
     folder: Path
     disk: VirtualDisk
@@ -184,7 +184,7 @@ class World:
         self.settings = settings
         self.now_s = 1_000.0
         self.wall_s = -1e9
-        """What the clock on the wall showed when the other one began; before 1970 terms are counted."""
+        """The wall-clock time at which the virtual clock started. Before 1970, terms are simply counted."""
         self.network = Network()
         self.machines: dict[int, Machine] = {}
         self.founders = frozenset(range(1, size + 1))
@@ -204,7 +204,12 @@ class World:
     # Machines.
 
     def boot(
-        self, node_id: int, members: frozenset[int] | None = None, *, joining: bool = False, past: Past = NO_PAST
+        self,
+        node_id: int,
+        members: frozenset[int] | None = None,
+        *,
+        joining: bool = False,
+        prior: PriorProgress = NO_PRIOR_PROGRESS,
     ) -> RaftNode:
         """Start a machine, for the first time or again."""
         if node_id not in self.machines:
@@ -217,7 +222,7 @@ class World:
             node_id=node_id,
             cluster_id=CLUSTER,
             members=members if members is not None else self.founders | {node_id},
-            folder=machine.folder,
+            directory=machine.folder,
             first_boot=not machine.booted,
             state_machine=machine.state,
             settings=self.settings,
@@ -227,7 +232,7 @@ class World:
             on_fatal=lambda error: self._fatal(node_id, error),
             joining=joining,
             storage=machine.disk,
-            past=past,
+            prior=prior,
             wall_s=lambda: self.wall_s + self.now_s,
         )
         machine.booted = True
@@ -252,11 +257,11 @@ class World:
             self.machines[other].wake_s = self.now_s
 
     def copy(self, node_id: int) -> dict[Path, bytes]:
-        """What a copy of the disk holds that is made now."""
+        """Return a backup of the node's disk."""
         return {path: path.read_bytes() for path in self.machines[node_id].folder.iterdir()}
 
     def put_back(self, node_id: int, copy: dict[Path, bytes]) -> None:
-        """The disk of a machine that is off is that of an earlier moment."""
+        """Revert the disk of a stopped machine to a backup."""
         machine = self.machines[node_id]
         assert machine.node is None
         for path in machine.folder.iterdir():
@@ -266,7 +271,7 @@ class World:
         machine.disk = VirtualDisk(random.Random(self.rng.getrandbits(32)))
 
     def forget_leader(self, node_id: int, leader: int) -> None:
-        """A node learns that the process of the leader is certainly over."""
+        """Tell a node that the leader's process has certainly exited."""
         self.node(node_id).forget_leader(leader)
         self.machines[node_id].wake_s = self.now_s
 
@@ -281,7 +286,7 @@ class World:
         return node
 
     def history(self, node_id: int) -> list[bytes]:
-        """What a node's state machine has seen."""
+        """Return the commands that a node's state machine has applied."""
         state = self.machines[node_id].state
         assert state is not None
         return state.history
@@ -309,7 +314,7 @@ class World:
             self.inject(sender, receiver, frame, arrival)
 
     def inject(self, sender: int, receiver: int, frame: bytes, arrival_s: float | None = None) -> None:
-        """Put a frame on its way, whoever made it."""
+        """Deliver an arbitrary message."""
         self.sent += 1
         heapq.heappush(
             self.frames, (self.now_s if arrival_s is None else arrival_s, self.sent, sender, receiver, frame)
@@ -321,7 +326,7 @@ class World:
         self.network.cut |= {(a, b) for a in group for b in rest} | {(b, a) for a in group for b in rest}
 
     def heal(self) -> None:
-        """All links work."""
+        """Restore all links."""
         self.network.cut.clear()
 
     def run(self, seconds: float) -> None:
@@ -395,7 +400,7 @@ class World:
         return holder
 
     def holder(self) -> int | None:
-        """Who holds the lease now."""
+        """Return the node that has the leader lease now."""
         holders = [node_id for node_id, node in self.up() if node.is_leader_with_lease]
         assert len(holders) <= 1, f"{holders} hold leases at once"
         return holders[0] if holders else None
@@ -414,7 +419,7 @@ class World:
         self.holder()
 
     def converge(self, limit_s: float = 30.0) -> None:
-        """Heal everything and expect all nodes to agree, with all that was acknowledged."""
+        """Heal all faults, and assert that all nodes agree and have every acknowledged command."""
         self.heal()
         self.network = Network()
         for node_id, machine in self.machines.items():
@@ -422,7 +427,7 @@ class World:
             if machine.node is None:
                 self.boot(node_id)
         self.lead()
-        members = split(self.node(self.lead()).members)[0]
+        members = split_members(self.node(self.lead()).members)[0]
         last = b"last-%d" % self.rng.getrandbits(40)
         self.commit(min(members), last)
         self.settle(lambda: all(last in self.history(node_id) for node_id in members), limit_s)
@@ -435,6 +440,6 @@ class World:
             assert reference[int(result) - 1] == command, f"{command!r} was acknowledged and is lost"
 
     def close(self) -> None:
-        """End all nodes."""
+        """Stop all nodes."""
         for _, node in self.up():
             node.close()

@@ -1,4 +1,4 @@
-"""What the service takes of the machine, and what it says when it may not."""
+"""The service's scheduling priority and locked memory, and its warnings when they are not permitted."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ import pytest
 
 SAY = """
 import os, sys
-from clussvc.service.priority import give_priority_back, take_priority
-print("\\n".join(take_priority(int(sys.argv[1]))))
+from clussvc.service.priority import reset_priority, raise_priority
+print("\\n".join(raise_priority(int(sys.argv[1]))))
 print("policy", os.sched_getscheduler(0), os.getpriority(os.PRIO_PROCESS, 0))
-give_priority_back()
+reset_priority()
 print("policy", os.sched_getscheduler(0), os.getpriority(os.PRIO_PROCESS, 0))
 """
 
@@ -29,8 +29,8 @@ def run(lease_ms: int, *before: str) -> list[str]:
 
 @needs_root
 @pytest.mark.parametrize(("lease_ms", "kind"), [(100, "real-time priority"), (500, "priority over others")])
-def test_a_machine_that_permits_nothing_is_told_of(lease_ms: int, kind: str) -> None:
-    """Both sentences name what is missing, what follows, and the way out; the service goes on as it is."""
+def test_missing_privileges_are_reported(lease_ms: int, kind: str) -> None:
+    """Both warnings name the problem, its consequence and the remedy, and the priority stays unchanged."""
     lines = run(lease_ms, "setpriv", "--bounding-set", "-sys_nice,-sys_resource,-ipc_lock")
 
     assert f"no {kind}" in lines[0]
@@ -44,8 +44,8 @@ def test_a_machine_that_permits_nothing_is_told_of(lease_ms: int, kind: str) -> 
 @pytest.mark.parametrize(
     ("lease_ms", "taken"), [(100, f"policy {os.SCHED_RR} 0"), (500, f"policy {os.SCHED_OTHER} -10")]
 )
-def test_priority_is_taken_and_given_back(lease_ms: int, taken: str) -> None:
-    """Real-time only where the lease is short. Monitors run what administrators wrote, and not with the priority."""
+def test_priority_is_raised_and_reset(lease_ms: int, taken: str) -> None:
+    """Only a short lease gets real-time priority. Monitors run administrators' code and must not inherit it."""
     lines = run(lease_ms, "nice", "-n", "0")
     if "priority (" in lines[0]:
         pytest.skip("this machine permits no priority")
@@ -54,9 +54,9 @@ def test_priority_is_taken_and_given_back(lease_ms: int, taken: str) -> None:
     assert lines[-2] == f"policy {os.SCHED_OTHER} 0"
 
 
-def test_a_thread_that_waits_for_the_interpreter_gets_it_soon() -> None:
-    """With Python's default, three threads that compute kept the core waiting for 30 ms each time."""
-    code = "import sys; from clussvc.service.priority import take_priority; take_priority(500)"
+def test_the_gil_switch_interval_is_short() -> None:
+    """With Python's default, three busy threads kept the core waiting for 30 ms each time."""
+    code = "import sys; from clussvc.service.priority import raise_priority; raise_priority(500)"
     done = subprocess.run(
         [sys.executable, "-c", f"{code}; print(sys.getswitchinterval())"], capture_output=True, text=True, check=True
     )
@@ -66,12 +66,12 @@ def test_a_thread_that_waits_for_the_interpreter_gets_it_soon() -> None:
 
 CHANGE = """
 import os, threading
-from clussvc.service.priority import change_priority, take_priority
+from clussvc.service.priority import change_priority, raise_priority
 def policies():
     threads = map(int, os.listdir("/proc/self/task"))
     return sorted((os.sched_getscheduler(each), os.getpriority(os.PRIO_PROCESS, each)) for each in threads)
 end = threading.Event()
-if any("priority" in each for each in take_priority(500)):
+if any("priority" in each for each in raise_priority(500)):
     raise SystemExit(77)
 threading.Thread(target=end.wait).start()
 def native():
@@ -88,8 +88,8 @@ end.set()
 """
 
 
-def test_every_thread_follows_another_lease() -> None:
-    """But the one of the heartbeats, which has a higher priority in any case."""
+def test_a_changed_lease_changes_the_priority_of_every_thread() -> None:
+    """The exception is the heartbeat thread, which always has a higher priority."""
     done = subprocess.run(
         ["nice", "-n", "0", sys.executable, "-c", CHANGE], capture_output=True, text=True, check=False
     )
@@ -108,9 +108,9 @@ def test_every_thread_follows_another_lease() -> None:
 @needs_root
 @pytest.mark.skipif(not os.path.exists("/proc/self/autogroup"), reason="this kernel does not group by sessions")
 @pytest.mark.parametrize(("shell", "nice"), [('exec "$@"', "-6"), ('"$@"; true', "0")], ids=["its own", "a shell's"])
-def test_the_session_has_priority_if_it_is_that_of_the_service(shell: str, nice: str) -> None:
-    """Between sessions the nice value of a thread counts for nothing."""
-    code = "from clussvc.service.priority import *; print(take_priority(500), open('/proc/self/autogroup').read())"
+def test_the_session_gets_priority_only_if_the_service_leads_it(shell: str, nice: str) -> None:
+    """A thread's nice value has no effect between sessions."""
+    code = "from clussvc.service.priority import *; print(raise_priority(500), open('/proc/self/autogroup').read())"
     words = ["sh", "-c", shell, "-", sys.executable, "-c", code]
     said = subprocess.run(words, start_new_session=True, capture_output=True, text=True, check=True).stdout
     if "priority over others" in said:

@@ -1,4 +1,4 @@
-"""Types of packages are asked in a process of their own, whatever they do there."""
+"""The type inspector runs third-party types in a separate process, whatever they do there."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ import sys
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.service import type_inspector
-from clussvc.service.type_inspector import TypeInspector
+from clussvc.service.resource_types import inspector as type_inspector
+from clussvc.service.resource_types.inspector import TypeInspector
 from tests.adapters.quorum.type_site import install, install_marker_file
 
 ODD = """
 import os, time
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.generic_application import GenericApplication
+from clussvc.resources.types.application.generic_application import GenericApplication
 
 class Odd(GenericApplication):
     info = ResourceTypeInfo(name="Odd", description="", private=(PropertyInfo(name="Does", kind="S"),))
@@ -50,7 +50,7 @@ def inspector(tmp_path, monkeypatch):
     inspector.close()
 
 
-def test_what_packages_declare_and_what_is_wrong_with_them(inspector):
+def test_installed_lists_third_party_types_and_their_errors(inspector):
     installed, troubles = inspector.installed()
     packages = {each.name: each.package for each in installed if each.package}
 
@@ -61,13 +61,13 @@ def test_what_packages_declare_and_what_is_wrong_with_them(inspector):
     assert "missing" in troubles["None"]
 
 
-def test_a_check_may_do_anything(inspector, monkeypatch):
+def test_a_check_may_print_raise_exit_or_hang(inspector, monkeypatch):
     assert inspector.problems("Odd", {"Does": "well"}) == []
     assert inspector.problems("odd", {"Does": "harm"}) == ["Does is 'harm'"]
     assert inspector.problems("Odd", {"Does": "raise"}) == ["RuntimeError: no way"]
-    for does, limit_s, words in (("end", 60.0, "its process ended"), ("hang", 1.0, "nothing came within 1 s")):
+    for does, limit_s, words in (("end", 60.0, "its process exited"), ("hang", 1.0, "no reply within 1 s")):
         with monkeypatch.context() as patch:
-            patch.setattr(type_inspector, "ANSWER_S", limit_s)
+            patch.setattr(type_inspector, "REPLY_TIMEOUT_S", limit_s)
             with pytest.raises(ClusterError, match=words) as caught:
                 inspector.problems("Odd", {"Does": does})
         assert caught.value.code == "type-stuck"
@@ -76,12 +76,12 @@ def test_a_check_may_do_anything(inspector, monkeypatch):
         inspector.problems("Broken", {})
 
 
-def test_built_in_types_are_asked_without_a_process(inspector):
+def test_built_in_types_are_checked_without_a_process(inspector):
     assert "broadcast" in inspector.problems("IP Address", {"Address": "10.0.0.255", "SubnetMask": "24"})[0]
     assert inspector._process is None
 
 
-def test_the_check_of_a_script_runs_apart(inspector, tmp_path):
+def test_the_check_of_a_script_runs_in_the_inspector_process(inspector, tmp_path):
     script = tmp_path / "script.py"
     script.write_text(
         "import os\nlooks_alive = is_alive = lambda resource: True\n"

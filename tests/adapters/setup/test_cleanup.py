@@ -1,4 +1,4 @@
-"""A node that is given up on the machine itself: what goes, what stays, and what a crash in the middle leaves."""
+"""Forced cleanup of a node: what is removed, what stays, and what a crash in the middle leaves."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ import pytest
 
 from clussvc import codec
 from clussvc.configdb.store import SqliteConfigStore
-from clussvc.global_update.raft.replicator import beginning
-from clussvc.global_update.raft.stored_log import begin_offline
+from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot
+from clussvc.consensus.raft.persistence.stored_log import initialize_offline
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.witness import Witness
-from clussvc.resources.monitor.leftovers import note_occupied
+from clussvc.resources.monitor.failsafe.dirty_marker import mark_dirty
 from clussvc.service.main import main
 from clussvc.setup import cleanup
-from clussvc.setup.cleanup import Cleaned, force_cleanup
-from clussvc.setup.lifecycle import create_cluster, join_cluster, read_birth, service_lock, write_birth
-from clussvc.setup.node_file import NodeFile, cleanup_mark, read_node_file, write_node_file
-from tests.adapters.monitor.conftest import alive, marked, read_pid, wait_until
+from clussvc.setup.bootstrap import create_cluster, join_cluster, read_bootstrap, service_lock, write_bootstrap
+from clussvc.setup.cleanup import CleanupResult, force_cleanup
+from clussvc.setup.node_config import NodeConfig, cleanup_marker, read_node_config, write_node_config
+from tests.adapters.resources.conftest import alive, marked, read_pid, wait_until
 from tests.unit.groups.samples import cluster, node
 
 CLUSTER = "c" * 32
@@ -37,11 +37,11 @@ DISK = Quorum(kind=QuorumKind.DISK, device="/dev/sdb", disk="0" * 15 + "1", sect
 
 
 class Machine:
-    """A node that is stopped, with everything that a node can have."""
+    """A stopped node with every file that a node can have."""
 
     def __init__(self, folder: Path, *, config: Config | None = None) -> None:
         self.config = folder / "node.toml"
-        self.file = NodeFile(
+        self.file = NodeConfig(
             cluster="C",
             cluster_id=CLUSTER,
             node="NODE1",
@@ -54,13 +54,13 @@ class Machine:
         )
         create_cluster(self.config, self.file, profile="loopback")
         for generation in (0, 3):
-            snapshot = beginning(
+            snapshot = initial_snapshot(
                 cluster_id=CLUSTER,
                 members=frozenset({1}),
                 index=4,
                 image=codec.encode_config(config or cluster(node(1))),
             )
-            begin_offline(self.file.log_folder(generation), snapshot, node_id=1)
+            initialize_offline(self.file.log_directory(generation), snapshot, node_id=1)
         if config is not None:
             store = SqliteConfigStore(self.file.database)
             store.save(4, config, [])
@@ -71,17 +71,17 @@ class Machine:
         with socket.socket(socket.AF_UNIX) as listener:
             listener.bind(str(self.file.socket))
 
-    def clean(self, reached: Callable[[str], None] = lambda step: None) -> Cleaned:
+    def clean(self, reached: Callable[[str], None] = lambda step: None) -> CleanupResult:
         return force_cleanup(self.config, reached=reached)
 
     def starts_with(self) -> str:
-        """The code with which a start is refused; nothing here can start."""
+        """Return the error code with which a start is refused."""
         with pytest.raises(ClusterError) as caught:
-            read_birth(read_node_file(self.config))
+            read_bootstrap(read_node_config(self.config))
         return caught.value.code
 
     def left(self) -> set[str]:
-        """What lies in the folder, but for what is meant to stay."""
+        """Return the names of the remaining files, except those that are meant to stay."""
         inside = {entry.name for entry in self.file.data.iterdir()} - {"lock", "service.log"}
         return inside | {entry.name for entry in self.config.parent.iterdir()} - {"data"}
 
@@ -108,17 +108,17 @@ def test_nothing_of_the_node_is_left(tmp_path: Path) -> None:
     assert can_become_a_node(machine)
 
 
-def test_it_can_be_repeated_and_needs_no_cluster(tmp_path: Path) -> None:
-    """A machine that is no node is left as it is."""
+def test_cleanup_can_be_repeated_and_needs_no_cluster(tmp_path: Path) -> None:
+    """A machine that is not a node is left unchanged."""
     machine = Machine(tmp_path)
     machine.clean()
     before = {entry.name for entry in machine.file.data.iterdir()}
-    assert Cleaned(node="", removed=(), remains=()) == machine.clean()
+    assert CleanupResult(node="", removed=(), remains=()) == machine.clean()
     assert before == {entry.name for entry in machine.file.data.iterdir()}
 
 
-def test_files_of_others_stay(tmp_path: Path) -> None:
-    """What no node makes was put there by somebody who may want it: a copy of the damaged files, say."""
+def test_foreign_files_are_kept(tmp_path: Path) -> None:
+    """Files that no node creates may be wanted, such as a copy of damaged files."""
     machine = Machine(tmp_path)
     copy = machine.file.data / "damaged"
     copy.mkdir()
@@ -139,8 +139,8 @@ def steps_of(folder: Path) -> list[str]:
     return steps
 
 
-def test_a_crash_after_any_step(tmp_path: Path) -> None:
-    """The node is whole, or refuses to start and to be made anew until another clean-up has finished, or is clean."""
+def test_a_crash_after_any_step_is_safe(tmp_path: Path) -> None:
+    """The node is intact, or clean, or refuses to start and to be re-created until another cleanup has finished."""
     (tmp_path / "model").mkdir()
     steps = steps_of(tmp_path / "model")
     assert ["resources", "mark", "node file", "birth.json"] == steps[:4]
@@ -157,11 +157,11 @@ def test_a_crash_after_any_step(tmp_path: Path) -> None:
             assert "cleanup-unfinished" == machine.starts_with(), last
             refused_as_unfinished(machine)
         if "birth.json" in steps[: count + 1]:
-            # Even if somebody puts the node file back, and believes that this was all.
-            mark = cleanup_mark(machine.config)
+            # The node must not start even if an administrator restores the configuration file.
+            mark = cleanup_marker(machine.config)
             noted = mark.read_bytes() if mark.exists() else b""
             mark.unlink(missing_ok=True)
-            write_node_file(machine.config, machine.file)
+            write_node_config(machine.config, machine.file)
             assert "birth-damaged" == machine.starts_with(), last
             machine.config.unlink()
             if noted:
@@ -177,7 +177,7 @@ def test_a_crash_after_any_step(tmp_path: Path) -> None:
 
 
 class Crash(Exception):
-    """The machine stops here."""
+    """Simulates a crash of the machine."""
 
 
 def crash_after(machine: Machine, count: int) -> None:
@@ -199,8 +199,8 @@ def refused_as_unfinished(machine: Machine) -> None:
     assert "cleanup-unfinished" == caught.value.code
 
 
-def test_a_crash_within_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Half a log is the worst that can be left; nobody takes part with it."""
+def test_a_crash_while_removing_a_directory_is_safe(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A partial log is the worst possible leftover, and no service may start with it."""
 
     def half(path: Path) -> None:
         first = next(entry for entry in sorted(path.rglob("*")) if entry.is_file())
@@ -228,7 +228,7 @@ def test_a_crash_within_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
         assert set() == machine.left()
 
 
-def test_what_the_system_refuses_is_told_and_can_be_repeated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failed_removal_is_reported_and_can_be_repeated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     machine = Machine(tmp_path)
 
     def refuse(path: Path) -> None:
@@ -244,7 +244,7 @@ def test_what_the_system_refuses_is_told_and_can_be_repeated(tmp_path: Path, mon
     assert set() == machine.left()
 
 
-def test_a_joiner_does_not_take_half_a_node(tmp_path: Path) -> None:
+def test_a_half_cleaned_node_cannot_join(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     crash_after(machine, 4)
     with pytest.raises(ClusterError, match="forcecleanup"):
@@ -252,10 +252,10 @@ def test_a_joiner_does_not_take_half_a_node(tmp_path: Path) -> None:
 
 
 def token() -> str:
-    from clussvc.comms.token import JoinToken, make_token
+    from clussvc.comms.join_token import ParsedJoinToken, make_token
 
     return make_token(
-        JoinToken(
+        ParsedJoinToken(
             cluster="C",
             id="t",
             secret="s" * 32,
@@ -266,10 +266,10 @@ def token() -> str:
     )
 
 
-# --- refusals ---------------------------------------------------------------------------------------------------------
+# --- Refusals ---------------------------------------------------------------------------------------------------------
 
 
-def test_not_while_the_service_runs(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_cleanup_is_refused_while_the_service_runs(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     machine = Machine(tmp_path)
     whole = machine.left()
     with service_lock(machine.file.data):
@@ -279,7 +279,7 @@ def test_not_while_the_service_runs(tmp_path: Path, capsys: pytest.CaptureFixtur
     assert "the cluster service runs on this node" in said and "cluster node /stop" in said
 
 
-def test_not_another_node(tmp_path: Path) -> None:
+def test_cleanup_is_refused_for_another_node(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     whole = machine.left()
     with pytest.raises(
@@ -291,8 +291,7 @@ def test_not_another_node(tmp_path: Path) -> None:
     assert "NODE1" == force_cleanup(machine.config, name="node1").node
 
 
-def test_a_node_file_that_cannot_be_read(tmp_path: Path) -> None:
-    """Where the data is must be said then; nothing is guessed."""
+def test_an_unreadable_configuration_file_requires_the_data_directory(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     machine.config.write_text("data = [")
     with pytest.raises(ClusterError, match="--data") as caught:
@@ -303,7 +302,7 @@ def test_a_node_file_that_cannot_be_read(tmp_path: Path) -> None:
     assert any("is not known" in line for line in cleaned.remains)
 
 
-def test_a_node_file_that_is_missing(tmp_path: Path) -> None:
+def test_a_missing_configuration_file_requires_the_data_directory(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     machine.config.unlink()
     assert () == machine.clean().removed, "a folder that nobody named is not touched"
@@ -311,15 +310,15 @@ def test_a_node_file_that_is_missing(tmp_path: Path) -> None:
     assert {"admin.sock"} == machine.left()
 
 
-def test_another_data_folder_than_that_of_the_node(tmp_path: Path) -> None:
+def test_a_data_directory_other_than_the_configured_one_is_refused(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     with pytest.raises(ClusterError, match="is in"):
         force_cleanup(machine.config, data=tmp_path / "other")
 
 
-def test_a_mark_that_cannot_be_read(tmp_path: Path) -> None:
+def test_an_unreadable_marker_is_refused(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
-    cleanup_mark(machine.config).write_text("{")
+    cleanup_marker(machine.config).write_text("{")
     with pytest.raises(ClusterError, match="Remove it") as caught:
         machine.clean()
     assert "data-unknown" == caught.value.code
@@ -330,35 +329,35 @@ def test_a_mark_that_cannot_be_read(tmp_path: Path) -> None:
     [
         (None, "had no other node, so it is gone"),
         (cluster(node(1)), "had no other node, so it is gone"),
-        (replace(cluster(node(1)), quorum=DISK), "another cluster takes the disk with /force"),
-        (replace(THREE, quorum=DISK), "keeps nobody from owning the disk."),
-        (replace(THREE, witness=Witness(path="/mnt/w", token="1" * 16)), "witness, /mnt/w, nothing was changed"),
-        (replace(THREE, nodes={NodeId(2): node(2)}, evicted=(NodeId(1),)), "NODE2 evicted NODE1 before"),
+        (replace(cluster(node(1)), quorum=DISK), "another cluster can take the disk with /force"),
+        (replace(THREE, quorum=DISK), "does not prevent another node from owning the disk."),
+        (replace(THREE, witness=Witness(path="/mnt/w", token="1" * 16)), "witness directory /mnt/w was not changed"),
+        (replace(THREE, nodes={NodeId(2): node(2)}, evicted=(NodeId(1),)), "NODE2 had already evicted NODE1"),
         (cluster(replace(node(1), voter=True), replace(node(2), voter=True)), "clussvc run /forcequorum:NODE2"),
     ],
 )
-def test_what_remains_is_said(tmp_path: Path, config: Config | None, says: str) -> None:
+def test_leftovers_elsewhere_are_reported(tmp_path: Path, config: Config | None, says: str) -> None:
     cleaned = Machine(tmp_path, config=config).clean()
     assert any(says in line for line in cleaned.remains), cleaned.remains
 
 
-def test_a_node_that_has_lost_its_memory_promises_nothing(tmp_path: Path) -> None:
-    """It was the first node once; who came later stood in the database."""
+def test_a_node_without_its_database_does_not_claim_to_be_the_last(tmp_path: Path) -> None:
+    """It was the founder, and only the database knew the nodes that joined later."""
     machine = Machine(tmp_path)
-    write_birth(machine.file, replace(read_birth(machine.file), log_made=True))
+    write_bootstrap(machine.file, replace(read_bootstrap(machine.file), log_made=True))
     machine.file.database.write_bytes(b"no database")
     assert any("Its other nodes may still count NODE1" in line for line in machine.clean().remains)
 
 
-# --- resources --------------------------------------------------------------------------------------------------------
+# --- Leftover resources -----------------------------------------------------------------------------------------------
 
 SERVICE = """
 import sys, time
 from pathlib import Path
-from clussvc.resources.monitor.leftovers import note_occupied
-from tests.adapters.monitor.conftest import Driver, spec
+from clussvc.resources.monitor.failsafe.dirty_marker import mark_dirty
+from tests.adapters.resources.conftest import Driver, spec
 run = Path(sys.argv[1])
-note_occupied(run, "")
+mark_dirty(run, "")
 driver = Driver(run / "default").start()
 child = f"echo $$ > {run}/pid; exec sleep 1000"
 driver.online(spec("app", "Generic Application", CommandLine=f"sh -c \\"setsid sh -c '{child}' & exec sleep 1000\\""))
@@ -369,7 +368,7 @@ time.sleep(1000)
 
 @pytest.fixture
 def died(tmp_path: Path) -> Iterator[tuple[Machine, int, int]]:
-    """A machine whose service was killed; its monitor, and a process that survives both of them."""
+    """A machine whose service was killed, its stopped monitor, and a process that survives both."""
     machine = Machine(tmp_path)
     run = machine.file.run
     run.mkdir(mode=0o700)
@@ -388,7 +387,7 @@ def died(tmp_path: Path) -> Iterator[tuple[Machine, int, int]]:
     wait_until(lambda: not marked(run / "default"), "everything to end")
 
 
-def test_what_a_killed_monitor_left_is_terminated_first(died: tuple[Machine, int, int]) -> None:
+def test_leftovers_of_a_killed_monitor_are_terminated_first(died: tuple[Machine, int, int]) -> None:
     machine, monitor, application = died
     os.kill(monitor, signal.SIGKILL)
     assert alive(application)
@@ -408,7 +407,7 @@ def test_a_monitor_that_hangs_is_killed_after_the_wait(died: tuple[Machine, int,
     assert set() == machine.left()
 
 
-def test_a_monitor_that_is_at_work_is_waited_for(died: tuple[Machine, int, int]) -> None:
+def test_a_monitor_that_is_still_terminating_is_waited_for(died: tuple[Machine, int, int]) -> None:
     machine, monitor, application = died
     os.kill(monitor, signal.SIGCONT)
     machine.clean()
@@ -417,10 +416,10 @@ def test_a_monitor_that_is_at_work_is_waited_for(died: tuple[Machine, int, int])
 
 def test_nothing_is_removed_while_something_may_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     machine = Machine(tmp_path)
-    note_occupied(machine.file.run, "own")
-    monkeypatch.setattr(cleanup, "_terminated", lambda folder: "what is left of disk cannot be ended")
+    mark_dirty(machine.file.run, "own")
+    monkeypatch.setattr(cleanup, "_terminate_leftovers", lambda folder: "the leftovers of disk cannot be terminated")
     whole = machine.left()
-    with pytest.raises(ClusterError, match=r"disk cannot be ended.*restart the machine") as caught:
+    with pytest.raises(ClusterError, match=r"disk cannot be terminated.*restart the machine") as caught:
         machine.clean()
     assert "resources-left" == caught.value.code
     assert whole == machine.left()

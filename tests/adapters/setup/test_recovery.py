@@ -10,14 +10,14 @@ from pathlib import Path
 import pytest
 
 from clussvc.comms.authority import Authority
-from clussvc.comms.key_ring import HERITAGE
-from clussvc.global_update.apply_member import evict_node
-from clussvc.global_update.outcome import Done
-from clussvc.global_update.update import EvictNode
+from clussvc.comms.key_ring import HISTORY_FILES
+from clussvc.global_update.apply.members import evict_node
+from clussvc.global_update.result import Accepted
+from clussvc.global_update.updates import EvictNode
 from clussvc.model.ids import ClusterId, NodeId
 from clussvc.setup.backup import Backup
+from clussvc.setup.bootstrap import next_boot, read_bootstrap
 from clussvc.setup.forced_start import read_stored
-from clussvc.setup.lifecycle import next_boot, read_birth
 from clussvc.setup.recovery import recover
 from tests.unit.groups.samples import cluster, node
 
@@ -39,7 +39,7 @@ def test_the_node_is_admitted_whatever_its_clock_shows_and_the_lost_ones_can_be_
             "ca.pem": pair.certificate,
             "ca.key": pair.key,
             "heartbeat.key": bytes(16),
-            **dict.fromkeys(HERITAGE, b""),
+            **dict.fromkeys(HISTORY_FILES, b""),
         }
         held = {"holds": {"cluster": 5}, "holds_left": {"cluster": 60_000}}
         backup = Backup(
@@ -49,8 +49,8 @@ def test_the_node_is_admitted_whatever_its_clock_shows_and_the_lost_ones_can_be_
 
         file = recover(tmp_path / "node.toml", backup, data=tmp_path / "data", socket=tmp_path / "sock", self_fence=())
 
-    stored = read_stored(file, read_birth(file)).config
+    stored = read_stored(file, read_bootstrap(file)).config
     assert not stored.holds and not stored.holds_left, "half a hold would end the service at its start"
     assert next_boot(file, 0) > BACKUP_BOOT
-    assert read_birth(file).quorum.generation < 2**32
-    assert isinstance(evict_node(stored, EvictNode(node=NodeId(2))), Done)
+    assert read_bootstrap(file).quorum.generation < 2**32
+    assert isinstance(evict_node(stored, EvictNode(node=NodeId(2))), Accepted)

@@ -1,6 +1,6 @@
-why: >-
-  Without affinity the ports of one client fall into different buckets; with single affinity all of them fall into one,
-  with network affinity those of its network do: 24 bits of an IPv4 address, 64 of an IPv6 address.
+why: >
+  Without affinity, the ports of one client fall into different buckets. With single affinity they share one bucket.
+  With network affinity so does the client's whole network (24 bits of an IPv4 address, 64 of an IPv6 address).
 given: {hosts: 2, rules: [All 80 TCP Multiple None, All 81 TCP Multiple Single, All 82 TCP Multiple Network]}
 then:
   - "198.51.100.7:40000 > 192.0.2.10:80 TCP SYN": drop bucket-of-another; rule 0, bucket 41 of host 2

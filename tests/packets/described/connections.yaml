@@ -1,6 +1,6 @@
-why: >-
-  A connection that is open here stays when its bucket moves to host 2, until it ends; a new one goes to host 2, and one
-  that begins anew with the same port as well.
+why: >
+  An open connection stays on this host until it closes, even if its bucket moves to host 2. New connections go to host
+  2, including one that reuses the same port.
 given: {hosts: 1, rules: [All 80 TCP Multiple None]}
 then:
   - "198.51.100.7:1000 > 192.0.2.10:80 TCP SYN": accept bucket-owner; rule 0, bucket 25 of host 1

@@ -1,6 +1,6 @@
-why: >-
-  Frames whose headers are cut off, or contradict themselves, are dropped as far as they are for the cluster. What is cut
-  off behind the headers is left to the stack.
+why: >
+  Frames for the cluster with truncated or inconsistent headers are dropped. A truncated payload is left to the IP
+  stack.
 given: {hosts: 1}
 then:
   - "198.51.100.7:1000 > 192.0.2.10:80 TCP SYN cut=13": drop malformed

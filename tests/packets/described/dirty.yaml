@@ -1,6 +1,6 @@
-why: >-
-  Host 2 has taken buckets over of which host 1 still has connections: it takes what opens a connection and what it has
-  opened itself, and leaves everything else to host 1 without a word. Datagrams and ICMP follow the owner at once.
+why: >
+  Host 2 has taken over buckets in which host 1 still has connections. It accepts opening packets and its own
+  connections, and silently leaves the rest to host 1. UDP and ICMP follow the new owner immediately.
 given: {hosts: 1, host: 2, owner: 2, dirty: true, filter_icmp: true}
 then:
   - "198.51.100.7:1000 > 192.0.2.10:80 TCP ACK": drop dirty-bucket; rule 0, bucket 44 of host 2

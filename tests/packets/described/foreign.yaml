@@ -1,4 +1,4 @@
-why: What is not for a virtual address passes, as if there were no filter; the link address does not matter.
+why: Frames that are not for a virtual address pass as if there were no filter, whatever their MAC address.
 given: {hosts: 2}
 then:
   - "ethernet ffffffffffff0200000000c10806000108000604": pass not-ip

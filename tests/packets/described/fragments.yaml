@@ -1,6 +1,6 @@
-why: >-
-  Only the first fragment has ports. The others go where it went, also without affinity; one that comes before it goes to
-  every host, whose reassembly throws it away where the first one does not come.
+why: >
+  Only the first fragment has ports, and later fragments follow it, even without affinity. A fragment that arrives
+  before the first is accepted by every host, and reassembly discards it on hosts that do not get the first.
 given: {hosts: 2, rules: [All 53 UDP Multiple None]}
 then:
   - "198.51.100.7:1001 > 192.0.2.10:53 UDP fragment=0+ id=1": drop bucket-of-another; rule 0, bucket 39 of host 2

@@ -1,6 +1,6 @@
-why: >-
-  With FilterICMP off every host takes ICMP. With it on, echo requests are shared by the client's address over the first
-  shared rule, and an error goes where the connection is that it quotes. Neighbour discovery is everybody's.
+why: >
+  With FilterICMP off, every host accepts ICMP. With it on, echo requests are balanced by client address under the first
+  Multiple rule, and an error follows the connection that it quotes. Every host accepts neighbour discovery.
 given: {hosts: 2, host: 2, filter_icmp: true, rules: [All 25 TCP Single, All 80 TCP Multiple None]}
 then:
   - "198.51.100.7 > 192.0.2.10 ICMP icmp=8": drop bucket-of-another; rule 1, bucket 44 of host 1

@@ -1,4 +1,4 @@
-why: Host 2 of two takes its buckets of a shared rule, nothing of a rule with a single host, and nothing of a disabled one.
+why: Host 2 of two accepts its buckets of a Multiple rule, and nothing of a Single or a Disabled rule.
 given: {hosts: 2, host: 2, rules: [All 80 TCP Multiple None, All 25 TCP Single, All 23 Both Disabled]}
 then:
   - "198.51.100.7:40000 > 192.0.2.10:80 TCP SYN": accept bucket-owner; rule 2, bucket 41 of host 2

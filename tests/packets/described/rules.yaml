@@ -1,6 +1,6 @@
-why: >-
-  A rule for the address comes before one for all addresses, by protocol and port with both ends of the range; what no
-  rule covers is the default host's, which is host 1.
+why: >
+  Rules match by protocol and inclusive port range, and a rule for the address takes precedence over one for all
+  addresses. Other traffic goes to the default host, which is host 1.
 given:
   hosts: 2
   host: 1

@@ -1,6 +1,7 @@
-why: >-
-  A PPTP tunnel follows its control connection, and all of an IPsec session (IKE, ESP, AH, and both in UDP) stays together
-  by the client's address, also when the buckets move while it lives. A client that negotiates anew goes to the owner.
+why: >
+  A PPTP tunnel follows its control connection. All packets of an IPsec session (IKE, ESP, AH, and their UDP
+  encapsulation) stay on one host, even if the bucket moves. A client that negotiates a new session goes to the current
+  owner.
 given: {hosts: 1, rules: [All 0-65535 Both Multiple None]}
 then:
   - "198.51.100.7:1000 > 192.0.2.10:1723 TCP SYN": accept bucket-owner; rule 0, bucket 44 of host 1

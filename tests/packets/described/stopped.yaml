@@ -1,6 +1,6 @@
-why: >-
-  A host that is stopped, suspended or without quorum takes nothing for virtual addresses, not even what it knows, and its
-  own address works on. A rule that is disabled on this host alone is cut: its connections end as well.
+why: >
+  A host that is stopped, suspended or without quorum accepts nothing for virtual addresses, not even tracked flows. Its
+  dedicated address keeps working. Disabling a rule on this host also ends the rule's connections.
 given: {hosts: 1, running: true}
 then:
   - "198.51.100.7:1000 > 192.0.2.10:80 TCP SYN": accept bucket-owner; rule 0, bucket 44 of host 1

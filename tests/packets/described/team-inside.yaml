@@ -1,6 +1,6 @@
-why: >-
-  The inner side looks at what servers answer, with source and destination exchanged: every answer falls into the bucket
-  of the client's request on the outer side (team-outside.yaml).
+why: >
+  The inner side sees the servers' replies and swaps source and destination, so every reply falls into the same bucket
+  as the client's request on the outer side (team-outside.yaml).
 given: {hosts: 2, transit: true, reverse: true}
 then:
   - "203.0.113.80:80 > 198.51.100.7:1000 TCP SYN ACK": accept bucket-owner; rule 0, bucket 44 of host 1

@@ -1,4 +1,4 @@
-why: The outer side of a firewall team shares what clients send through it to servers, by the client.
+why: The outer side of a firewall team balances the traffic that clients send through it, by client address.
 given: {hosts: 2, transit: true}
 then:
   - "198.51.100.7:1000 > 203.0.113.80:80 TCP SYN": accept bucket-owner; rule 0, bucket 44 of host 1

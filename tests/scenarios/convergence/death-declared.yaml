@@ -1,4 +1,5 @@
-why: When the cluster declares a node down, the others take its clients at once; nobody waits for a silence.
+why: >
+  When the cluster declares a node down, the other hosts take over its clients without waiting for the detection time.
 given:
   hosts: [1, 2, 3]
   rules: [All 80 TCP Multiple Single Equal, All 25 TCP Single]
@@ -7,8 +8,8 @@ event:
   - the cluster declares 1 down
   - 10 ms pass
 plan:
-  - '0 ms, host 2: Host 2 is converging (member lost): host 1 left or cannot be heard. Until then everybody goes on as before.'
-  - '0 ms, host 3: Host 3 is converging (unknown): another host sees other members. Until then everybody goes on as before.'
+  - '0 ms, host 2: Host 2 is converging (member lost): host 1 left or became unreachable. The previous map stays in use meanwhile.'
+  - '0 ms, host 3: Host 3 is converging (unknown): another host sees different members. The previous map stays in use meanwhile.'
   - '5 ms, host 2: Host 2 converged as DEFAULT host with host 3 as part of the cluster.'
   - '5 ms, host 3: Host 3 converged with host 2.'
 then:

@@ -1,4 +1,4 @@
-why: A host that drains keeps its connections and takes no new ones; their buckets are dirty for the new owner.
+why: A draining host keeps its connections and accepts no new ones. Their buckets are dirty on the new owner.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]
@@ -10,8 +10,8 @@ event:
   - 200 ms pass
 plan:
   - '0 ms, host 2: Draining of connections started on host 2.'
-  - '0 ms, host 2: Host 2 is converging (modified parameters): the weights of this host have changed. Until then everybody goes on as before.'
-  - '0 ms, host 1: Host 1 is converging (modified parameters): the weights of host 2 have changed. Until then everybody goes on as before.'
+  - '0 ms, host 2: Host 2 is converging (modified parameters): the weights of this host have changed. The previous map stays in use meanwhile.'
+  - '0 ms, host 1: Host 1 is converging (modified parameters): the weights of host 2 have changed. The previous map stays in use meanwhile.'
   - '5 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
   - '5 ms, host 2: Host 2 converged with host 1.'
 then:

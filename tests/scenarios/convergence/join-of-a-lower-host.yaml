@@ -1,4 +1,4 @@
-why: A joiner with a lower host id becomes the default host, and takes the rules with a single host.
+why: A joining host with a lower host id becomes the default host, and takes over the Single rules.
 given:
   hosts: [2, 3]
   rules: [All 80 TCP Multiple Single Equal, All 25 TCP Single]
@@ -7,8 +7,8 @@ event:
   - 50 ms pass
 plan:
   - '0 ms, host 1: Cluster mode started with host id 1.'
-  - '0 ms, host 2: Host 2 is converging (new member): host 1 joins. Until then everybody goes on as before.'
-  - '0 ms, host 3: Host 3 is converging (new member): host 1 joins. Until then everybody goes on as before.'
+  - '0 ms, host 2: Host 2 is converging (new member): host 1 joined. The previous map stays in use meanwhile.'
+  - '0 ms, host 3: Host 3 is converging (new member): host 1 joined. The previous map stays in use meanwhile.'
   - '5 ms, host 1: Host 1 converged as DEFAULT host with hosts 2, 3 as part of the cluster.'
   - '10 ms, host 2: Host 2 converged with hosts 1, 3.'
   - '10 ms, host 3: Host 3 converged with hosts 1, 2.'

@@ -1,4 +1,4 @@
-why: A host that was not admitted comes in as soon as its rules are right.
+why: A host that was not admitted joins as soon as its rules match.
 given:
   hosts: [1]
   rules: [All 80 TCP Multiple Single Equal]
@@ -13,7 +13,7 @@ plan:
   - '500 ms, host 1: Hosts 1 and 2 differ in port rule ''All 80-80 TCP'': in its address, ports, protocol, mode, affinity or timeout; give both the same rule.'
   - '600 ms, host 2: Hosts 2 and 1 differ in port rule ''All 80-80 TCP'': in its address, ports, protocol, mode, affinity or timeout; give both the same rule.'
   - '600 ms, host 1: The parameters of host 1 were reloaded.'
-  - '600 ms, host 1: Host 1 is converging (modified rules): the rules or parameters have changed. Until then everybody goes on as before.'
+  - '600 ms, host 1: Host 1 is converging (modified rules): the rules or parameters have changed. The previous map stays in use meanwhile.'
   - '605 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
   - '610 ms, host 2: Host 2 converged with host 1.'
 then:

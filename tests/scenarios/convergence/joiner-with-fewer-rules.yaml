@@ -1,4 +1,4 @@
-why: Another number of rules has a message of its own.
+why: A different number of rules is reported with its own message.
 given:
   hosts: [1]
   rules: [All 80 TCP Multiple Single Equal, All 25 TCP Single]

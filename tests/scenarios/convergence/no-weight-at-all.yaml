@@ -1,4 +1,4 @@
-why: When no host has a weight, nobody takes anything, which is what was asked for.
+why: If every weight is 0, no host takes traffic.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]
@@ -8,11 +8,11 @@ event:
   - 50 ms pass
 plan:
   - '0 ms, host 1: The parameters of host 1 were reloaded.'
-  - '0 ms, host 1: Host 1 is converging (modified parameters): the weights of this host have changed. Until then everybody goes on as before.'
-  - '0 ms, host 2: Host 2 is converging (modified parameters): the weights of host 1 have changed. Until then everybody goes on as before.'
+  - '0 ms, host 1: Host 1 is converging (modified parameters): the weights of this host have changed. The previous map stays in use meanwhile.'
+  - '0 ms, host 2: Host 2 is converging (modified parameters): the weights of host 1 have changed. The previous map stays in use meanwhile.'
   - '0 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
   - '0 ms, host 2: The parameters of host 2 were reloaded.'
-  - '5 ms, host 1: Host 1 is converging (modified parameters): the weights of host 2 have changed. Until then everybody goes on as before.'
+  - '5 ms, host 1: Host 1 is converging (modified parameters): the weights of host 2 have changed. The previous map stays in use meanwhile.'
   - '10 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
   - '15 ms, host 2: Host 2 converged with host 1.'
 then:

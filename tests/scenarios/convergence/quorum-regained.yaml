@@ -1,4 +1,4 @@
-why: With quorum again, a host joins like a new one.
+why: When quorum returns, a host joins like a new one.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]
@@ -9,10 +9,10 @@ event:
   - 50 ms pass
 plan:
   - '0 ms, host 2: Cluster mode stopped on host 2: the node has no quorum.'
-  - '0 ms, host 1: Host 1 is converging (member lost): host 2 left or cannot be heard. Until then everybody goes on as before.'
+  - '0 ms, host 1: Host 1 is converging (member lost): host 2 left or became unreachable. The previous map stays in use meanwhile.'
   - '0 ms, host 1: Host 1 converged as DEFAULT host alone as part of the cluster.'
   - '100 ms, host 2: Cluster mode started with host id 2.'
-  - '100 ms, host 1: Host 1 is converging (new member): host 2 joins. Until then everybody goes on as before.'
+  - '100 ms, host 1: Host 1 is converging (new member): host 2 joined. The previous map stays in use meanwhile.'
   - '105 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
   - '110 ms, host 2: Host 2 converged with host 1.'
 then:

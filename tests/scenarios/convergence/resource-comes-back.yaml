@@ -1,4 +1,4 @@
-why: When the resource is online again, the host has its share again.
+why: When a rule's resource is online again, the host gets its share back.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal resource=WEB]
@@ -8,12 +8,12 @@ event:
   - resource WEB is online on 1 2
   - 50 ms pass
 plan:
-  - '0 ms, host 1: Host 1 is converging (modified parameters): the weights of this host have changed. Until then everybody goes on as before.'
-  - '0 ms, host 2: Host 2 is converging (modified parameters): the weights of host 1 have changed. Until then everybody goes on as before.'
+  - '0 ms, host 1: Host 1 is converging (modified parameters): the weights of this host have changed. The previous map stays in use meanwhile.'
+  - '0 ms, host 2: Host 2 is converging (modified parameters): the weights of host 1 have changed. The previous map stays in use meanwhile.'
   - '0 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
   - '5 ms, host 2: Host 2 converged with host 1.'
-  - '50 ms, host 1: Host 1 is converging (modified parameters): the weights of this host have changed. Until then everybody goes on as before.'
-  - '50 ms, host 2: Host 2 is converging (modified parameters): the weights of host 1 have changed. Until then everybody goes on as before.'
+  - '50 ms, host 1: Host 1 is converging (modified parameters): the weights of this host have changed. The previous map stays in use meanwhile.'
+  - '50 ms, host 2: Host 2 is converging (modified parameters): the weights of host 1 have changed. The previous map stays in use meanwhile.'
   - '50 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
   - '55 ms, host 2: Host 2 converged with host 1.'
 then:

@@ -1,4 +1,4 @@
-why: A rule that is disabled on all hosts is taken by nobody.
+why: No host serves a rule that is disabled on all hosts.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal, All 25 TCP Single]
@@ -7,14 +7,12 @@ event:
   - host 2 disable 80
   - 50 ms pass
 plan:
-  - '0 ms, host 1: Traffic handling disabled for port rule ''All 80-80 TCP'' on host 1.'
-  - '0 ms, host 1: Host 1 is converging (modified parameters): the weights of this host have changed. Until then everybody goes on as before.'
-  - '0 ms, host 2: Host 2 is converging (modified parameters): the weights of host 1 have changed. Until then everybody goes on as before.'
+  - '0 ms, host 1: Host 1 is converging (modified parameters): the weights of this host have changed. The previous map stays in use meanwhile.'
+  - '0 ms, host 2: Host 2 is converging (modified parameters): the weights of host 1 have changed. The previous map stays in use meanwhile.'
   - '0 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
-  - '0 ms, host 2: Traffic handling disabled for port rule ''All 80-80 TCP'' on host 2.'
   - '5 ms, host 2: Host 2 converged with host 1.'
-  - '5 ms, host 2: Host 2 is converging (modified parameters): the weights of this host have changed. Until then everybody goes on as before.'
-  - '5 ms, host 1: Host 1 is converging (modified parameters): the weights of host 2 have changed. Until then everybody goes on as before.'
+  - '5 ms, host 2: Host 2 is converging (modified parameters): the weights of this host have changed. The previous map stays in use meanwhile.'
+  - '5 ms, host 1: Host 1 is converging (modified parameters): the weights of host 2 have changed. The previous map stays in use meanwhile.'
   - '10 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
   - '15 ms, host 2: Host 2 converged with host 1.'
 then:

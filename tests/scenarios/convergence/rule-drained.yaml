@@ -1,4 +1,4 @@
-why: A rule that is drained on a host gets no new clients there; other rules are not touched.
+why: A rule that is drained on a host gets no new clients there. Other rules are not affected.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal, All 443 TCP Multiple Single Equal]
@@ -6,9 +6,8 @@ event:
   - host 1 drain 80
   - 50 ms pass
 plan:
-  - '0 ms, host 1: New traffic disabled for port rule ''All 80-80 TCP'' on host 1.'
-  - '0 ms, host 1: Host 1 is converging (modified parameters): the weights of this host have changed. Until then everybody goes on as before.'
-  - '0 ms, host 2: Host 2 is converging (modified parameters): the weights of host 1 have changed. Until then everybody goes on as before.'
+  - '0 ms, host 1: Host 1 is converging (modified parameters): the weights of this host have changed. The previous map stays in use meanwhile.'
+  - '0 ms, host 2: Host 2 is converging (modified parameters): the weights of host 1 have changed. The previous map stays in use meanwhile.'
   - '0 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
   - '5 ms, host 2: Host 2 converged with host 1.'
 then:

@@ -1,4 +1,5 @@
-why: New rules reach hosts one after the other; until the last has them, all go on with the former ones, without a complaint.
+why: >
+  New rules reach the hosts one by one. Until the last host has them, all keep the previous rules and report no error.
 given:
   hosts: [1, 2, 3]
   rules: [All 80 TCP Multiple Single Equal]
@@ -12,9 +13,9 @@ event:
   - 50 ms pass
 plan:
   - '0 ms, host 1: The parameters of host 1 were reloaded.'
-  - '0 ms, host 1: Host 1 is converging (modified rules): the rules or parameters have changed. Until then everybody goes on as before.'
-  - '0 ms, host 2: Host 2 is converging (number of rules): host 1 must not balance with the others as configured. Until then everybody goes on as before.'
-  - '0 ms, host 3: Host 3 is converging (number of rules): host 1 must not balance with the others as configured. Until then everybody goes on as before.'
+  - '0 ms, host 1: Host 1 is converging (modified rules): the rules or parameters have changed. The previous map stays in use meanwhile.'
+  - '0 ms, host 2: Host 2 is converging (number of rules): the configuration of host 1 conflicts with that of the others. The previous map stays in use meanwhile.'
+  - '0 ms, host 3: Host 3 is converging (number of rules): the configuration of host 1 conflicts with that of the others. The previous map stays in use meanwhile.'
   - '20 ms, host 2: The parameters of host 2 were reloaded.'
   - '40 ms, host 3: The parameters of host 3 were reloaded.'
   - '45 ms, host 1: Host 1 converged as DEFAULT host with hosts 2, 3 as part of the cluster.'

@@ -1,4 +1,4 @@
-why: The next host becomes the default host at once.
+why: When the default host stops, the next host becomes the default host immediately.
 given:
   hosts: [1, 2, 3]
   rules: [All 80 TCP Multiple Single Equal, All 25 TCP Single]
@@ -7,8 +7,8 @@ event:
   - 10 ms pass
 plan:
   - '0 ms, host 1: Cluster mode stopped on host 1: it is stopped.'
-  - '0 ms, host 2: Host 2 is converging (member lost): host 1 left or cannot be heard. Until then everybody goes on as before.'
-  - '0 ms, host 3: Host 3 is converging (member lost): host 1 left or cannot be heard. Until then everybody goes on as before.'
+  - '0 ms, host 2: Host 2 is converging (member lost): host 1 left or became unreachable. The previous map stays in use meanwhile.'
+  - '0 ms, host 3: Host 3 is converging (member lost): host 1 left or became unreachable. The previous map stays in use meanwhile.'
   - '5 ms, host 2: Host 2 converged as DEFAULT host with host 3 as part of the cluster.'
   - '10 ms, host 3: Host 3 converged with host 2.'
 then:

@@ -1,4 +1,4 @@
-why: A suspended host takes nothing and obeys resume alone, which does not start it.
+why: A suspended host takes no traffic and accepts only the command resume, which does not start it.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]
@@ -10,7 +10,7 @@ event:
   - 10 ms pass
 plan:
   - '0 ms, host 2: Cluster mode stopped on host 2: it is suspended.'
-  - '0 ms, host 1: Host 1 is converging (member lost): host 2 left or cannot be heard. Until then everybody goes on as before.'
+  - '0 ms, host 1: Host 1 is converging (member lost): host 2 left or became unreachable. The previous map stays in use meanwhile.'
   - '0 ms, host 1: Host 1 converged as DEFAULT host alone as part of the cluster.'
 then:
   host 1: 'converged as DEFAULT; All 80-80 TCP: 60; the rest: 60'

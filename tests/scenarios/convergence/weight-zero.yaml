@@ -1,4 +1,4 @@
-why: With weight 0 a host takes nothing new.
+why: A host with weight 0 accepts no new connections.
 given:
   hosts: [1, 2]
   rules: [All 80 TCP Multiple Single Equal]
@@ -7,8 +7,8 @@ event:
   - 50 ms pass
 plan:
   - '0 ms, host 1: The parameters of host 1 were reloaded.'
-  - '0 ms, host 1: Host 1 is converging (modified parameters): the weights of this host have changed. Until then everybody goes on as before.'
-  - '0 ms, host 2: Host 2 is converging (modified parameters): the weights of host 1 have changed. Until then everybody goes on as before.'
+  - '0 ms, host 1: Host 1 is converging (modified parameters): the weights of this host have changed. The previous map stays in use meanwhile.'
+  - '0 ms, host 2: Host 2 is converging (modified parameters): the weights of host 1 have changed. The previous map stays in use meanwhile.'
   - '0 ms, host 1: Host 1 converged as DEFAULT host with host 2 as part of the cluster.'
   - '5 ms, host 2: Host 2 converged with host 1.'
 then:

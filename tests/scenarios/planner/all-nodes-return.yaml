@@ -1,4 +1,4 @@
-why: After a power failure of all nodes everything returns to where it was.
+why: After a power failure of all nodes, every group returns to its last owner.
 given:
   nodes: {NODE1: up, NODE2: up}
   groups:
@@ -9,6 +9,6 @@ plan:
   - assign SQL to NODE1
   - assign WEB to NODE2
 because:
-  - NODE1 had it before and can take it again
-  - NODE2 had it before and can take it again
+  - NODE1 owned it before and can take it again
+  - NODE2 owned it before and can take it again
 then: {SQL: NODE1, WEB: NODE2}

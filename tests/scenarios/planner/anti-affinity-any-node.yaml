@@ -1,4 +1,4 @@
-why: By chance only among nodes without a repelling group.
+why: The pseudo-random choice considers only nodes without an anti-affinity conflict.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up, NODE4: up}
   groups:

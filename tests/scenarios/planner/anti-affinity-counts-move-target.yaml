@@ -1,4 +1,4 @@
-why: A group on its way counts where it goes, not where it comes from.
+why: For anti-affinity, a moving group counts on its target rather than on its owner.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -8,5 +8,5 @@ event: [ERP moves to NODE2, NODE1 dies]
 plan:
   - assign SQL to NODE3
 because:
-  - NODE1 went down; NODE3 is the next preferred owner that can take it; NODE2 hosts ERP, which SQL keeps apart from
+  - NODE1 went down; NODE3 is the next preferred owner that can take it; NODE2 hosts ERP, which has anti-affinity with SQL
 then: {SQL: NODE3, ERP: NODE2}

@@ -1,4 +1,4 @@
-why: Groups that stand together are not moved apart; the rule only speaks when a group moves.
+why: Groups that share a node are not moved apart. Anti-affinity applies only when a group moves.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

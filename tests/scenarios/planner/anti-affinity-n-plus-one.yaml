@@ -1,4 +1,4 @@
-why: Databases that repel each other share one spare node, which is taken before any node that hosts another one.
+why: Databases with anti-affinity share one spare node, which is chosen before any node that hosts another database.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up, SPARE: up}
   groups:
@@ -9,5 +9,5 @@ event: [NODE1 dies]
 plan:
   - assign DB1 to SPARE
 because:
-  - NODE1 went down; SPARE is the next preferred owner that can take it; NODE2 hosts DB2, which DB1 keeps apart from
+  - NODE1 went down; SPARE is the next preferred owner that can take it; NODE2 hosts DB2, which has anti-affinity with DB1
 then: {DB1: SPARE, DB2: NODE2, DB3: NODE3}

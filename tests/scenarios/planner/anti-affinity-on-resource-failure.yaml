@@ -1,4 +1,4 @@
-why: A resource failure keeps groups apart as well.
+why: Anti-affinity also applies to a failover after a resource failure.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -8,5 +8,5 @@ event: [APP fails]
 plan:
   - move SQL NODE1 -> NODE3 (a resource failed)
 because:
-  - APP failed; NODE3 is the next node that can take it; NODE2 hosts ERP, which SQL keeps apart from
+  - APP failed; NODE3 is the next node that can take it; NODE2 hosts ERP, which has anti-affinity with SQL
 then: {SQL: NODE3, ERP: NODE2}

@@ -1,4 +1,4 @@
-why: One common class is enough.
+why: One common class is enough for a conflict.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -8,5 +8,5 @@ event: [NODE1 dies]
 plan:
   - assign SQL to NODE3
 because:
-  - NODE1 went down; NODE3 is the next preferred owner that can take it; NODE2 hosts ERP, which SQL keeps apart from
+  - NODE1 went down; NODE3 is the next preferred owner that can take it; NODE2 hosts ERP, which has anti-affinity with SQL
 then: {SQL: NODE3, ERP: NODE2}

@@ -1,4 +1,4 @@
-why: Groups without a common class do not repel each other.
+why: Groups without a common class do not conflict.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: Two repelling groups of one dead node go to different nodes.
+why: Two conflicting groups of one failed node go to different nodes.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -10,5 +10,5 @@ plan:
   - assign ERP to NODE3
 because:
   - NODE1 went down; NODE2 is the next preferred owner that can take it
-  - NODE1 went down; NODE3 is the next preferred owner that can take it; NODE2 hosts SQL, which ERP keeps apart from
+  - NODE1 went down; NODE3 is the next preferred owner that can take it; NODE2 hosts SQL, which has anti-affinity with ERP
 then: {SQL: NODE2, ERP: NODE3}

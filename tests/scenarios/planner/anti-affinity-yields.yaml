@@ -1,4 +1,4 @@
-why: If every candidate hosts a repelling group, the first of them is taken nevertheless.
+why: If every candidate has an anti-affinity conflict, the first one is chosen anyway.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -9,5 +9,5 @@ event: [NODE1 dies]
 plan:
   - assign SQL to NODE2
 because:
-  - NODE1 went down; NODE2 is the next preferred owner that can take it; every such node hosts a group that SQL keeps apart from
+  - NODE1 went down; NODE2 is the next preferred owner that can take it; every candidate hosts a group that has anti-affinity with SQL
 then: {SQL: NODE2, ERP: NODE2, CRM: NODE3}

@@ -1,4 +1,4 @@
-why: The node list is A C E B D F; the death of E leads to the next node in it.
+why: The node list is A C E B D F. When E fails, its group goes to the next node in the list.
 given:
   nodes: {A: up, B: up, C: up, D: up, E: up, F: up}
   groups:

@@ -1,4 +1,4 @@
-why: A node that was never admitted receives nothing.
+why: A node that has not been admitted yet receives no groups.
 given:
   nodes: {NODE1: up, NODE2: joining, NODE3: up}
   groups:

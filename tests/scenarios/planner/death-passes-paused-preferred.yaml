@@ -1,4 +1,4 @@
-why: A group whose node died moves to its next preferred owner that is up; a paused node is passed over.
+why: A group whose node failed moves to its next preferred owner that is up. A paused node is skipped.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: paused}
   groups:

@@ -1,4 +1,4 @@
-why: A node that is being stopped receives nothing.
+why: A node that is stopping receives no groups.
 given:
   nodes: {NODE1: up, NODE2: stopping, NODE3: up}
   groups:

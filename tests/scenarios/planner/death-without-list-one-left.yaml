@@ -1,4 +1,4 @@
-why: If only one node can take the groups, the reason tells why the others cannot.
+why: If only one node can take the groups, the reason explains why the others cannot.
 given:
   nodes: {NODE1: up, NODE2: paused, NODE3: up}
   groups:

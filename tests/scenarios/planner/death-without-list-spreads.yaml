@@ -1,4 +1,4 @@
-why: Without preferred owners the groups of a dead node are spread over the others by chance, which is the same on every node.
+why: Without preferred owners, a failed node's groups are spread over the other nodes by a deterministic hash.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up, NODE4: up}
   groups:

@@ -1,4 +1,4 @@
-why: A later failover ends the effect of the move by hand.
+why: A later failover cancels the effect of a manual move.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

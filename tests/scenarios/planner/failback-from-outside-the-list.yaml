@@ -1,4 +1,4 @@
-why: An owner that is not in the list ranks below all that are.
+why: An owner that is not a preferred owner ranks below all preferred owners.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A group that failed on its best node does not go straight back.
+why: A group that failed on its most preferred node does not fail back immediately.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A node that ranks lower than the owner brings nothing back.
+why: A returning node that ranks below the owner causes no failback.
 given:
   nodes: {NODE1: up, NODE2: down, NODE3: up}
   groups:

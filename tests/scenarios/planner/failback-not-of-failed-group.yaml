@@ -1,4 +1,4 @@
-why: A failed group stays, for it would fail there too or lose its traces.
+why: A failed group does not fail back, because it would fail there too, or the evidence of its failure would be lost.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

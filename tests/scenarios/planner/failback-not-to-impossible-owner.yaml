@@ -1,4 +1,4 @@
-why: A preferred owner that is no possible owner gets nothing back.
+why: A group does not fail back to a preferred owner that is not a possible owner.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A preferred owner that joins paused gets nothing back before its pause ends.
+why: A group does not fail back to a paused node until that node is resumed.
 given:
   nodes: {NODE1: paused down, NODE2: up}
   groups:

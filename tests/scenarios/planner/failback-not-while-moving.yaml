@@ -1,4 +1,4 @@
-why: A group on its way is not called back.
+why: A moving group does not fail back.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

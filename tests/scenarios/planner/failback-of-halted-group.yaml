@@ -1,4 +1,4 @@
-why: A group that was halted is let go on first; then it goes home.
+why: A halted group is brought online again first, and then fails back.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: Without AutoFailbackType a group stays.
+why: Without AutoFailbackType, a group does not fail back.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: The end of a pause triggers failback as well.
+why: Resuming a node also triggers failback.
 given:
   nodes: {NODE1: paused, NODE2: up, NODE3: up}
   groups:

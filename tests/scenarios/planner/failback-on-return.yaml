@@ -1,4 +1,4 @@
-why: A group returns as soon as its preferred owner joins.
+why: A group fails back as soon as its preferred owner joins.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

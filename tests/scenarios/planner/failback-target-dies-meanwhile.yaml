@@ -1,4 +1,4 @@
-why: A failback whose target dies again ends where it began.
+why: If the failback target fails again, the group returns to its last owner.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: The target of a failback is evicted after the group was released; it returns to the node that had it.
+why: If the failback target is evicted after the release, the group returns to its last owner.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:
@@ -7,5 +7,5 @@ event: [NODE1 returns, it is decided, NODE1 dies, SQL is released, NODE1 is evic
 plan:
   - assign SQL to NODE2
 because:
-  - NODE2 had it before and can take it again
+  - NODE2 owned it before and can take it again
 then: {SQL: NODE2}

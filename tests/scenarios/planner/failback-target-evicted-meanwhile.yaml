@@ -1,4 +1,4 @@
-why: A failback whose target is evicted meanwhile ends where it began; the wish has lost its target and is forgotten.
+why: If the failback target is evicted during the move, the target is discarded and the group returns to its last owner.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:
@@ -7,5 +7,5 @@ event: [NODE1 returns, it is decided, NODE1 dies, NODE1 is evicted, SQL is relea
 plan:
   - assign SQL to NODE2
 because:
-  - NODE2 had it before and can take it again
+  - NODE2 owned it before and can take it again
 then: {SQL: NODE2}

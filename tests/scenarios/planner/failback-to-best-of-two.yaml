@@ -1,4 +1,4 @@
-why: The highest preferred owner that can take it is chosen.
+why: The highest-ranked preferred owner that can take the group is chosen.
 given:
   nodes: {NODE1: down, NODE2: down, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A node that was lost again and again does not get its groups back at once each time.
+why: The failback delay grows for a node that has failed repeatedly.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

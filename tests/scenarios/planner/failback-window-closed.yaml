@@ -1,4 +1,4 @@
-why: Outside the window the planner says when to look again.
+why: Outside the failback window, the planner schedules its next run for when the window opens.
 given:
   nodes: {NODE1: down, NODE2: up}
   groups:

@@ -1,4 +1,4 @@
-why: A window whose start is its end does not restrict anything.
+why: A window whose start equals its end does not restrict failback.
 given:
   nodes: {NODE1: down, NODE2: up}
   groups:

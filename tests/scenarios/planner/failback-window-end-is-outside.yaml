@@ -1,4 +1,4 @@
-why: The hour of the end is outside the window.
+why: The end hour is outside the window.
 given:
   nodes: {NODE1: down, NODE2: up}
   groups:

@@ -1,4 +1,4 @@
-why: Within the window the group returns at once.
+why: Within the window, the group fails back immediately.
 given:
   nodes: {NODE1: down, NODE2: up}
   groups:

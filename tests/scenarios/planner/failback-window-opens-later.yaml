@@ -1,4 +1,4 @@
-why: When the window opens, the group returns without any other event.
+why: When the window opens, the group fails back without any other event.
 given:
   nodes: {NODE1: down, NODE2: up}
   groups:

@@ -1,4 +1,4 @@
-why: Of several windows the one that opens first says when to look again.
+why: With several windows, the next plan is scheduled for the one that opens first.
 given:
   nodes: {NODE1: down, NODE2: up}
   groups:

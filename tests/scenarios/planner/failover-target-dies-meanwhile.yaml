@@ -1,4 +1,4 @@
-why: If the target dies before the group is released, another is found, with both reasons.
+why: If the target fails before the group is released, another one is chosen, and both reasons are given.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A failover is counted when it is decided; that the owner dies before it lets go adds nothing.
+why: A failover is counted when it is decided. It is not counted again if the owner fails before the release.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

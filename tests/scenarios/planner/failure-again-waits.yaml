@@ -1,4 +1,4 @@
-why: The second failover keeps a distance from the first, so that what is missing everywhere does not use them all up.
+why: The second failover is delayed, so that a cluster-wide problem does not use up all failovers at once.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A group that fails on its second node goes on to the third.
+why: A group that also fails on its second node moves to the third.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: Taking only the failed resource offline ends the wish as well.
+why: Taking only the failed resource offline also ends the failover request.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -7,5 +7,5 @@ event: [APP fails, APP is wanted offline]
 plan:
   - deny SQL
 because:
-  - APP failed; but it is not wanted online any more
+  - APP failed; but it is no longer wanted online
 then: {SQL: NODE1}

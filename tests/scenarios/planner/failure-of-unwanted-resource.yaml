@@ -1,4 +1,4 @@
-why: A wish for failover that was overtaken by a command to go offline is answered and changes nothing.
+why: A failover request that an offline command has overtaken is denied and changes nothing.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -7,5 +7,5 @@ event: [APP fails, SQL is wanted offline]
 plan:
   - deny SQL
 because:
-  - APP failed; but it is not wanted online any more
+  - APP failed; but it is no longer wanted online
 then: {SQL: NODE1}

@@ -1,4 +1,4 @@
-why: The node list is A C E B D F; a resource failure on A leads to the next node in it, and to A only after F.
+why: The node list is A C E B D F. After a resource failure on A, the group goes to the next node, with A after F.
 given:
   nodes: {A: up, B: up, C: up, D: up, E: up, F: up}
   groups:

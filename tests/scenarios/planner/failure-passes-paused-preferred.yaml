@@ -1,4 +1,4 @@
-why: A paused preferred owner is passed over, and the reason is told.
+why: A paused preferred owner is skipped, and the reason is given.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: paused}
   groups:

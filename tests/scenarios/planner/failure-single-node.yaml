@@ -1,4 +1,4 @@
-why: On the only node of a cluster a failed group stays.
+why: In a single-node cluster, a failed group stays on its node.
 given:
   nodes: {NODE1: up}
   groups:

@@ -1,4 +1,4 @@
-why: Each failover waits longer than the one before, up to a minute.
+why: Each failover is delayed longer than the previous one, up to a minute.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

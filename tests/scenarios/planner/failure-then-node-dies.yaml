@@ -1,4 +1,4 @@
-why: A death overtakes the wish for failover.
+why: A node failure supersedes a pending failover request.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

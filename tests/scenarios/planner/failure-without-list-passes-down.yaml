@@ -1,4 +1,4 @@
-why: Without preferred owners a node that is down is passed over.
+why: Without preferred owners, a node that is down is skipped.
 given:
   nodes: {NODE1: up, NODE2: down, NODE3: up}
   groups:

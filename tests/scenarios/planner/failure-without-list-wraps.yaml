@@ -1,4 +1,4 @@
-why: Without preferred owners the numbers wrap to the first.
+why: Without preferred owners, the search wraps around to the first node.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A cluster whose only node is not up yet places nothing.
+why: No group is placed while the cluster's only node is not up yet.
 given:
   nodes: {NODE1: joining}
   groups:

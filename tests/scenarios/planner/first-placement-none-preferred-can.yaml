@@ -1,4 +1,4 @@
-why: If no preferred owner can take a new group, any other node does, and the preferred ones are explained.
+why: If no preferred owner can take a new group, another node does, and the reason explains why.
 given:
   nodes: {NODE1: down, NODE2: paused, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A new group goes to the only node there is.
+why: In a single-node cluster, a new group goes to that node.
 given:
   nodes: {NODE1: up}
   groups:

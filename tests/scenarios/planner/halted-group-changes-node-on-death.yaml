@@ -1,4 +1,4 @@
-why: A halted group still gets another owner when its node dies; it stays offline there.
+why: A halted group gets a new owner when its node fails, and stays offline there.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: Nothing is started by command on a paused node, so nobody proposes it again and again.
+why: A paused node refuses online commands, so the planner does not keep proposing one for a halted group there.
 given:
   nodes: {NODE1: paused, NODE2: up, NODE3: up}
   groups:

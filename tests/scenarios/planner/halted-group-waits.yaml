@@ -1,4 +1,4 @@
-why: It is not let go on at once, or it would wander as before.
+why: A halted group is not retried immediately, or it would keep moving between nodes as before.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: Without preferred owners best possible is any other node.
+why: Without preferred owners, the best possible node is any other node.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

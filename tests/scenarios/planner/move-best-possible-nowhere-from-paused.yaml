@@ -1,4 +1,4 @@
-why: A paused node takes back what it just had.
+why: A paused node gets back the group that it has just released if no other node can take it.
 given:
   nodes: {NODE1: paused, NODE2: down}
   groups:

@@ -1,4 +1,4 @@
-why: A move that leads nowhere ends where it began.
+why: If no other node can take a moving group, it returns to its last owner.
 given:
   nodes: {NODE1: up, NODE2: down, NODE3: paused}
   groups:

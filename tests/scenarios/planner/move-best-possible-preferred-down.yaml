@@ -1,4 +1,4 @@
-why: If none of the preferred owners is up, best possible is any of the rest.
+why: If no preferred owner is up, the best possible node is any of the others.
 given:
   nodes: {NODE1: down, NODE2: up, NODE3: up}
   groups:

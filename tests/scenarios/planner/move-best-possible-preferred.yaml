@@ -1,4 +1,4 @@
-why: Best possible starts at the top of the preferred owners, though not at the node that is left.
+why: The best possible node is the first preferred owner other than the current owner.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

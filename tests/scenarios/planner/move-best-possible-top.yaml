@@ -1,4 +1,4 @@
-why: Best possible starts at the top, not below the present owner.
+why: The search for the best possible node starts at the top of the list, not after the current owner.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

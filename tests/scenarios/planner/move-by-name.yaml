@@ -1,4 +1,4 @@
-why: An administrator's node is taken as it is.
+why: A target that an administrator names is used as given.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A wish for a group without owner is honoured by its assignment.
+why: A move of an unowned group determines where it is assigned.
 given:
   nodes: {NODE1: up, NODE2: down, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: If the owner dies during a move, the wish of the administrator is still honoured, and no failover is counted.
+why: If the owner fails during a manual move, the group still goes to the requested target, and no failover is counted.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: While the owner has not let go there is nothing to plan.
+why: Nothing is planned until the owner has released the group.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A target that dies before the group is released is replaced.
+why: A target that fails before the group is released is replaced.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: The loss of a network without clients concerns no group.
+why: The failure of an internal-only network moves no group.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

@@ -1,4 +1,4 @@
-why: Networks that come and go on all nodes use up a threshold of their own.
+why: Networks that flap on all nodes are limited by a separate failover threshold.
 level: 1
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}

@@ -1,4 +1,4 @@
-why: A dead node's group passes over a node that has lost the group's network.
+why: After a node failure, a group skips a node on which its network has failed.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

@@ -1,4 +1,4 @@
-why: A failed resource's group passes over a node that has lost the network.
+why: After a resource failure, a group skips a node on which its network has failed.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

@@ -1,4 +1,4 @@
-why: A network that comes and goes uses up the threshold like any failure.
+why: A flapping network uses up the failover threshold like any other failure.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

@@ -1,4 +1,4 @@
-why: Failovers that were used up an hour ago do not keep a group from its clients.
+why: Failovers that used up the threshold an hour ago do not prevent a move after a network failure.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

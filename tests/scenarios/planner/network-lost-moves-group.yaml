@@ -1,4 +1,4 @@
-why: A group whose clients are on a network that failed on its node goes where that network works.
+why: A group whose client network has failed on its owner moves to a node where the network works.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

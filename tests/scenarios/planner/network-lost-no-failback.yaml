@@ -1,4 +1,4 @@
-why: A group does not fail back to a node that has lost its network.
+why: A group does not fail back to a node on which its network has failed.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

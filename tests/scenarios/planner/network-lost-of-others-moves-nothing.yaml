@@ -1,4 +1,4 @@
-why: A group without an address on the network does not care.
+why: A group without an address on the failed network does not move.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

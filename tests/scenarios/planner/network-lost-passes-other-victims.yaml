@@ -1,4 +1,4 @@
-why: The next preferred owner has lost the network as well, so the group passes it over.
+why: The next preferred owner is skipped if the network has failed there too.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

@@ -1,4 +1,4 @@
-why: The only node gets its group back, paused and without the network.
+why: The only node gets its group back, even if it is paused and its network has failed.
 given:
   nodes: {NODE1: up paused}
   networks: {PUBLIC: {}, HEART: {role: 1}}

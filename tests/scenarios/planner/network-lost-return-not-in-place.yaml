@@ -1,4 +1,4 @@
-why: A node that comes back without the network does not get its group back while another has it.
+why: A node that rejoins with a failed network does not get its group back while the network works on another node.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

@@ -1,4 +1,4 @@
-why: Two nodes that miss each other do not know whose fault it is; nothing moves.
+why: If two nodes cannot reach each other, neither is known to be at fault, and no group moves.
 given:
   nodes: {NODE1: up, NODE2: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

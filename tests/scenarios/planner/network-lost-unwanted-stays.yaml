@@ -1,4 +1,4 @@
-why: What is not wanted online needs no clients.
+why: A group that is not wanted online does not need its client network.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}

@@ -1,4 +1,4 @@
-why: N active and one spare. The instance of a node that died goes to the spare node, the others stay where they are.
+why: With N active nodes and one spare, the instance of a failed node goes to the spare, and the others stay.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -7,5 +7,5 @@ event: [NODE1 dies]
 plan:
   - assign WEB#1 to NODE3
 because:
-  - NODE1 went down; NODE3 is the only node that can take it; NODE2 has WEB#2 already
+  - NODE1 went down; NODE3 is the only node that can take it; NODE2 already has WEB#2
 then: {WEB#1: NODE3, WEB#2: NODE2}

@@ -1,4 +1,4 @@
-why: Without a spare node the instance of a dead node waits; a node never gets a second instance of the group.
+why: Without a spare node, the instance of a failed node waits. A node never gets a second instance of a group.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: paused}
   groups:
@@ -7,5 +7,5 @@ event: [NODE1 dies]
 plan:
   - nobody takes WEB#1
 because:
-  - 'no node can take it: NODE1 is down; NODE2 has WEB#2 already; NODE3 is paused'
+  - 'no node can take it: NODE1 is down; NODE2 already has WEB#2; NODE3 is paused'
 then: {WEB#1: null, WEB#2: NODE2}

@@ -1,4 +1,6 @@
-why: Without a limit a parallel group runs on every possible owner that is up; an instance waits for the node that is down.
+why: >
+  Without a limit, a parallel group runs on every possible owner that is up. One instance waits for the node that is
+  down.
 given:
   nodes: {NODE1: up, NODE2: down, NODE3: up, NODE4: up}
   groups:
@@ -9,6 +11,6 @@ plan:
   - nobody takes WEB#3
 because:
   - the instance was added; NODE1 is one of the nodes that can take it
-  - the instance was added; NODE4 is the only node that can take it; NODE1 has WEB#1 already; NODE2 is down; NODE3 is no possible owner of SITE#2
-  - 'no node can take it: NODE1 has WEB#1 already; NODE2 is down; NODE3 is no possible owner of SITE#3; NODE4 has WEB#2 already'
+  - the instance was added; NODE4 is the only node that can take it; NODE1 already has WEB#1; NODE2 is down; NODE3 is not a possible owner of SITE#2
+  - 'no node can take it: NODE1 already has WEB#1; NODE2 is down; NODE3 is not a possible owner of SITE#3; NODE4 already has WEB#2'
 then: {WEB#1: NODE1, WEB#2: NODE4, WEB#3: null}

@@ -1,4 +1,4 @@
-why: The instance of a node that was evicted is gone with it when there is one for every node.
+why: If there is one instance per node, evicting a node removes its instance.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

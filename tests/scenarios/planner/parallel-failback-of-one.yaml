@@ -1,4 +1,4 @@
-why: One instance goes home to a node that returns, the one on the least preferred node; the others prefer it in vain.
+why: Only the instance on the least preferred node fails back to a node that rejoins.
 given:
   nodes: {NODE1: up, NODE2: up, SPARE: up}
   groups:

@@ -1,4 +1,4 @@
-why: An instance that failed for good goes to the spare node, and nothing else moves.
+why: An instance whose restarts are exhausted goes to the spare node, and nothing else moves.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -7,5 +7,5 @@ event: ['SITE#1 fails']
 plan:
   - move WEB#1 NODE1 -> NODE3 (a resource failed)
 because:
-  - SITE#1 failed; NODE3 is the only other node that can take it; NODE2 has WEB#2 already
+  - SITE#1 failed; NODE3 is the only other node that can take it; NODE2 already has WEB#2
 then: {WEB#1: NODE3, WEB#2: NODE2}

@@ -1,4 +1,4 @@
-why: An instance that failed for good stays where it is when every other node has an instance already.
+why: An instance whose restarts are exhausted stays on its node if every other node already has an instance.
 given:
   nodes: {NODE1: up, NODE2: up}
   groups:
@@ -7,5 +7,5 @@ event: ['SITE#1 fails']
 plan:
   - deny WEB#1
 because:
-  - 'SITE#1 failed; but no other node can take it: NODE2 has WEB#2 already'
+  - 'SITE#1 failed; but no other node can take it: NODE2 already has WEB#2'
 then: {WEB#1: NODE1, WEB#2: NODE2}

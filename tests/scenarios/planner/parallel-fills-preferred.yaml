@@ -1,4 +1,5 @@
-why: A parallel group is filled in the order of its preferred owners, one instance on a node, and a node is left as spare.
+why: >
+  A parallel group is placed on its preferred owners in order, one instance per node, and the remaining node is a spare.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -8,5 +9,5 @@ plan:
   - assign WEB#2 to NODE3
 because:
   - the instance was added; NODE2 is the first preferred owner that can take it
-  - the instance was added; NODE3 is the first preferred owner that can take it; NODE2 has WEB#1 already
+  - the instance was added; NODE3 is the first preferred owner that can take it; NODE2 already has WEB#1
 then: {WEB#1: NODE2, WEB#2: NODE3}

@@ -1,4 +1,4 @@
-why: The instance on a node that has lost its clients' network goes to the spare; the other one stays.
+why: The instance on a node whose client network has failed goes to the spare. The other instance stays.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   networks: {PUBLIC: {}, HEART: {role: 1}}
@@ -8,5 +8,5 @@ event: [NODE1 loses PUBLIC]
 plan:
   - move WEB#1 NODE1 -> NODE3 (a client network failed)
 because:
-  - NODE1 has lost PUBLIC (the link eth1 is down); NODE3 is the only other node that can take it; NODE2 has WEB#2 already
+  - NODE1 has lost PUBLIC (the link eth1 is down); NODE3 is the only other node that can take it; NODE2 already has WEB#2
 then: {WEB#1: NODE3, WEB#2: NODE2}

@@ -1,4 +1,4 @@
-why: A node that returns takes the instance that has no node; no other one is called there.
+why: A node that rejoins takes the unowned instance, and no other instance fails back to it.
 given:
   nodes: {NODE1: up, NODE2: up}
   groups:
@@ -7,5 +7,5 @@ event: [NODE1 dies, everything settles, NODE1 returns]
 plan:
   - assign WEB#1 to NODE1
 because:
-  - NODE1 had it before and can take it again
+  - NODE1 owned it before and can take it again
 then: {WEB#1: NODE1, WEB#2: NODE2}

@@ -1,4 +1,4 @@
-why: MaxInstances beyond the number of possible owners changes nothing; there are no instances that could never run.
+why: A MaxInstances above the number of possible owners creates no additional instances.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -8,5 +8,5 @@ plan:
   - assign WEB#2 to NODE3
 because:
   - the instance was added; NODE1 is one of the nodes that can take it
-  - the instance was added; NODE3 is the only node that can take it; NODE1 has WEB#1 already; NODE2 is no possible owner of SITE#2
+  - the instance was added; NODE3 is the only node that can take it; NODE1 already has WEB#1; NODE2 is not a possible owner of SITE#2
 then: {WEB#1: NODE1, WEB#2: NODE3}

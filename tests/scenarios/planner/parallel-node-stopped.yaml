@@ -1,4 +1,4 @@
-why: A node that is being stopped hands its instance to the spare.
+why: A node that is stopping hands its instance over to the spare.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -7,5 +7,5 @@ event: [NODE2 is being stopped, 'WEB#2 is released']
 plan:
   - assign WEB#2 to NODE3
 because:
-  - NODE2 is being stopped; NODE3 is the only other node that can take it; NODE1 has WEB#1 already
+  - NODE2 is being stopped; NODE3 is the only other node that can take it; NODE1 already has WEB#1
 then: {WEB#1: NODE1, WEB#2: NODE3}

@@ -1,4 +1,4 @@
-why: With an instance on every node, the one on a node that is no possible owner any more ends, and no other.
+why: With an instance on every node, only the instance on a node that is no longer a possible owner is removed.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: An instance leaves a node that is no possible owner any more, for the spare.
+why: An instance moves to the spare when its node is no longer a possible owner.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -7,5 +7,5 @@ event: [SITE must not run on NODE2, 'WEB#2 is released']
 plan:
   - assign WEB#2 to NODE3
 because:
-  - resource SITE#2 may no longer run on NODE2; NODE3 is the only other node that can take it; NODE1 has WEB#1 already
+  - resource SITE#2 may no longer run on NODE2; NODE3 is the only other node that can take it; NODE1 already has WEB#1
 then: {WEB#1: NODE1, WEB#2: NODE3}

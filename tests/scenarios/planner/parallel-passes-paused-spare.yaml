@@ -1,4 +1,4 @@
-why: A paused node is no spare; an instance that it has stays there.
+why: A paused node is not a spare, but keeps the instance that it has.
 given:
   nodes: {NODE1: up, NODE2: paused, NODE3: paused, NODE4: up}
   groups:

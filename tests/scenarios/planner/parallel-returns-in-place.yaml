@@ -1,4 +1,4 @@
-why: After all nodes were down, an instance whose old node is back goes there, before one that looks for any node.
+why: After all nodes were down, an instance that can return to its last owner is placed before the others.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -9,7 +9,7 @@ plan:
   - nobody takes WEB#1
   - nobody takes WEB#2
 because:
-  - NODE3 had it before and can take it again
-  - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 has WEB#3 already'
-  - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 has WEB#3 already'
+  - NODE3 owned it before and can take it again
+  - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 already has WEB#3'
+  - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 already has WEB#3'
 then: {WEB#1: null, WEB#2: null, WEB#3: NODE3}

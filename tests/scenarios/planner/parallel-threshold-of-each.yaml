@@ -1,4 +1,4 @@
-why: Failovers are counted for each instance. One that wanders stays; another one may still fail over.
+why: Failovers are counted per instance. One that has reached the threshold stays, and another may still fail over.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up, NODE4: up}
   groups:
@@ -8,6 +8,6 @@ plan:
   - deny WEB#1
   - move WEB#2 NODE2 -> NODE4 (a resource failed)
 because:
-  - SITE#1 failed; but 1 of 1 failovers used in the last 6 h; it is tried again there
-  - SITE#2 failed; NODE4 is the next node that can take it; NODE3 has WEB#1 already
+  - SITE#1 failed; but 1 of 1 failovers used in the last 6 h; it will be retried there
+  - SITE#2 failed; NODE4 is the next node that can take it; NODE3 already has WEB#1
 then: {WEB#1: NODE3, WEB#2: NODE4}

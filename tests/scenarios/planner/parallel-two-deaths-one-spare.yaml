@@ -1,4 +1,4 @@
-why: Two dead nodes and one spare. One instance goes there, the other waits.
+why: With two failed nodes and one spare, one instance goes to the spare and the other waits.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up, NODE4: up}
   groups:
@@ -8,6 +8,6 @@ plan:
   - assign WEB#1 to NODE4
   - nobody takes WEB#2
 because:
-  - NODE1 went down; NODE4 is the only node that can take it; NODE2 is down; NODE3 has WEB#3 already
-  - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 has WEB#3 already; NODE4 has WEB#1 already'
+  - NODE1 went down; NODE4 is the only node that can take it; NODE2 is down; NODE3 already has WEB#3
+  - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 already has WEB#3; NODE4 already has WEB#1'
 then: {WEB#1: NODE4, WEB#2: null, WEB#3: NODE3}

@@ -1,4 +1,4 @@
-why: A candidate must be a possible owner of every resource; one that is not is passed over.
+why: A candidate must be a possible owner of every resource. Other nodes are skipped.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -7,5 +7,5 @@ event: [NODE1 dies]
 plan:
   - assign SQL to NODE3
 because:
-  - NODE1 went down; NODE3 is the next preferred owner that can take it; NODE2 is no possible owner of APP
+  - NODE1 went down; NODE3 is the next preferred owner that can take it; NODE2 is not a possible owner of APP
 then: {SQL: NODE3}

@@ -1,4 +1,4 @@
-why: A group in use leaves a node that is no possible owner any more.
+why: An online group moves off a node that is no longer a possible owner.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: Two resources whose possible owners have nothing else in common keep the group where it is.
+why: If its resources have no other possible owner in common, a group stays on its node.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -7,5 +7,5 @@ event: [APP fails]
 plan:
   - deny SQL
 because:
-  - 'APP failed; but no other node can take it: NODE2 is no possible owner of APP; NODE3 is no possible owner of DISK'
+  - 'APP failed; but no other node can take it: NODE2 is not a possible owner of APP; NODE3 is not a possible owner of DISK'
 then: {SQL: NODE1}

@@ -1,4 +1,4 @@
-why: A pause does not keep a node from getting back what it had.
+why: A paused node gets back the groups that it last owned.
 given:
   nodes: {NODE1: up, NODE2: down}
   groups:
@@ -7,5 +7,5 @@ event: [NODE1 is paused, NODE1 dies, NODE1 returns]
 plan:
   - assign SQL to NODE1
 because:
-  - NODE1 had it before and can take it again
+  - NODE1 owned it before and can take it again
 then: {SQL: NODE1}

@@ -1,4 +1,4 @@
-why: A node that was admitted anew before anybody took its groups gets them back.
+why: A node that rejoins before its groups were reassigned gets them back.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -7,5 +7,5 @@ event: [NODE1 dies, NODE1 returns]
 plan:
   - assign SQL to NODE1
 because:
-  - NODE1 had it before and can take it again
+  - NODE1 owned it before and can take it again
 then: {SQL: NODE1}

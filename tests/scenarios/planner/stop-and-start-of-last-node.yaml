@@ -1,4 +1,4 @@
-why: A node that stopped as the last one gets its groups back when it starts again.
+why: The last node to stop gets its groups back when it starts again.
 given:
   nodes: {NODE1: up, NODE2: down}
   groups:
@@ -7,5 +7,5 @@ event: [NODE1 is being stopped, everything settles, NODE1 has stopped, NODE1 ret
 plan:
   - assign SQL to NODE1
 because:
-  - NODE1 had it before and can take it again
+  - NODE1 owned it before and can take it again
 then: {SQL: NODE1}

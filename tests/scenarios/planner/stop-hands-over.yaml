@@ -1,4 +1,4 @@
-why: A node that is being stopped hands its groups over before it ends.
+why: A node that is stopping hands its groups over first.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: Groups handed over by an orderly stop count no failover.
+why: Moves caused by a clean stop do not count as failovers.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

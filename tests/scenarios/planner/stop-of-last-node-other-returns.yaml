@@ -1,4 +1,4 @@
-why: If another node starts first, it takes what the last one left.
+why: If another node starts first, it takes the groups of the last node that stopped.
 given:
   nodes: {NODE1: up, NODE2: down}
   groups:

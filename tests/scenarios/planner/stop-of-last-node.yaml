@@ -1,4 +1,4 @@
-why: The last node that stops leaves its groups to nobody.
+why: When the last node stops, its groups have no owner.
 given:
   nodes: {NODE1: up, NODE2: down}
   groups:

@@ -1,4 +1,4 @@
-why: Until the owner lets go there is nothing to plan.
+why: Nothing is planned until the stopping node has released its groups.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

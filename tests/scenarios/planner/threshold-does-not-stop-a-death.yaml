@@ -1,4 +1,4 @@
-why: The death of a node is never answered by leaving its groups to nobody, whatever the threshold.
+why: The groups of a failed node are always reassigned, regardless of the failover threshold.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: A failover exactly one period ago is forgotten.
+why: A failover exactly one period ago no longer counts.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

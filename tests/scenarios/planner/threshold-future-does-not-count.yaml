@@ -1,4 +1,4 @@
-why: A failover that was noted by a clock that was hours ahead counts no more than one of this moment.
+why: A failover recorded by a clock that was hours ahead counts no more than one that happens now.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: The death of its node is nothing that a group could help, so it does not count against it.
+why: A node failure is not the group's fault, so it does not count towards the threshold.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: Moves by hand do not count.
+why: Manual moves do not count towards the threshold.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

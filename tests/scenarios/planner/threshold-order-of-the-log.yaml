@@ -1,4 +1,4 @@
-why: Of two failovers the later one in the log was not the earlier one, whatever the clocks said.
+why: A failover that is later in the log never counts as earlier, regardless of the timestamps.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: Protection does not end for hours. When the last failover was long ago, another one is possible, beyond the threshold.
+why: A group is not left without failover for hours. Long after the last one, another is allowed beyond the threshold.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

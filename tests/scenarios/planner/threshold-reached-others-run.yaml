@@ -1,4 +1,4 @@
-why: Beyond the threshold nothing that runs is torn away for what fails everywhere; what it stands on does not count.
+why: Beyond the threshold, a failover must not interrupt running resources, other than the failed resource's providers.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -9,6 +9,6 @@ plan:
   - deny SQL
   - move WEB NODE1 -> NODE2 (a resource failed)
 because:
-  - APP failed; but 2 of 2 failovers used in the last 6 h; it is tried again there
+  - APP failed; but 2 of 2 failovers used in the last 6 h; it will be retried there
   - SITE failed; NODE2 is the next node that can take it
 then: {SQL: NODE1, WEB: NODE2}

@@ -1,4 +1,4 @@
-why: A group that has used up its failovers stays, and its owner tries it again.
+why: A group that has reached the threshold stays, and its owner retries it.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -7,5 +7,5 @@ event: [APP fails]
 plan:
   - deny SQL
 because:
-  - APP failed; but 2 of 2 failovers used in the last 6 h; it is tried again there
+  - APP failed; but 2 of 2 failovers used in the last 6 h; it will be retried there
 then: {SQL: NODE1}

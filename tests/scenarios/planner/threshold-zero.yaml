@@ -1,4 +1,4 @@
-why: A threshold of 0 never fails over for a resource.
+why: With a threshold of 0, a resource failure never causes a failover.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:
@@ -7,5 +7,5 @@ event: [APP fails]
 plan:
   - deny SQL
 because:
-  - APP failed; but 0 of 0 failovers used in the last 6 h; it is tried again there
+  - APP failed; but 0 of 0 failovers used in the last 6 h; it will be retried there
 then: {SQL: NODE1}

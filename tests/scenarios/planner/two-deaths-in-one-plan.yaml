@@ -1,4 +1,4 @@
-why: Two deaths are answered by one plan.
+why: Two node failures are handled in one plan.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,4 +1,4 @@
-why: With two nodes and a witness elsewhere the death of one leads to the other.
+why: With two nodes and a witness, the groups of a failed node go to the other node.
 given:
   nodes: {NODE1: up, NODE2: up}
   groups:

@@ -1,4 +1,4 @@
-why: With two nodes it is always the other one.
+why: With two nodes, a failed group always goes to the other node.
 given:
   nodes: {NODE1: up, NODE2: up}
   groups:

@@ -1,4 +1,4 @@
-why: The walk goes on at the top when the end of the node list is reached, and tells only whom it passed.
+why: The search wraps around at the end of the node list, and the reason names only the nodes that were skipped.
 given:
   nodes: {NODE1: up, NODE2: up, NODE3: up}
   groups:

@@ -1,1 +1,1 @@
-"""Load-balancing hosts on one lossy segment: the real machines and the real frames, on virtual time, from one seed."""
+"""Load-balancing (NLB) simulator: the real convergence code and frames on a lossy segment, in virtual time."""

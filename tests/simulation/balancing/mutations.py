@@ -1,6 +1,6 @@
-"""Ways to break load balancing on purpose; each must be noticed, or the stories prove nothing.
+"""Mutations (deliberate bugs) of load balancing. The invariant checker must detect each one.
 
-Run ``python -m tests.simulation.balancing --mutations`` for the table of how soon each one is.
+``python -m tests.simulation.balancing --mutations`` prints the seed that detects each.
 """
 
 from __future__ import annotations
@@ -10,42 +10,45 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 
 from clussvc.model.ids import HostId
-from clussvc.nlb import heartbeat
-from clussvc.nlb.arbitration import Arbiter
-from clussvc.nlb.convergence import Convergence
-from clussvc.nlb.handover import Handover
-from clussvc.nlb.messages import Verdict
-from tests.simulation.balancing.story import FIRST_ARBITRATION_SEED, Ending, draw, tell
-from tests.simulation.mutation import broken_by
+from clussvc.nlb.protocol import heartbeat
+from clussvc.nlb.protocol.arbitration import Arbiter
+from clussvc.nlb.protocol.convergence import Convergence
+from clussvc.nlb.protocol.handover import BucketHandover
+from clussvc.nlb.protocol.local_host import LocalHost
+from clussvc.nlb.protocol.messages import ClaimVerdict
+from clussvc.nlb.protocol.negotiation import Negotiation
+from clussvc.nlb.protocol.peer_table import PeerTable
+from tests.simulation.balancing.scenario import FIRST_ARBITRATION_SEED, RunResult, draw_scenario, run_scenario
+from tests.simulation.mutations.base import broken_by
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mutation:
-    """One way to break the product."""
+    """A deliberate bug in the product."""
 
     name: str
-    what: str
-    """What the broken product does, in a sentence."""
+    description: str
+    """One sentence that describes the bug."""
     caught_as: frozenset[str]
-    """The promises of the referee that count as noticed."""
+    """The invariants whose violation counts as detection."""
     broken: Callable[[], AbstractContextManager[None]]
     seeds_max: int
-    """Within how many seeds it must be noticed."""
+    """The number of seeds within which the bug must be detected."""
     first_seed: int = 1
 
 
-def _takes_at_once(self: Handover) -> tuple[int, ...]:
+def _takes_at_once(self: BucketHandover) -> tuple[int, ...]:
     if self.adopted is None:
         return ()
     return tuple(own & ~left for own, left in zip(self.adopted.own, self._yielded, strict=True))
 
 
-def _clean(self: Handover, peers: object, *, unheard: bool) -> tuple[int, ...]:
+def _nothing_dirty(self: BucketHandover, peers: object, *, unheard: bool) -> tuple[int, ...]:
     return (0,) * len(self.adopted.own) if self.adopted else ()
 
 
-def _quorum_does_not_matter(self: Convergence) -> str:
-    return "" if self._wanted.value == "started" and self._link and not self._ended else "it is stopped"
+def _ignore_quorum(self: Convergence) -> str:
+    return "" if self._participation.desired.value == "started" and self._participation.link_up else "it is stopped"
 
 
 def _only_ends_standby(self: Arbiter, host: HostId) -> None:
@@ -55,133 +58,133 @@ def _only_ends_standby(self: Arbiter, host: HostId) -> None:
 
 MUTATIONS: tuple[Mutation, ...] = (
     Mutation(
-        name="takes at once",
-        what="A host takes what it gains without waiting for the former owner's word.",
-        caught_as=frozenset({"one taker"}),
-        broken=broken_by((Handover, "taking", _takes_at_once)),
+        name="takes buckets at once",
+        description="A host takes its new buckets before the former owner has announced their release.",
+        caught_as=frozenset({"one host per client"}),
+        broken=broken_by((BucketHandover, "taking", _takes_at_once)),
         seeds_max=20,
     ),
     Mutation(
-        name="founds at once",
-        what="A host that starts does not listen for others before it shares out.",
-        caught_as=frozenset({"one taker"}),
-        broken=broken_by((Convergence, "_may_found", lambda *_: True)),
+        name="no listening at startup",
+        description="A starting host assigns buckets without listening for other hosts first.",
+        caught_as=frozenset({"one host per client"}),
+        broken=broken_by((Negotiation, "_has_listened", lambda *_: True)),
         seeds_max=40,
     ),
     Mutation(
         name="no deadman",
-        what="A host whose agent stands still goes on to take clients.",
-        caught_as=frozenset({"one taker"}),
-        broken=broken_by((Convergence, "deadman_ms", 1_000_000)),
+        description="A host whose process is frozen keeps accepting clients.",
+        caught_as=frozenset({"one host per client"}),
+        broken=broken_by((LocalHost, "deadman_ms", 1_000_000)),
         seeds_max=200,
     ),
     Mutation(
         name="deadman as long as detection",
-        what="The filter stops only when others count the host as dead, whatever was lost before.",
-        caught_as=frozenset({"one taker"}),
-        broken=broken_by((Convergence, "deadman_ms", Convergence.detection_ms)),
+        description="The deadman fires only after the full detection time, with no margin for lost heartbeats.",
+        caught_as=frozenset({"one host per client"}),
+        broken=broken_by((LocalHost, "deadman_ms", LocalHost.detection_ms)),
         seeds_max=1_500,
     ),
     Mutation(
-        name="nobody is asked",
-        what="The lowest host adopts a map without hearing that the others see what it sees.",
-        caught_as=frozenset({"one taker", "one map", "connections stay"}),
-        broken=broken_by((Convergence, "_unlike", lambda *_: []), (Convergence, "_unready", lambda *_: [])),
+        name="map without agreement",
+        description="The lowest host adopts a map without checking that the others have the same view.",
+        caught_as=frozenset({"one host per client", "one map", "connections stay"}),
+        broken=broken_by((Negotiation, "_disagreeing", lambda *_: []), (Negotiation, "_not_stable", lambda *_: [])),
         seeds_max=100,
     ),
     Mutation(
-        name="yields nothing",
-        what="After a cut, hosts of both sides keep what both have.",
-        caught_as=frozenset({"one taker", "connections stay"}),
-        broken=broken_by((Handover, "yield_to", lambda *_: None)),
+        name="no yielding after a cut",
+        description="After a partition heals, hosts of both sides keep the buckets that both own.",
+        caught_as=frozenset({"one host per client", "connections stay"}),
+        broken=broken_by((BucketHandover, "yield_to", lambda *_: None)),
         seeds_max=1_500,
     ),
     Mutation(
-        name="nothing is dirty",
-        what="The new owner of a bucket answers packets of connections that are not its own.",
+        name="no dirty buckets",
+        description="The new owner of a bucket responds to packets of another host's connections.",
         caught_as=frozenset({"connections stay"}),
-        broken=broken_by((Handover, "dirty", _clean)),
+        broken=broken_by((BucketHandover, "dirty", _nothing_dirty)),
         seeds_max=100,
     ),
     Mutation(
-        name="keeps nothing",
-        what="The former owner of a bucket forgets that it has connections there.",
+        name="connections not tracked",
+        description="The former owner of a bucket forgets its connections in it.",
         caught_as=frozenset({"connections stay"}),
-        broken=broken_by((Handover, "keep", lambda *_: None)),
+        broken=broken_by((BucketHandover, "track_connections", lambda *_: None)),
         seeds_max=60,
     ),
     Mutation(
-        name="believes old frames",
-        what="A heartbeat that somebody recorded counts again.",
-        caught_as=frozenset({"one taker", "one map", "connections stay", "service goes on"}),
-        broken=broken_by((Convergence, "_is_old", lambda *_: False)),
+        name="replays accepted",
+        description="A replayed heartbeat is accepted.",
+        caught_as=frozenset({"one host per client", "one map", "connections stay", "service continues"}),
+        broken=broken_by((PeerTable, "is_replay", lambda *_: False)),
         seeds_max=1_500,
     ),
     Mutation(
-        name="believes anybody",
-        what="Heartbeats are not authenticated.",
-        caught_as=frozenset({"one taker", "one map", "connections stay", "service goes on"}),
+        name="no authentication",
+        description="Heartbeats are not authenticated.",
+        caught_as=frozenset({"one host per client", "one map", "connections stay", "service continues"}),
         broken=broken_by((heartbeat, "_is_signed", lambda *_: True)),
         seeds_max=1_500,
     ),
     Mutation(
-        name="quorum does not matter",
-        what="A host whose node has no quorum goes on.",
+        name="quorum ignored",
+        description="A host keeps serving when its node has no quorum.",
         caught_as=frozenset({"no quorum, no traffic"}),
-        broken=broken_by((Convergence, "_why_not", _quorum_does_not_matter)),
+        broken=broken_by((Convergence, "_exclusion_reason", _ignore_quorum)),
         seeds_max=60,
     ),
     Mutation(
         name="new rules at once",
-        what="A host takes buckets of new rules while another one decides by the old rules.",
-        caught_as=frozenset({"one taker", "connections stay"}),
-        broken=broken_by((Handover, "_decides_alike", lambda *_: True)),
+        description="A host takes buckets under new rules while another host still uses the old rules.",
+        caught_as=frozenset({"one host per client", "connections stay"}),
+        broken=broken_by((BucketHandover, "_uses_same_rules", lambda *_: True)),
         seeds_max=60,
     ),
     Mutation(
-        name="a member is a stranger",
-        what="A member that has promised to adopt the map, and has not been heard since, counts as one without a map.",
-        caught_as=frozenset({"one taker"}),
-        broken=broken_by((Handover, "may_take", lambda self, peer: peer.said.generation > 0)),
+        name="silent member has no map",
+        description="A member that agreed to adopt the map and then became unreachable counts as having no map.",
+        caught_as=frozenset({"one host per client"}),
+        broken=broken_by((BucketHandover, "may_take", lambda self, peer: peer.heartbeat.generation > 0)),
         seeds_max=4_000,
     ),
     Mutation(
-        name="silence means death",
-        what="A host takes the clients of a silent host without asking it over the cluster network.",
-        caught_as=frozenset({"one taker"}),
+        name="takeover without a claim",
+        description="A host takes an unreachable host's clients without sending a claim over the cluster network.",
+        caught_as=frozenset({"one host per client"}),
         broken=broken_by((Arbiter, "undecided", lambda *_: [])),
         seeds_max=20,
         first_seed=FIRST_ARBITRATION_SEED,
     ),
     Mutation(
-        name="a grant lasts for ever",
-        what="A host relies on a grant although it has heard the granting host again since.",
-        caught_as=frozenset({"one taker"}),
-        broken=broken_by((Arbiter, "heard", _only_ends_standby)),
+        name="grant never expires",
+        description="A host relies on a grant although it has received a heartbeat from the granting host since.",
+        caught_as=frozenset({"one host per client"}),
+        broken=broken_by((Arbiter, "record_heartbeat", _only_ends_standby)),
         seeds_max=200,
         first_seed=FIRST_ARBITRATION_SEED,
     ),
     Mutation(
         name="grants and keeps serving",
-        what="A host grants every claim and keeps its map.",
-        caught_as=frozenset({"one taker"}),
-        broken=broken_by((Convergence, "_judge", lambda *_: Verdict.GRANTED)),
+        description="A host grants every claim and keeps its map.",
+        caught_as=frozenset({"one host per client"}),
+        broken=broken_by((Convergence, "_judge", lambda *_: ClaimVerdict.GRANTED)),
         seeds_max=20,
         first_seed=FIRST_ARBITRATION_SEED,
     ),
 )
 
 
-def named(name: str) -> Mutation:
-    """The mutation of that name."""
+def mutation_named(name: str) -> Mutation:
+    """Return the mutation with this name."""
     return next(mutation for mutation in MUTATIONS if mutation.name == name)
 
 
-def hunt(mutation: Mutation) -> Ending | None:
-    """The first story that notices; None if none does."""
+def detect(mutation: Mutation) -> RunResult | None:
+    """Return the result of the first run that detects the mutation, or None."""
     for seed in range(mutation.first_seed, mutation.first_seed + mutation.seeds_max):
         with mutation.broken():
-            ending = tell(draw(seed))
-        if ending.rule in mutation.caught_as:
-            return ending
+            result = run_scenario(draw_scenario(seed))
+        if result.rule in mutation.caught_as:
+            return result
     return None

@@ -1,9 +1,8 @@
-"""The world: hosts with clocks of their own, a segment that loses and delays frames, and the cluster that some of
-them have.
+"""Simulated network segment: load-balancing hosts, frame loss and delay, and an optional cluster network.
 
-Time is in whole microseconds of a true clock; each host sees milliseconds of its own, which runs a little fast or slow
-and begins somewhere. A host is a real :class:`~clussvc.nlb.convergence.Convergence` with a model of its filter: the
-table that it was told last, a deadman, and connections that go on where they were accepted.
+Simulated time is in whole microseconds. Each host has its own millisecond clock, with a random offset and a small
+drift. A host is a real :class:`~clussvc.nlb.protocol.convergence.Convergence` with a model of its packet filter: the
+last table that it received, a deadman, and the connections that it has accepted.
 """
 
 from __future__ import annotations
@@ -16,55 +15,54 @@ from ipaddress import IPv4Address
 from random import Random
 
 from clussvc.model.ids import HostId
-from clussvc.nlb.convergence import Convergence
-from clussvc.nlb.heartbeat import (
+from clussvc.nlb.config.parameters import ClusterParameters, HostParameters, InterfaceAddress
+from clussvc.nlb.config.port_rule import PortRule, Protocol, find_rule
+from clussvc.nlb.protocol.convergence import Convergence
+from clussvc.nlb.protocol.heartbeat import (
+    FrameRefusal,
     HostName,
     MapPart,
     MembershipHeartbeat,
-    Refused,
     decode_any,
     encode,
     encode_compact,
     encode_maps,
 )
-from clussvc.nlb.messages import (
-    Action,
+from clussvc.nlb.protocol.messages import (
     ClaimAnswered,
-    ClientsHeard,
+    ClaimVerdict,
+    ClientTrafficSeen,
     ConnectionsReported,
-    Event,
-    HeartbeatHeard,
+    HeartbeatReceived,
     HeartbeatRefused,
-    MapsHeard,
-    Note,
-    Passing,
+    LogEvent,
+    MapsReceived,
+    NlbAction,
+    NlbEvent,
+    NlbTick,
+    OwnershipTable,
     QuorumChanged,
+    RuleState,
     SendClaim,
     SendHeartbeat,
     SendMaps,
-    Table,
-    Tick,
     UseTable,
-    Verdict,
 )
-from clussvc.nlb.parameters import ClusterParameters, HostParameters, InterfaceAddress
-from clussvc.nlb.port_rule import PortRule, Protocol, find_rule
 
 MS = 1_000
-"""Microseconds."""
+"""Microseconds per millisecond."""
 ADDRESS = IPv4Address("192.0.2.10")
-KEY = b"the key of the cluster in stories"
-OTHER_KEY = b"somebody else's key, not this one"
+KEY = b"the key of the simulated cluster."
 LOST_IN_A_ROW_MAX = 2
-"""A link that loses more frames in a row than a host tolerates is cut, and stories cut links by name."""
+"""Limit on consecutive lost frames. Losing more than a host tolerates is a cut, which scenarios inject explicitly."""
 INBOX_MAX = 256
-"""Frames that wait for a paused host; a socket holds no more."""
+"""The number of frames that the socket of a paused host buffers."""
 REPORT_MS = 150
-"""How often the filter's connections are looked at."""
+"""The interval at which the filter's connections are polled."""
 
 
 def parameters(rules: tuple[PortRule, ...], *, buckets: int = 60, period_ms: int = 100) -> ClusterParameters:
-    """The cluster of all stories, with these rules."""
+    """Return the cluster parameters that all scenarios use, with these rules."""
     return ClusterParameters(
         address=InterfaceAddress(address=ADDRESS, prefix=24), rules=rules, bucket_count=buckets, period_ms=period_ms
     )
@@ -72,13 +70,13 @@ def parameters(rules: tuple[PortRule, ...], *, buckets: int = 60, period_ms: int
 
 @dataclass(slots=True)
 class Connection:
-    """One TCP connection: to which port, in which bucket, and on which host it was accepted."""
+    """A TCP connection: its port, its bucket, and the host that accepted it."""
 
     port: int
     bucket: int
     host: HostId
-    life: int
-    """Which life of the host; its later ones know nothing of it."""
+    incarnation: int
+    """The incarnation of the host. Later incarnations do not have the connection."""
 
 
 @dataclass(slots=True)
@@ -90,38 +88,38 @@ class Link:
 
 
 @dataclass(slots=True)
-class Station:
-    """A host, its filter, and its clock."""
+class SimHost:
+    """A simulated host with its packet filter and its clock."""
 
     host: HostParameters
     rate_ppm: int
     offset_ms: int
     machine: Convergence
     alive: bool = True
-    life: int = 1
+    incarnation: int = 1
     paused: bool = False
-    inbox: list[Event] = field(default_factory=list)
-    table: Table | None = None
+    inbox: list[NlbEvent] = field(default_factory=list)
+    table: OwnershipTable | None = None
     valid_until_ms: int = -1
     wake_us: int | None = None
-    notes: list[Note] = field(default_factory=list)
+    log_events: list[LogEvent] = field(default_factory=list)
     quorum: bool = True
     slots_of: tuple[PortRule, ...] = ()
     slots: dict[int, int] = field(default_factory=dict)
 
     def clock(self, now_us: int) -> int:
-        """Milliseconds of this host."""
+        """Return the host's own time in milliseconds."""
         return self.offset_ms + (now_us + now_us * self.rate_ppm // 1_000_000) // MS
 
-    def filtering(self, now_us: int) -> Table | None:
-        """The table by which the filter decides now; None: it takes nothing."""
+    def filtering(self, now_us: int) -> OwnershipTable | None:
+        """Return the table that the filter uses now, or None if it accepts nothing."""
         table = self.table
         if not self.alive or table is None or not table.active or self.clock(now_us) >= self.valid_until_ms:
             return None
         return table
 
-    def slot(self, table: Table, port: int) -> int:
-        """The slot of a port's rule."""
+    def slot(self, table: OwnershipTable, port: int) -> int:
+        """Return the slot of the rule that covers a port."""
         if self.slots_of is not table.rules:
             self.slots_of, self.slots = table.rules, {}
         if port not in self.slots:
@@ -131,8 +129,7 @@ class Station:
 
 
 class Segment:
-    """All hosts, and everything that is under way. ``watch`` is called after whatever may have changed what is
-    taken."""
+    """All hosts and their pending events. ``check`` is called whenever the accepted buckets may have changed."""
 
     def __init__(self, *, random: Random, delay_us_max: int, loss: float, duplicates: float) -> None:
         self.random = random
@@ -140,188 +137,188 @@ class Segment:
         self.delay_us_max = delay_us_max
         self.loss = loss
         self.duplicates = duplicates
-        self.stations: dict[HostId, Station] = {}
+        self.sim_hosts: dict[HostId, SimHost] = {}
         self.links: dict[tuple[HostId, HostId], Link] = {}
         self.connections: list[Connection] = []
-        self.heard_together_us: dict[frozenset[HostId], int] = {}
-        """For two hosts, when the last cut between them was mended; absent: never cut."""
+        self.healed_at_us: dict[frozenset[HostId], int] = {}
+        """For each pair of hosts, when the last cut between them was healed. Pairs that were never cut are absent."""
         self.sent: list[bytes] = []
-        """The last frames, for those who replay them."""
+        """The most recent frames, kept for replay attacks."""
         self.compact = False
-        """Whether heartbeats travel in the compact form, as on a segment with a small MTU."""
+        """Whether heartbeats use the compact encoding, as on a segment with a small MTU."""
         self.without_clients: set[HostId] = set()
         """The hosts that client traffic does not reach."""
         self.claim_delay_us_max = 20 * MS
         self.frames = 0
         self.refused = 0
-        self.watch: Callable[[], None] = lambda: None
+        self.check: Callable[[], None] = lambda: None
         self._queue: list[tuple[int, int, Callable[[], None]]] = []
         self._count = 0
         self._boots = 1_000
 
     # --- time -------------------------------------------------------------------------------------------------------
 
-    def at(self, when_us: int, what: Callable[[], None]) -> None:
-        """Do this at that time."""
+    def at(self, when_us: int, callback: Callable[[], None]) -> None:
+        """Schedule a callback at an absolute time."""
         self._count += 1
-        heapq.heappush(self._queue, (when_us, self._count, what))
+        heapq.heappush(self._queue, (when_us, self._count, callback))
 
     def run(self, until_us: int) -> None:
-        """Let everything happen up to that time."""
+        """Process all events up to this time."""
         queue = self._queue
         while queue and queue[0][0] <= until_us:
-            self.now_us, _, what = heapq.heappop(queue)
-            what()
+            self.now_us, _, callback = heapq.heappop(queue)
+            callback()
         self.now_us = until_us
 
     # --- hosts ------------------------------------------------------------------------------------------------------
 
-    def add(self, host: HostParameters, cluster: ClusterParameters, *, quorum: bool = True) -> Station:
-        """A host that starts now."""
+    def add(self, host: HostParameters, cluster: ClusterParameters, *, quorum: bool = True) -> SimHost:
+        """Add a host and start it now."""
         random = self.random
-        station = Station(
+        sim_host = SimHost(
             host=host,
             rate_ppm=random.randint(-400, 400),
             offset_ms=random.randint(0, 10_000),
             machine=self._machine(host, cluster, quorum),
             quorum=quorum,
         )
-        for other in self.stations:
+        for other in self.sim_hosts:
             self.links[host.host, other] = Link()
             self.links[other, host.host] = Link()
-        self.stations[host.host] = station
-        self.tell(station, Tick())
-        self._look_at_connections(station)
-        return station
+        self.sim_hosts[host.host] = sim_host
+        self.post(sim_host, NlbTick())
+        self._poll_connections(sim_host)
+        return sim_host
 
     def _machine(self, host: HostParameters, cluster: ClusterParameters, quorum: bool) -> Convergence:
-        # A host counts on by itself whenever it loses its map, so lives are a good deal apart, as clocks are.
+        # A host increments its boot number whenever it loses its map. Space incarnations far apart, as clocks do.
         self._boots += 1_000
         return Convergence(cluster=cluster, host=host, host_code=0xC0DE00 + host.host, boot=self._boots, quorum=quorum)
 
-    def restart(self, station: Station, cluster: ClusterParameters, host: HostParameters, *, quorum: bool) -> None:
-        """A host that had crashed starts again."""
-        station.host = host
-        station.machine = self._machine(host, cluster, quorum)
-        station.alive, station.paused = True, False
-        station.life += 1
-        station.table, station.wake_us, station.valid_until_ms = None, None, -1
-        station.inbox.clear()
-        station.quorum = quorum
-        self.tell(station, Tick())
+    def restart(self, sim_host: SimHost, cluster: ClusterParameters, host: HostParameters, *, quorum: bool) -> None:
+        """Restart a crashed host."""
+        sim_host.host = host
+        sim_host.machine = self._machine(host, cluster, quorum)
+        sim_host.alive, sim_host.paused = True, False
+        sim_host.incarnation += 1
+        sim_host.table, sim_host.wake_us, sim_host.valid_until_ms = None, None, -1
+        sim_host.inbox.clear()
+        sim_host.quorum = quorum
+        self.post(sim_host, NlbTick())
 
-    def crash(self, station: Station) -> None:
-        """The machine is gone at once, with all connections."""
-        station.alive = False
-        station.table = None
-        self.connections = [each for each in self.connections if each.host != station.host.host]
-        self.watch()
+    def crash(self, sim_host: SimHost) -> None:
+        """Power off a host, dropping all its connections."""
+        sim_host.alive = False
+        sim_host.table = None
+        self.connections = [each for each in self.connections if each.host != sim_host.host.host]
+        self.check()
 
-    def pause(self, station: Station) -> None:
-        """The agent is not run any more; the filter goes on."""
-        station.paused = True
+    def pause(self, sim_host: SimHost) -> None:
+        """Pause the host process. The filter keeps running."""
+        sim_host.paused = True
 
-    def go_on(self, station: Station) -> None:
-        """The agent finds what has come in the meantime."""
-        station.paused = False
-        waiting, station.inbox = station.inbox, []
-        for event in waiting or [Tick()]:
-            self.tell(station, event)
+    def resume(self, sim_host: SimHost) -> None:
+        """Resume the host process and deliver the buffered events."""
+        sim_host.paused = False
+        waiting, sim_host.inbox = sim_host.inbox, []
+        for event in waiting or [NlbTick()]:
+            self.post(sim_host, event)
 
-    def tell(self, station: Station, event: Event) -> None:
-        """An event for a host's machine."""
-        if not station.alive:
+    def post(self, sim_host: SimHost, event: NlbEvent) -> None:
+        """Deliver an event to a host's state machine."""
+        if not sim_host.alive:
             return
-        if station.paused:
-            if len(station.inbox) < INBOX_MAX:
-                station.inbox.append(event)
+        if sim_host.paused:
+            if len(sim_host.inbox) < INBOX_MAX:
+                sim_host.inbox.append(event)
             return
         if isinstance(event, QuorumChanged):
-            station.quorum = event.held
-        self.perform(station, station.machine.handle(event, station.clock(self.now_us)))
+            sim_host.quorum = event.held
+        self.perform(sim_host, sim_host.machine.handle(event, sim_host.clock(self.now_us)))
 
-    def perform(self, station: Station, actions: tuple[Action, ...]) -> None:
-        """Do what a machine wants."""
+    def perform(self, sim_host: SimHost, actions: tuple[NlbAction, ...]) -> None:
+        """Perform the actions that a state machine returned."""
         changed = False
         for action in actions:
             match action:
                 case UseTable(table=table):
-                    station.table = table
+                    sim_host.table = table
                     changed = True
                 case SendHeartbeat(heartbeat=heartbeat, valid_until_ms=valid_until_ms):
-                    self.broadcast(station, (encode_compact if self.compact else encode)(heartbeat, KEY))
-                    changed |= station.clock(self.now_us) >= station.valid_until_ms
-                    station.valid_until_ms = valid_until_ms
+                    self.broadcast(sim_host, (encode_compact if self.compact else encode)(heartbeat, KEY))
+                    changed |= sim_host.clock(self.now_us) >= sim_host.valid_until_ms
+                    sim_host.valid_until_ms = valid_until_ms
                 case SendMaps(part=part):
                     for payload in encode_maps(part, KEY):
-                        self.broadcast(station, payload)
+                        self.broadcast(sim_host, payload)
                 case SendClaim():
-                    self._carry_claim(station, action)
-                case Note():
-                    station.notes.append(action)
+                    self._carry_claim(sim_host, action)
+                case LogEvent():
+                    sim_host.log_events.append(action)
         if changed:
-            self.watch()
-        self._wake(station)
+            self.check()
+        self._wake(sim_host)
 
-    def _wake(self, station: Station) -> None:
-        """At the deadline of the machine, and not again for a deadline that is later than one that is set already."""
-        deadline_ms = station.machine.deadline_ms
+    def _wake(self, sim_host: SimHost) -> None:
+        """Schedule a tick at the state machine's deadline, unless an earlier one is already scheduled."""
+        deadline_ms = sim_host.machine.deadline_ms
         if deadline_ms is None:
             return
-        wait_ms = max(0, deadline_ms - station.clock(self.now_us))
+        wait_ms = max(0, deadline_ms - sim_host.clock(self.now_us))
         when_us = self.now_us + wait_ms * MS + (MS // 2 if wait_ms else 100)
-        if station.wake_us is not None and self.now_us < station.wake_us <= when_us:
+        if sim_host.wake_us is not None and self.now_us < sim_host.wake_us <= when_us:
             return
-        station.wake_us = when_us
-        life = station.life
+        sim_host.wake_us = when_us
+        incarnation = sim_host.incarnation
 
         def wake() -> None:
-            if station.life != life or station.wake_us != when_us:
+            if sim_host.incarnation != incarnation or sim_host.wake_us != when_us:
                 return
-            station.wake_us = None
-            due = station.machine.deadline_ms
-            if station.paused:
-                self.at(when_us + 5 * MS, lambda: self._wake(station))
-            elif due is not None and due <= station.clock(self.now_us):
-                self.tell(station, Tick())
+            sim_host.wake_us = None
+            due = sim_host.machine.deadline_ms
+            if sim_host.paused:
+                self.at(when_us + 5 * MS, lambda: self._wake(sim_host))
+            elif due is not None and due <= sim_host.clock(self.now_us):
+                self.post(sim_host, NlbTick())
             else:
-                self._wake(station)
+                self._wake(sim_host)
 
         self.at(when_us, wake)
 
-    def _look_at_connections(self, station: Station) -> None:
-        """Reports the connections of the filter from time to time."""
-        if station.alive and not station.paused and station.table is not None:
-            self.tell(station, self.report(station))
-        self.at(self.now_us + REPORT_MS * MS, lambda: self._look_at_connections(station))
+    def _poll_connections(self, sim_host: SimHost) -> None:
+        """Report the filter's connections periodically."""
+        if sim_host.alive and not sim_host.paused and sim_host.table is not None:
+            self.post(sim_host, self.report(sim_host))
+        self.at(self.now_us + REPORT_MS * MS, lambda: self._poll_connections(sim_host))
 
-    def report(self, station: Station) -> ConnectionsReported:
-        """What the filter of a host says of its connections."""
-        table = station.table
+    def report(self, sim_host: SimHost) -> ConnectionsReported:
+        """Return the connection report of a host's filter."""
+        table = sim_host.table
         assert table is not None
-        mine = [each for each in self.connections if each.host == station.host.host]
+        mine = [each for each in self.connections if each.host == sim_host.host.host]
         buckets = [0] * (len(table.rules) + 1)
         for connection in mine:
-            buckets[station.slot(table, connection.port)] |= 1 << connection.bucket
+            buckets[sim_host.slot(table, connection.port)] |= 1 << connection.bucket
         return ConnectionsReported(number=table.number, total=len(mine), buckets=tuple(buckets))
 
     # --- the cluster network ----------------------------------------------------------------------------------------
 
-    def _carry_claim(self, sender: Station, sent: SendClaim) -> None:
+    def _carry_claim(self, sender: SimHost, sent: SendClaim) -> None:
         """Deliver a claim and its verdict, each with a delay of its own."""
         machine = sender.machine
 
-        def answer(verdict: Verdict) -> None:
+        def answer(verdict: ClaimVerdict) -> None:
             if sender.machine is machine:
-                self.tell(sender, ClaimAnswered(host=sent.to, ticket=sent.ticket, verdict=verdict))
+                self.post(sender, ClaimAnswered(host=sent.to, ticket=sent.ticket, verdict=verdict))
 
         def arrive() -> None:
-            target = self.stations.get(sent.to)
+            target = self.sim_hosts.get(sent.to)
             if target is None or not target.alive:
-                # Nothing runs there. Whatever starts later has to send claims itself.
-                verdict = Verdict.UNREACHABLE
+                # Nothing runs on the target. A process that starts there later must send its own claims.
+                verdict = ClaimVerdict.UNREACHABLE
             elif target.paused:
-                verdict = Verdict.UNREACHABLE if target.filtering(self.now_us) is None else Verdict.RETRY
+                verdict = ClaimVerdict.UNREACHABLE if target.filtering(self.now_us) is None else ClaimVerdict.RETRY
             else:
                 verdict, actions = target.machine.answer_claim(sent.claim, target.clock(self.now_us))
                 self.perform(target, actions)
@@ -330,22 +327,22 @@ class Segment:
         self.at(self.now_us + self.random.randint(100, self.claim_delay_us_max), arrive)
 
     def send_client_traffic(self, every_us: int) -> None:
-        """From now on, tell the hosts that listen for clients that they have received some."""
-        for host, station in self.stations.items():
-            if host not in self.without_clients and not station.paused and station.machine.is_in_doubt:
-                self.tell(station, ClientsHeard())
+        """Report client traffic periodically to the hosts that poll for it."""
+        for host, sim_host in self.sim_hosts.items():
+            if host not in self.without_clients and not sim_host.paused and sim_host.machine.needs_client_polling:
+                self.post(sim_host, ClientTrafficSeen())
         self.at(self.now_us + every_us, lambda: self.send_client_traffic(every_us))
 
     # --- frames -----------------------------------------------------------------------------------------------------
 
-    def broadcast(self, station: Station, payload: bytes) -> None:
-        """A frame for all others."""
+    def broadcast(self, sim_host: SimHost, payload: bytes) -> None:
+        """Send a frame to all other hosts."""
         self.frames += 1
         self.sent.append(payload)
         del self.sent[:-400]
-        for host, other in self.stations.items():
-            if other is not station:
-                self._carry(station.host.host, host, payload)
+        for host, other in self.sim_hosts.items():
+            if other is not sim_host:
+                self._carry(sim_host.host.host, host, payload)
 
     def _carry(self, source: HostId, target: HostId, payload: bytes) -> None:
         link = self.links[source, target]
@@ -362,61 +359,61 @@ class Segment:
             self.at(self.now_us + delay_us, lambda: self.arrive(target, payload, f"h{source}"))
 
     def arrive(self, target: HostId, payload: bytes, source: str) -> None:
-        """A frame reaches a host, wherever it comes from."""
-        station = self.stations[target]
-        if not station.alive:
+        """Deliver a frame from any source to a host."""
+        sim_host = self.sim_hosts[target]
+        if not sim_host.alive:
             return
-        said = read(payload)
-        match said:
+        decoded = decode_frame(payload)
+        match decoded:
             case MembershipHeartbeat():
-                self.tell(station, HeartbeatHeard(heartbeat=said, source=source))
+                self.post(sim_host, HeartbeatReceived(heartbeat=decoded, source=source))
             case MapPart():
-                self.tell(station, MapsHeard(part=said))
-            case Refused():
+                self.post(sim_host, MapsReceived(part=decoded))
+            case FrameRefusal():
                 self.refused += 1
-                self.tell(station, HeartbeatRefused(reason=said))
+                self.post(sim_host, HeartbeatRefused(reason=decoded))
             case HostName():
                 pass
 
     def cut(self, one: HostId, other: HostId, *, both_ways: bool = True) -> None:
-        """Nothing comes through from one host to another."""
+        """Cut the link from one host to another, by default in both directions."""
         self.links[one, other].cut = True
         if both_ways:
             self.links[other, one].cut = True
-        self.heard_together_us.pop(frozenset({one, other}), None)
+        self.healed_at_us.pop(frozenset({one, other}), None)
 
-    def mend(self) -> None:
-        """Every link carries again."""
+    def heal(self) -> None:
+        """Heal all links."""
         for (one, other), link in self.links.items():
             if link.cut:
                 link.cut = False
-                self.heard_together_us[frozenset({one, other})] = self.now_us
+                self.healed_at_us[frozenset({one, other})] = self.now_us
 
     def is_cut(self, one: HostId, other: HostId) -> bool:
-        """Whether some direction between two hosts is cut."""
+        """Return whether the link between two hosts is cut in either direction."""
         return self.links[one, other].cut or self.links[other, one].cut
 
     # --- clients ----------------------------------------------------------------------------------------------------
 
-    def takers(self, port: int, bucket: int) -> list[Station]:
-        """The hosts whose filters accept a new connection."""
+    def accepting_hosts(self, port: int, bucket: int) -> list[SimHost]:
+        """Return the hosts whose filters would accept a new connection."""
         found = []
-        for station in self.stations.values():
-            table = station.filtering(self.now_us)
+        for sim_host in self.sim_hosts.values():
+            table = sim_host.filtering(self.now_us)
             if table is None:
                 continue
-            slot = table.slots[station.slot(table, port)]
-            if slot.owners[bucket] == station.host.host and slot.passing is not Passing.DISABLED:
-                found.append(station)
+            slot = table.slots[sim_host.slot(table, port)]
+            if slot.owners[bucket] == sim_host.host.host and slot.passing is not RuleState.DISABLED:
+                found.append(sim_host)
         return found
 
-    def connect(self, port: int, bucket: int, lasts_us: int) -> Station | None:
-        """A client opens a connection; the host that accepted it."""
-        takers = self.takers(port, bucket)
-        if not takers:
+    def connect(self, port: int, bucket: int, lasts_us: int) -> SimHost | None:
+        """Open a client connection. Return the host that accepted it, or None."""
+        accepting_hosts = self.accepting_hosts(port, bucket)
+        if not accepting_hosts:
             return None
-        host = takers[0]
-        connection = Connection(port=port, bucket=bucket, host=host.host.host, life=host.life)
+        host = accepting_hosts[0]
+        connection = Connection(port=port, bucket=bucket, host=host.host.host, incarnation=host.incarnation)
         self.connections.append(connection)
 
         def end() -> None:
@@ -428,6 +425,6 @@ class Segment:
 
 
 @lru_cache(maxsize=512)
-def read(payload: bytes) -> MembershipHeartbeat | MapPart | HostName | Refused:
-    """What a payload means to every host of the cluster."""
+def decode_frame(payload: bytes) -> MembershipHeartbeat | MapPart | HostName | FrameRefusal:
+    """Decode a payload. The result is the same on every host, so it is cached."""
     return decode_any(payload, KEY, ADDRESS.packed)

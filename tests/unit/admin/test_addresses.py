@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.admin.addresses import address_refusal
+from clussvc.admin.checks.addresses import address_refusal
 from clussvc.groups.networks import peer_addresses
 from clussvc.model.config import Interface
 from tests.unit.groups.samples import N1, N2, cluster, group, node, resource

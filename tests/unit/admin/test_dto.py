@@ -1,18 +1,17 @@
-"""What administrators see of a configuration."""
+"""The API's view of a configuration."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.admin.dto import group_of
+from clussvc.admin.views.dto import group_of
 from clussvc.model.config import Move
 from clussvc.model.ids import NodeId
 from clussvc.model.states import MoveCause, ResourceState
 from tests.unit.groups.samples import cluster, group, node, resource
 
 
-def test_a_group_that_waits_for_its_move_says_what_for() -> None:
-    """Not why it came to where it is."""
+def test_a_moving_group_reports_why_it_moves_and_not_why_it_was_placed() -> None:
     app = replace(resource("app", "SQL"), state=ResourceState.ONLINE)
     settled = replace(group("SQL", owner=1), placed_because="NODE3 failed")
     config = cluster(node(1), node(2), settled, app)

@@ -1,4 +1,4 @@
-"""What a value on a command line becomes: by declaration, by what is there, by its format."""
+"""Conversion of command-line values by declaration, stored value or explicit format."""
 
 from __future__ import annotations
 
@@ -7,16 +7,16 @@ import pytest
 from clussvc.admin.values import Assigned, common_changes, private_changes
 from clussvc.model.config import Group
 from clussvc.model.ids import GroupId
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report
-from clussvc.resources.types.ip_address import IPAddress
+from clussvc.resources.types.network.ip_address import IPAddress
 
 ADDRESS = IPAddress.info
 GROUP = Group(id=GroupId("g"), name="G")
 
 
 def assigned(name: str, text: str, format_: str | None = None) -> Assigned:
-    """As the command line sends it."""
+    """Build an assignment as the command line sends it."""
     return Assigned(name=name, text=text, parts=tuple(text.split(",")), format=format_)
 
 
@@ -34,13 +34,13 @@ def assigned(name: str, text: str, format_: str | None = None) -> Assigned:
         (assigned("NoSuchProperty", "5"), "5"),
     ],
 )
-def test_common(one: Assigned, expected: PropertyValue) -> None:
-    """The declaration decides; what it does not allow is left for the cluster to refuse."""
+def test_common_values_follow_the_declaration_and_invalid_ones_are_passed_on(
+    one: Assigned, expected: PropertyValue
+) -> None:
     assert {one.name: expected} == common_changes(GROUP, [one], [])
 
 
-def test_reset_is_none() -> None:
-    """Defaults are asked for with None."""
+def test_a_reset_becomes_none() -> None:
     assert {"FailoverThreshold": None} == common_changes(GROUP, [], ["FailoverThreshold"])
 
 
@@ -58,13 +58,13 @@ def test_reset_is_none() -> None:
         ({"Size": 1}, assigned("Size", "big", "string"), ("Size", "big")),
     ],
 )
-def test_private(present: dict[str, PropertyValue], one: Assigned, expected: tuple[str, PropertyValue]) -> None:
-    """The format decides if one is given, else what is there, else it is a text."""
+def test_private_values_follow_the_format_then_the_stored_value(
+    present: dict[str, PropertyValue], one: Assigned, expected: tuple[str, PropertyValue]
+) -> None:
     assert dict([expected]) == private_changes("group 'G'", present, None, [one], [])
 
 
-def test_private_of_a_type() -> None:
-    """The type's declaration comes first, with its spelling."""
+def test_a_types_declaration_decides_kind_and_spelling() -> None:
     changes = private_changes("resource 'IP'", {}, ADDRESS, [assigned("duplicatecheck", "0")], ["NETWORK"])
 
     assert {"DuplicateCheck": 0, "Network": None} == changes
@@ -73,8 +73,7 @@ def test_private_of_a_type() -> None:
 @pytest.mark.parametrize(
     "one", [assigned("Size", "big", "dword"), assigned("Key", "1,256", "binary"), assigned("Acl", "x", "security")]
 )
-def test_refused(one: Assigned) -> None:
-    """With the property's name in the sentence."""
+def test_a_refusal_names_the_property(one: Assigned) -> None:
     refused = private_changes("group 'G'", {}, None, [one], [])
 
     assert isinstance(refused, Report)

@@ -1,4 +1,4 @@
-"""YAML as people write it: the right meaning, or an error that names the line."""
+"""Hand-written YAML gets its intended meaning, or an error that names the line."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cluster_cli import documents
-from cluster_cli.session import Failed
+from cluster_cli.session import CommandFailed
 
 
 @pytest.mark.parametrize(
@@ -35,30 +35,30 @@ from cluster_cli.session import Failed
         ("|\n  a\n  b\n", "a\nb\n"),
     ],
 )
-def test_a_value_is_what_stands_there(text: str, value: object) -> None:
-    """YAML 1.1 would make booleans, dates, fractions and octal numbers of most of these."""
-    assert documents.understood(f"X: {text}") == {"X": value}
+def test_values_are_read_literally(text: str, value: object) -> None:
+    """YAML 1.1 would turn most of these into booleans, dates, floats or octal numbers."""
+    assert documents.parse_yaml(f"X: {text}") == {"X": value}
 
 
 @pytest.mark.parametrize(
     "value", ["no", "5", 5, "", "~", "1.10", "2026-12-22", "a: b", "# x", " a ", "a\nb", "é", "0x1", "=", "<<"]
 )
-def test_what_is_written_is_read(value: object) -> None:
+def test_values_survive_a_round_trip(value: object) -> None:
     document = {"groups": {"no": {"X": value, "Y": [str(value), "z"]}}}
-    assert documents.understood(documents.written(document)) == document
+    assert documents.parse_yaml(documents.to_yaml(document)) == document
 
 
 @pytest.mark.parametrize(
     ("data", "words"),
     [
-        (b"groups:\n\tWEB:\n", "line 2: a tab"),
+        (b"groups:\n\tWEB:\n", "line 2: it is indented with a tab"),
         (b"groups:\n  WEB:\n\t  Description: x\n", "a tab"),
         ("groups:\n  Büro:\n".encode("latin-1"), "line 2 is not UTF-8"),
-        (b"groups:\n  WEB: {}\n  web: {}\n", "line 3: 'web' stands there a second time"),
+        (b"groups:\n  WEB: {}\n  web: {}\n", "line 3: 'web' appears twice"),
         (b"a: &a {b: *a}\n", "refers to itself"),
         (b"a: !!python/object:os.system x\n", "line 1"),
         (b"a: !secret x\n", "line 1: YAML reads a value that starts with"),
-        (b"a: &x {b: 1}\nc:\n  <<: *x\n", "line 3: '<<'"),
+        (b"a: &x {b: 1}\nc:\n  <<: *x\n", "line 3: merge keys"),
         (b"a: 1\n---\nb: 2\n", "line 2"),
         (b"- a\n", "it has no sections"),
         (b"", "it has no sections"),
@@ -68,22 +68,22 @@ def test_what_is_written_is_read(value: object) -> None:
         (b"[" * 100_000, "cannot be used"),
     ],
 )
-def test_what_cannot_be_meant_names_the_line(tmp_path: Path, data: bytes, words: str) -> None:
+def test_an_invalid_file_names_the_line(tmp_path: Path, data: bytes, words: str) -> None:
     path = tmp_path / "file.yaml"
     path.write_bytes(data)
-    with pytest.raises(Failed) as failed:
+    with pytest.raises(CommandFailed) as failed:
         documents.read(str(path))
     assert words in str(failed.value)
 
 
-def test_a_short_file_of_endless_references_is_refused() -> None:
+def test_alias_expansion_is_limited() -> None:
     lines = ["a0: &a0 {x: 1}"] + [f"a{n}: &a{n} {{x: *a{n - 1}, y: *a{n - 1}, z: *a{n - 1}}}" for n in range(1, 40)]
     with pytest.raises(ValueError, match="more than"):
-        documents.understood("\n".join(lines))
+        documents.parse_yaml("\n".join(lines))
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_a_byte_order_mark_says_the_encoding(tmp_path: Path, encoding: str) -> None:
+def test_a_byte_order_mark_selects_the_encoding(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "file.yaml"
     path.write_bytes("groups:\r\n  Büro: {}\r\n".encode(encoding))
     assert documents.read(str(path)) == {"groups": {"Büro": {}}}

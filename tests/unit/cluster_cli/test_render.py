@@ -1,4 +1,4 @@
-"""The form of the screens: widths, letters, numbers, exit codes, waits."""
+"""Output format (column widths, type letters, numbers), exit codes and waits."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from cluster_cli import render
 from cluster_cli.main import exit_code
-from cluster_cli.session import Failed, Progress, Session, wait_limit
+from cluster_cli.session import CommandFailed, Session, WaitState, wait_limit
 
 
 @pytest.mark.parametrize(
@@ -19,13 +19,12 @@ from cluster_cli.session import Failed, Progress, Session, wait_limit
         (render.RESOURCES, "-------------------- -------------------- --------------- ------"),
     ],
 )
-def test_widths(table: render.Table, dashes: str) -> None:
-    """Scripts cut the classic tables by column."""
+def test_column_widths_are_fixed(table: render.Table, dashes: str) -> None:
+    """Scripts parse the cluster.exe tables by column."""
     assert dashes == table.lines([])[1]
 
 
-def test_numbers_stand_right_and_long_names_push() -> None:
-    """Node numbers are right-aligned under their header; nothing is ever cut."""
+def test_numbers_are_right_aligned_and_long_names_are_not_cut() -> None:
     lines = render.NODES.lines([("NODE-A", 1, "Up"), ("A-NAME-OF-MANY-LETTERS", 12, "Joining")])
 
     assert "Node           Node ID Status" == lines[0]
@@ -44,13 +43,11 @@ def test_numbers_stand_right_and_long_names_push() -> None:
         ("M", [], [""]),
     ],
 )
-def test_values(kind: str, value: object, expected: list[str]) -> None:
-    """Numbers in both bases, lists one row each."""
+def test_numbers_have_both_bases_and_lists_one_row_per_item(kind: str, value: object, expected: list[str]) -> None:
     assert expected == render.value_texts(kind, value)
 
 
-def test_property_listing() -> None:
-    """Letters with R for read-only, the owner in the second column."""
+def test_a_property_listing_has_type_letters_and_the_owner() -> None:
     lines = render.property_lines(
         "group",
         [
@@ -69,18 +66,15 @@ def test_property_listing() -> None:
 
 
 @pytest.mark.parametrize(("status", "code"), [(0, 0), (87, 87), (997, 229), (5013, 149), (5120, 1), (256, 1)])
-def test_exit_codes(status: int, code: int) -> None:
-    """The low eight bits, and never 0 for a failure."""
+def test_the_exit_code_is_the_low_byte_and_never_zero_for_a_failure(status: int, code: int) -> None:
     assert code == exit_code(status)
 
 
-def test_failure_text() -> None:
-    """Two lines, as cluster.exe prints them."""
+def test_a_failure_has_the_two_lines_of_cluster_exe() -> None:
     assert "System error 5013 has occurred (0x00001395).\nNo group." == render.failure(5013, "No group.")
 
 
 def test_no_control_characters_reach_the_terminal() -> None:
-    """A script's message may hold anything."""
     assert "a\n\N{REPLACEMENT CHARACTER}[2Jb" == render.printable("a\n\x1b[2Jb")
     event = {"at_ms": 0, "event_id": 0, "severity": "error", "message": "x\x1b[0m\ny"}
     assert render.event_line(event).endswith("ERRO  x\N{REPLACEMENT CHARACTER}[0m y")
@@ -89,38 +83,37 @@ def test_no_control_characters_reach_the_terminal() -> None:
 @pytest.mark.parametrize(
     ("argument", "given", "limit"), [(None, False, 10.0), (None, True, None), ("", True, None), ("5", True, 5.0)]
 )
-def test_wait_limits(argument: str | None, given: bool, limit: float | None) -> None:
-    """No /wait: the default; bare /wait: no limit; /wait:5: five seconds."""
+def test_wait_is_the_default_unlimited_or_the_given_seconds(
+    argument: str | None, given: bool, limit: float | None
+) -> None:
     assert limit == wait_limit(argument, given=given, default_s=10.0)
 
 
 @pytest.mark.parametrize("argument", ["soon", "-1", "1.5", "86401"])
-def test_bad_wait_limits(argument: str) -> None:
-    """A number of seconds up to a day."""
-    with pytest.raises(Failed):
+def test_wait_must_be_whole_seconds_up_to_a_day(argument: str) -> None:
+    with pytest.raises(CommandFailed):
         wait_limit(argument, given=True, default_s=None)
 
 
-def test_a_failure_that_passes_is_not_believed() -> None:
-    """A resource that fails and is restarted has not failed for the one who waits."""
-    seen = iter([Progress.PENDING, Progress.FAILED, Progress.PENDING, Progress.DONE])
+def test_a_transient_failure_does_not_end_a_wait() -> None:
+    """A resource that fails and is restarted has not failed from the point of view of /wait."""
+    seen = iter([WaitState.PENDING, WaitState.FAILED, WaitState.PENDING, WaitState.DONE])
 
-    assert Progress.DONE is Session().wait(lambda: next(seen), 60.0)
-
-
-def test_a_wait_ends() -> None:
-    """With the limit, as pending, or as failed if that is how it stands then."""
-    assert Progress.PENDING is Session().wait(lambda: Progress.PENDING, 0.0)
-    assert Progress.FAILED is Session().wait(lambda: Progress.FAILED, 0.0)
+    assert WaitState.DONE is Session().wait(lambda: next(seen), 60.0)
 
 
-def test_a_standing_failure_ends_an_unlimited_wait() -> None:
-    """Else /wait would never return for a resource that cannot start."""
+def test_a_timed_out_wait_returns_the_last_state() -> None:
+    assert WaitState.PENDING is Session().wait(lambda: WaitState.PENDING, 0.0)
+    assert WaitState.FAILED is Session().wait(lambda: WaitState.FAILED, 0.0)
+
+
+def test_a_persistent_failure_ends_an_unlimited_wait() -> None:
+    """Otherwise /wait would never return for a resource that cannot start."""
     looks = itertools.count()
 
-    def look() -> Progress:
+    def look() -> WaitState:
         next(looks)
-        return Progress.FAILED
+        return WaitState.FAILED
 
-    assert Progress.FAILED is Session().wait(look, None)
+    assert WaitState.FAILED is Session().wait(look, None)
     assert next(looks) > 2

@@ -1,4 +1,4 @@
-"""What a run of the program does besides asking."""
+"""The command session's fallback for nodes of earlier releases."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from cluster_cli.session import Session
 
 
 class EarlierNode:
-    """It knows no reasons."""
+    """A client whose node does not accept the keyword ``reason``."""
 
     notes: tuple[str, ...] = ()
 
@@ -19,19 +19,19 @@ class EarlierNode:
 
     def change(self, *args: Any, request: str, **kwargs: Any) -> None:
         if kwargs:
-            # In these words, as "inspect" has them.
+            # This is the wording of the ``inspect`` module.
             raise CommandRefused(
                 bad_argument(f"Group.create: got an unexpected keyword argument {next(iter(kwargs))!r}.")
             )
         self.made.append(args)
 
 
-def test_an_earlier_release_is_told_no_reason() -> None:
-    """The change is made, and the administrator learns that nobody will know why."""
+def test_the_reason_is_dropped_for_an_earlier_release() -> None:
+    """The change is still made, with a note that the reason was not recorded."""
     node = EarlierNode()
     session = Session(reason="CHG-17", _client=node)  # type: ignore[arg-type]
     session.change("Group", "create", "A")
     session.change("Group", "create", "B")
 
     assert node.made == [("Group", "create", "A"), ("Group", "create", "B")]
-    assert ["keeps no reason" in each for each in session.notes] == [True]
+    assert ["does not record reasons" in each for each in session.notes] == [True]

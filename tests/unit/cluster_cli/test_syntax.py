@@ -1,4 +1,4 @@
-"""The language of the command line, as tables: words in, invocation out."""
+"""Table-driven tests of the ``cluster`` command-line parser."""
 
 from __future__ import annotations
 
@@ -8,20 +8,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster_cli.objects import OBJECTS, Argument
-from cluster_cli.syntax import (
-    FORMATS,
-    Assignment,
-    Invocation,
-    SyntaxProblem,
-    parse,
-    split_list,
-    usage,
-)
+from cluster_cli.grammar.objects import OBJECTS
+from cluster_cli.grammar.spec import Argument
+from cluster_cli.grammar.syntax import FORMATS, Assignment, Invocation, SyntaxProblem, parse, split_list, usage
 
 
 def understood(line: str) -> Invocation:
-    """A line as a shell would hand it over."""
+    """Parse a line after splitting it as a shell would."""
     return parse(shlex.split(line))
 
 
@@ -83,13 +76,12 @@ def understood(line: str) -> Invocation:
         ("admincert ann /role:operator", None, "admincert", ("ann",), "create", None),
     ],
 )
-def test_lines(
+def test_command_lines_are_parsed(
     line: str, cluster: str | None, object_: str, words: tuple[str, ...], action: str, argument: str | None
 ) -> None:
-    """What each line means."""
     invocation = understood(line)
 
-    assert (cluster, object_, words) == (invocation.cluster, invocation.object, invocation.words)
+    assert (cluster, object_, words) == (invocation.cluster, invocation.object, invocation.args)
     assert (action, argument) == (invocation.action.name, invocation.action.argument)
     assert not invocation.wants_help
 
@@ -122,7 +114,6 @@ ABBREVIATIONS = {
 
 @pytest.mark.parametrize(("place", "short"), list(ABBREVIATIONS.items()))
 def test_abbreviations_are_the_published_ones(place: tuple[str, str], short: tuple[str, ...]) -> None:
-    """Fixed words; nothing else stands for the option."""
     spec = OBJECTS[place[0]].option(place[1])
     assert spec is not None
     assert short == spec.aliases
@@ -131,14 +122,12 @@ def test_abbreviations_are_the_published_ones(place: tuple[str, str], short: tup
 
 
 @pytest.mark.parametrize("line", ["group G /onl", "group G /mov", "res R /add", "group /sta", "node /pau"])
-def test_free_prefixes_mean_nothing(line: str) -> None:
-    """They are fixed words, not prefixes."""
+def test_arbitrary_prefixes_are_not_abbreviations(line: str) -> None:
     with pytest.raises(SyntaxProblem, match="has no option"):
         understood(line)
 
 
-def test_no_word_means_two_things() -> None:
-    """Within an object every option word is unique, and so is every object word."""
+def test_option_and_object_words_are_unique() -> None:
     for spec in OBJECTS.values():
         words = [word for option in spec.options for word in (option.name, *option.aliases)]
         assert len(words) == len(set(words)), spec.name
@@ -147,7 +136,6 @@ def test_no_word_means_two_things() -> None:
 
 
 def test_formats_and_their_abbreviations() -> None:
-    """The value formats of cluster.exe."""
     assert {"binary", "dword", "string", "expandstring", "multistring", "security", "ularge"} == set(FORMATS.values())
     assert "multistring" == FORMATS["multistr"]
     assert "string" == FORMATS["str"]
@@ -175,29 +163,27 @@ def test_formats_and_their_abbreviations() -> None:
         (["N=-1"], [("N", "-1", ("-1",), None)]),
     ],
 )
-def test_property_lists(words: list[str], expected: list[tuple[str, str, tuple[str, ...], str | None]]) -> None:
-    """Names, values, lists and formats."""
+def test_property_lists_are_parsed(
+    words: list[str], expected: list[tuple[str, str, tuple[str, ...], str | None]]
+) -> None:
     invocation = parse(["res", "R", "/priv", *words])
 
     found = invocation.action.assignments
     assert tuple(Assignment(name=n, text=t, parts=p, format=f) for n, t, p, f in expected) == found
 
 
-def test_attached_property() -> None:
-    """``/prop:Name=Value`` is the same as ``/prop Name=Value``."""
+def test_a_property_can_be_attached_with_a_colon() -> None:
     assert understood("group G /prop:Description=x").action == understood("group G /prop Description=x").action
 
 
-def test_defaults_are_asked_for_by_name() -> None:
-    """``/prop:A,B /usedefault``."""
+def test_usedefault_takes_property_names() -> None:
     invocation = understood("group G /prop:A,B /usedefault")
 
     assert ("A", "B") == invocation.action.names
     assert invocation.has("usedefault")
 
 
-def test_creation_takes_properties_along() -> None:
-    """/create with /prop and /priv is one action."""
+def test_create_with_prop_and_priv_is_one_action() -> None:
     invocation = understood("res R /create /group:G /type:T /prop Description=x /priv A=1 B=2")
 
     assert "create" == invocation.action.name
@@ -212,7 +198,7 @@ def test_creation_takes_properties_along() -> None:
         ("group G /nonsense", "/nonsense"),
         ("DEMO nonsense", "the objects are: cluster, node"),
         (". group G extra", "extra"),
-        ("group G /on /off", "one thing"),
+        ("group G /on /off", "one action"),
         ("group G /on /on", "twice"),
         ("group /on", "name of a group"),
         ("res /create /group:G /type:T", "name of a resource"),
@@ -231,8 +217,7 @@ def test_creation_takes_properties_along() -> None:
         ("group G /on NODE2", "NODE2"),
     ],
 )
-def test_mistakes_name_the_word_and_the_way_out(line: str, hint: str) -> None:
-    """Every mistake is a sentence."""
+def test_syntax_errors_name_the_word_and_the_remedy(line: str, hint: str) -> None:
     with pytest.raises(SyntaxProblem) as problem:
         understood(line)
     assert hint in problem.value.message
@@ -241,20 +226,21 @@ def test_mistakes_name_the_word_and_the_way_out(line: str, hint: str) -> None:
 @pytest.mark.parametrize(
     "line", ["", "/?", "/help", "--help", "group /?", "group -?", "res /help", "node X /?", "group /create /?"]
 )
-def test_help(line: str) -> None:
-    """Asked for in any form, and for no words at all; what else stands there does not matter."""
+def test_help_is_recognised_in_every_form(line: str) -> None:
+    """An empty command also shows the help, and the rest of the command is not validated."""
     assert understood(line).wants_help
 
 
 def test_usage_names_every_option() -> None:
-    """The help of an object lists all of its options with their short forms."""
     for name, spec in OBJECTS.items():
         for option in spec.options:
-            text = usage(name, [option.name] if option.idle else [])
+            text = usage(name, [option.name] if option.windows_only else [])
             assert f"/{option.name}" in text
             assert all(f"/{alias}" in text for alias in option.aliases)
             assert option.help, f"{name} /{option.name} has no help"
-            assert option.argument is Argument.NONE or option.shown, f"{name} /{option.name} does not show its argument"
+            assert option.argument is Argument.NONE or option.argument_help, (
+                f"{name} /{option.name} does not show its argument"
+            )
     assert all(spec.name in usage(None) for spec in OBJECTS.values())
 
 
@@ -264,8 +250,7 @@ def test_usage_names_every_option() -> None:
         max_size=8,
     )
 )
-def test_any_words_are_understood_or_refused(words: list[str]) -> None:
-    """Never anything but an invocation or a sentence."""
+def test_any_input_is_parsed_or_raises_a_syntax_problem(words: list[str]) -> None:
     problem: SyntaxProblem | None = None
     try:
         understood_object = parse(words).object
@@ -280,6 +265,5 @@ def test_any_words_are_understood_or_refused(words: list[str]) -> None:
         st.text(alphabet=st.characters(exclude_characters='",', categories=["L", "N", "P"]), min_size=1), min_size=1
     )
 )
-def test_lists_come_back(parts: list[str]) -> None:
-    """Quoting each part and joining them with commas is the inverse of splitting."""
+def test_split_list_inverts_quoting_and_joining(parts: list[str]) -> None:
     assert tuple(parts) == split_list(",".join(f'"{part}"' for part in parts))

@@ -1,11 +1,12 @@
 """The layout of stored and sent values as lines of text, without any name of a Python class.
 
 Run as a program with a release on PYTHONPATH, it prints the layout of that release's Raft log. The files
-``level-N.txt`` were made so, and never change.
+``level-N.txt`` were generated this way and never change.
 """
 
 from __future__ import annotations
 
+import operator
 import typing
 
 import msgspec.inspect as kinds
@@ -43,7 +44,10 @@ def _lines(path, kind):
 
 def log_lines(tag_of, level):
     """The updates, the configuration, and the common properties that ``apply`` accepts at that level."""
-    from clussvc.global_update.update import Batch, Update
+    try:
+        from clussvc.global_update.updates import Batch, Update
+    except ImportError:  # Releases 0.1.0 and 0.2.0.
+        from clussvc.global_update.update import Batch, Update
     from clussvc.model import properties
     from clussvc.model.config import Config
 
@@ -61,4 +65,8 @@ def log_lines(tag_of, level):
 
 
 if __name__ == "__main__":
-    print("\n".join(sorted(log_lines(lambda cls: cls.__name__, level=99))))
+    try:
+        from clussvc.model.tags import tag_of
+    except ImportError:  # Releases 0.1.0 and 0.2.0 use the class name as the tag.
+        tag_of = operator.attrgetter("__name__")
+    print("\n".join(sorted(log_lines(tag_of, level=99))))

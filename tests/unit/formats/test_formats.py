@@ -1,4 +1,4 @@
-"""Released formats stay as they are: what each functional level accepts, and what a restart in place hands over."""
+"""Released formats must not change: what each functional level accepts, and what a hot restart hands over."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.global_update import forms
+from clussvc.global_update import format_versions
 from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
-from clussvc.model.levels import FORM_OF_LEVEL, LEVEL_MAX
-from clussvc.model.monitoring import MonitorCommand, MonitorReport
+from clussvc.model.levels import FORMAT_OF_LEVEL, LEVEL_MAX
+from clussvc.model.monitor_messages import MonitorCommand, MonitorReport
 from clussvc.model.tags import tag_of
 from clussvc.resources.monitor.protocol import Ping, Pong
-from clussvc.service.succession import PROTOCOL_VERSION, Handover
+from clussvc.service.hot_restart import PROTOCOL_VERSION, Handover
 from tests.unit.formats.layout import lines_of, log_lines
 
 HERE = Path(__file__).parent
@@ -29,19 +29,26 @@ PLACES = {
 
 
 def is_declared_newer(line, level):
-    """Whether forms.py keeps this out of what is written at that level."""
+    """Whether format_versions.py keeps this out of what is written at that level."""
     path, _, kind = line.partition(": ")
     tag, field, *_ = *path.split("."), ""
     if tag.startswith("property resourcetype "):
-        return forms._NEW_UPDATES["SetTypeProperties"] > FORM_OF_LEVEL[level]
+        return format_versions._NEW_UPDATES["SetTypeProperties"] > FORMAT_OF_LEVEL[level]
     if tag == "Config":
-        later = (f"{at}.{name}." for at, cls in PLACES.items() for name in forms.LATER_FIELDS.get(tag_of(cls), ()))
+        later = (
+            f"{at}.{name}." for at, cls in PLACES.items() for name in format_versions.LATER_FIELDS.get(tag_of(cls), ())
+        )
         return f"{path}.".startswith(tuple(later))
     words = {
-        (of, name, f"= {getattr(word, 'value', word)}"): form for (of, name, word), form in forms._NEW_WORDS.items()
+        (of, name, f"= {getattr(word, 'value', word)}"): form
+        for (of, name, word), form in format_versions._NEW_VALUES.items()
     }
-    needed = forms._NEW_UPDATES.get(tag, 0), forms.NEW_FIELDS.get((tag, field), 0), words.get((tag, field, kind), 0)
-    return max(needed) > FORM_OF_LEVEL[level]
+    needed = (
+        format_versions._NEW_UPDATES.get(tag, 0),
+        format_versions.NEW_FIELDS.get((tag, field), 0),
+        words.get((tag, field, kind), 0),
+    )
+    return max(needed) > FORMAT_OF_LEVEL[level]
 
 
 @pytest.mark.parametrize("level", RELEASED_LEVELS)
@@ -59,7 +66,7 @@ def test_a_released_level_accepts_what_its_release_did(level):
     ]
     assert new == [], (
         f"Nodes at level {level} would ignore or refuse this, and diverge. Give a property level={LEVEL_MAX}, and list"
-        f" an update, a field or a value with format {FORM_OF_LEVEL[-1]} in clussvc/global_update/forms.py."
+        f" an update, a field or a value with format {FORMAT_OF_LEVEL[-1]} in clussvc/global_update/format_versions.py."
     )
 
 
@@ -84,5 +91,5 @@ def test_the_protocol_version_changes_with_what_is_handed_over(rewrite):
 
     assert today == pinned.read_text().splitlines(), (
         "Monitors of another release would misread this. If this version was released, raise PROTOCOL_VERSION in"
-        " clussvc/service/succession.py. Then run this test with --rewrite."
+        " clussvc/service/hot_restart.py. Then run this test with --rewrite."
     )

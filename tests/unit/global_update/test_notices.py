@@ -1,12 +1,12 @@
-"""Warnings, events and failed reloads on their way from a monitor into the configuration."""
+"""Warnings, events and failed reloads, from the monitor to the configuration."""
 
 from dataclasses import replace
 
 from clussvc.global_update.notice_queue import NoticeQueue
-from clussvc.global_update.update import SetResourceProperties
-from clussvc.model.monitoring import ReloadFailed, WarningChanged
+from clussvc.global_update.updates import SetResourceProperties
+from clussvc.model.monitor_messages import ReloadFailed, WarningChanged
 from clussvc.model.states import ResourceState
-from clussvc.resources.monitor.notices import EVENTS_PER_PERIOD, REWORD_PAUSE_MS, Notices
+from clussvc.resources.monitor.notices import EVENTS_PER_PERIOD, REWORD_PAUSE_MS, NoticeLimiter
 from tests.unit.global_update.world import APP, N1, N2, three_nodes
 
 OLD = {"CommandLine": "sleep 1000"}
@@ -21,7 +21,7 @@ def at_level(level):
 
 
 def drain(world, queue, *notices):
-    """Propose all that waits; the names of the events."""
+    """Propose all queued notices, and return the names of the resulting events."""
     names = []
     for notice in notices:
         queue.add(notice, world.config)
@@ -53,7 +53,7 @@ def test_older_levels_get_only_what_their_nodes_can_read():
     for level, events in ((1, ["node.trouble"] * 2), (0, [])):
         world = configure(at_level(level), "bad")
         assert drain(world, NoticeQueue(N1), FAILED, SLOW) == events
-        assert not world.resource(APP).concerns
+        assert not world.resource(APP).warning_messages
 
 
 def test_a_warning_is_one_event_and_ends_with_the_next_start():
@@ -62,13 +62,13 @@ def test_a_warning_is_one_event_and_ends_with_the_next_start():
     assert world.resource(APP).active_warnings == ("slower",)
     queue.starting([APP], world.config)
     drain(world, queue)
-    drain(world, NoticeQueue(N2), SLOW)  # It does not own the group.
+    drain(world, NoticeQueue(N2), SLOW)  # NODE2 does not own the group.
     assert world.resource(APP).active_warnings == ()
 
 
-def test_a_talkative_resource_cannot_flood_the_log():
+def test_resource_notices_are_rate_limited():
     reported, now_ms = [], 0
-    notices = Notices(APP, reported.append, lambda *_: None, lambda: now_ms)
+    notices = NoticeLimiter(APP, reported.append, lambda *_: None, lambda: now_ms)
     for number in range(100):
         notices.raise_warning("lag", f"{number} s behind")
         notices.report_event("again", error=False)

@@ -1,4 +1,4 @@
-"""What becomes of proposals and commands: each way in which they can end, and what follows for whom."""
+"""The proposal tracker: every outcome of the service's own proposals and of commands."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from clussvc.global_update.proposals import (
     RETRY_PAUSE_MS,
     Decided,
     Dropped,
-    Proposals,
+    ProposalTracker,
     Propose,
     Reply,
 )
-from clussvc.global_update.update import Batch
+from clussvc.global_update.updates import Batch
 from clussvc.model import reports
 from clussvc.model.ids import NodeId, RequestId
 
@@ -27,7 +27,7 @@ ADMIN = RequestId("admin")
 
 @pytest.fixture
 def proposals():
-    return Proposals(NodeId(1), boot=5)
+    return ProposalTracker(NodeId(1), boot=5)
 
 
 def propose(proposals, purpose="report", now_ms=0):
@@ -47,28 +47,28 @@ def failed(proposals, request, *, certain, now_ms=0):
     [("report", None, 0), ("coordination", REFUSAL, 0), ("report", REFUSAL, REFUSED_REPORT_PAUSE_MS)],
     ids=["taken", "refused", "a refused report"],
 )
-def test_an_answer_of_the_log_makes_room_for_the_next_proposal(proposals, purpose, refusal, pause_ms):
+def test_answer_frees_the_purpose_for_the_next_proposal(proposals, purpose, refusal, pause_ms):
     request = propose(proposals, purpose)
 
     assert proposals.answered(request, refusal, 10) == [Decided(request=request, purpose=purpose, refusal=refusal)]
-    assert proposals.waits(purpose) is bool(pause_ms)
+    assert proposals.is_busy(purpose) is bool(pause_ms)
     proposals.overdue(10 + pause_ms)
-    assert not proposals.waits(purpose)
+    assert not proposals.is_busy(purpose)
 
 
 @pytest.mark.parametrize("certain", [True, False])
-def test_what_the_service_lost_is_decided_anew_after_a_pause(proposals, certain):
+def test_failed_own_proposal_is_decided_again_after_a_pause(proposals, certain):
     request = propose(proposals)
 
     assert failed(proposals, request, certain=certain) == [Dropped(purpose="report")]
-    assert proposals.waits("report")
+    assert proposals.is_busy("report")
     assert proposals.overdue(RETRY_PAUSE_MS - 1) == []
     assert proposals.overdue(RETRY_PAUSE_MS) == [Dropped(purpose="report")]
-    assert not proposals.waits("report")
+    assert not proposals.is_busy("report")
 
 
-def test_an_answer_that_never_comes_is_not_waited_for(proposals):
-    """And one that comes later is still told to who keeps things under its id."""
+def test_own_proposal_times_out(proposals):
+    """A late answer is still reported, for callers that track the request id."""
     request = propose(proposals)
 
     assert proposals.overdue(PROPOSAL_TIMEOUT_MS) == [Dropped(purpose="report")]
@@ -77,7 +77,7 @@ def test_an_answer_that_never_comes_is_not_waited_for(proposals):
     ]
 
 
-def test_a_command_that_was_not_made_is_proposed_again_under_its_id(proposals):
+def test_failed_command_is_retried_under_its_id(proposals):
     first = command(proposals)
     assert isinstance(first, Propose)
 
@@ -98,11 +98,11 @@ def test_a_command_that_was_not_made_is_proposed_again_under_its_id(proposals):
         (lambda one: failed(one, ADMIN, certain=True, now_ms=COMMAND_TIMEOUT_MS), "no-quorum"),
         (lambda one: one.overdue(COMMAND_TIMEOUT_MS + RETRY_PAUSE_MS), "outcome-unknown"),
         (lambda one: one.released("the lease was lost"), "outcome-unknown"),
-        (lambda one: one.log_left_unread() or failed(one, ADMIN, certain=True, now_ms=99_999), "outcome-unknown"),
+        (lambda one: one.log_replaced_unread() or failed(one, ADMIN, certain=True, now_ms=99_999), "outcome-unknown"),
     ],
     ids=["made", "refused", "nobody knows", "never made", "no answer", "released", "another log"],
 )
-def test_an_administrator_is_told_once(proposals, end, code):
+def test_command_gets_exactly_one_reply(proposals, end, code):
     command(proposals)
 
     (reply,) = end(proposals)
@@ -111,17 +111,16 @@ def test_an_administrator_is_told_once(proposals, end, code):
     assert proposals.commands == []
 
 
-def test_a_log_that_was_left_gets_nothing_any_more(proposals):
-    """The commands go to the next one at once; what the service wanted is decided anew."""
+def test_log_change_retries_commands_and_drops_own_proposals(proposals):
     propose(proposals)
     command(proposals)
-    proposals.log_left(7)
+    proposals.log_replaced(7)
 
-    assert not proposals.waits("report")
+    assert not proposals.is_busy("report")
     assert proposals.next_ms == 7
 
 
-def test_commands_have_a_bound(proposals):
+def test_number_of_commands_is_limited(proposals):
     for number in range(COMMANDS_MAX):
         command(proposals, RequestId(f"r{number}"))
 

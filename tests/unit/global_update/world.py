@@ -1,16 +1,16 @@
-"""A small cluster for tests of ``apply``: short names, and every change goes through the function under test."""
+"""A small cluster for tests of ``apply``. Every change goes through ``apply`` itself."""
 
 from __future__ import annotations
 
-from clussvc.global_update.apply import Applied, apply
-from clussvc.global_update.update import (
+from clussvc.global_update.apply.entry import Applied, apply
+from clussvc.global_update.updates import (
     AddDependency,
     AddJoinToken,
     AdmitNode,
     AssignGroup,
+    CreateCluster,
     CreateGroup,
     CreateResource,
-    FoundCluster,
     GroupReleased,
     NodeUp,
     Proposal,
@@ -32,7 +32,7 @@ WEB_1, WEB_2, WEB_3 = GroupId("web#1"), GroupId("web#2"), GroupId("web#3")
 SITE_1, SITE_2 = ResourceId("site#1"), ResourceId("site#2")
 DISK, APP, SITE = ResourceId("disk"), ResourceId("app"), ResourceId("site")
 SECRET = "a" * 64
-FOUND = FoundCluster(
+CREATE_CLUSTER = CreateCluster(
     name="CLUSTER",
     timing_profile="lan",
     node_name="NODE1",
@@ -45,7 +45,7 @@ FOUND = FoundCluster(
 
 
 class World:
-    """The configuration and the count of proposals."""
+    """A configuration and a proposal counter."""
 
     def __init__(self) -> None:
         self.config: Config | None = None
@@ -93,7 +93,7 @@ class World:
         return self.do(AssignGroup(group=group, epoch=self.group(group).epoch, to=to, because="a test"))
 
     def report(self, resource: ResourceId, state: ResourceState, detail: str = "") -> World:
-        """The owner of the resource reports a state, and the failure that led to it."""
+        """Report a resource state from its owner, with the failure that caused it."""
         owner = self.group(self.resource(resource).group).owner
         assert owner is not None
         failed = state is ResourceState.FAILED
@@ -108,7 +108,7 @@ class World:
 
 
 def join(world: World, name: str) -> World:
-    """One more member that votes."""
+    """Add a voting member."""
     assert world.config is not None
     node = NodeId(world.config.next_node_id)
     token = f"token-{name}"
@@ -138,8 +138,10 @@ def resource(name: ResourceId, group: GroupId) -> CreateResource:
 
 
 def three_nodes() -> World:
-    """NODE1 to NODE3 up; SQL (APP needs DISK) and WEB (SITE) on NODE1, offline; the core group unowned."""
-    world = World().do(FOUND).up(N1)
+    """Return NODE1 to NODE3 up, with SQL (APP needs DISK) and WEB (SITE) offline on NODE1. The built-in group is
+    unowned.
+    """
+    world = World().do(CREATE_CLUSTER).up(N1)
     join(join(world, "NODE2"), "NODE3")
     world.do(
         CreateGroup(group=SQL, name="SQL"),
@@ -153,7 +155,7 @@ def three_nodes() -> World:
 
 
 def parallel_nodes() -> World:
-    """The same, but WEB is parallel: WEB#1 on NODE1, WEB#2 on NODE2, at most two; NODE3 is spare. All offline."""
+    """Like :func:`three_nodes`, but WEB is parallel with two offline instances: WEB#1 on NODE1 and WEB#2 on NODE2."""
     world = three_nodes()
     world.do(SetGroupProperties(group=WEB, common={"GroupType": "Parallel", "MaxInstances": 2}, instances=True))
     world.do(GroupReleased(group=WEB, epoch=world.group(WEB).epoch, node=N1, because="it is to run in instances"))

@@ -16,7 +16,7 @@ APP, SITE = ResourceId("APP"), ResourceId("SITE")
 
 
 def node(number: int, **fields: object) -> Node:
-    """A voter that is up."""
+    """Return a voting node that is up."""
     made = Node(
         id=NodeId(number),
         name=f"NODE{number}",
@@ -33,7 +33,7 @@ def node(number: int, **fields: object) -> Node:
 
 
 def group(name: str, owner: int | None = None, *preferred: int, **fields: object) -> Group:
-    """A group that is wanted online; without an owner it was just created."""
+    """Return a group that is wanted online. Without an owner it is newly created."""
     made = Group(
         id=GroupId(name),
         name=name,
@@ -49,7 +49,7 @@ def group(name: str, owner: int | None = None, *preferred: int, **fields: object
 
 
 def resource(name: str, in_group: str, *possible: int, **fields: object) -> Resource:
-    """An online resource; no possible owners mean every node."""
+    """Return an online resource. Without possible owners it may run on every node."""
     made = Resource(
         id=ResourceId(name),
         name=name,
@@ -64,7 +64,7 @@ def resource(name: str, in_group: str, *possible: int, **fields: object) -> Reso
 
 
 def cluster(*things: Node | Group | Resource) -> Config:
-    """A configuration of these things; three nodes if none are named."""
+    """Return a configuration of these objects, with three nodes if none are given."""
     nodes = [thing for thing in things if isinstance(thing, Node)] or [node(number) for number in (1, 2, 3)]
     return Config(
         cluster=ClusterId("c"),

@@ -1,4 +1,4 @@
-"""Which changes cause a probe, and which answers refuse a start."""
+"""Which changes cause a resource probe, and which probe results refuse a start."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from dataclasses import replace
 import pytest
 
 from clussvc import codec
-from clussvc.admin.probes import start_refusal
-from clussvc.global_update import update as updates
+from clussvc.admin.checks.probes import start_refusal
+from clussvc.global_update import updates
 from clussvc.groups.probing import conflicts, probe_for, with_alternatives
 from clussvc.model.config import Config
-from clussvc.model.probes import Activity, Evidence
+from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.states import ResourceState
 from tests.scenarios.test_planner import World
 from tests.unit.groups.samples import cluster, group, resource
@@ -26,7 +26,7 @@ BUSY = replace(MOUNTED, evidence=Evidence.CLAIMED)
 
 
 class Nodes:
-    """A cluster in which each node gives one answer for all resources. A text is the reason why it gives none."""
+    """A cluster in which each node gives the same result for all resources. A string is the reason for no answer."""
 
     def __init__(self, config: Config, **answers: Activity | str) -> None:
         self._config, self._answers = config, answers
@@ -68,7 +68,7 @@ class Nodes:
         ({"NODE3": "it cannot answer (KeyError: 'probe')"}, "", "it runs an older release"),
     ],
 )
-def test_what_the_answers_mean(answers: dict, refused: str, warned: str) -> None:
+def test_probe_results_refuse_or_warn(answers: dict, refused: str, warned: str) -> None:
     remarks: list[str] = []
     refusal = start_refusal(Nodes(IDLE, **answers), ONLINE, remarks)
 
@@ -88,7 +88,7 @@ def test_adoption_needs_the_group_on_that_node() -> None:
     assert "The cluster takes it over" in remarks[0]
 
 
-def test_no_start_is_advised_that_would_be_refused_too() -> None:
+def test_no_start_is_advised_that_would_also_be_refused() -> None:
     for other in ("NODE1", "NODE3"):
         assert "/online" not in start_refusal(Nodes(IDLE, NODE2=SERVICE, **{other: SERVICE}), ONLINE, []).message
 

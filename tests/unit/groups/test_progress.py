@@ -1,4 +1,4 @@
-"""Is this operation finished? One row for each way in which an object can stand."""
+"""Progress of operations, for each state that an object can be in."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ VIEW = LiveView(
 DONE, PENDING, FAILED = Stage.DONE, Stage.PENDING, Stage.FAILED
 ONLINE, MOVE, OFFLINE = Operation.GROUP_ONLINE, Operation.GROUP_MOVE, Operation.GROUP_OFFLINE
 TO_TWO = Move(to=NodeId(2), cause=MoveCause.ADMIN, because="ann moved it")
-WISH = FailoverRequest(resource=ResourceId("APP"), because="APP failed too often", at_ms=0)
+REQUEST = FailoverRequest(resource=ResourceId("APP"), because="APP failed too often", at_ms=0)
 
 
 def app(state="Online", **fields):
@@ -50,8 +50,20 @@ def app(state="Online", **fields):
             "Group 'SQL' is still moving to NODE2 (ann moved it; NODE1 has to take APP offline first).",
         ),
         (group("SQL"), [app("Offline")], ONLINE, PENDING, "Group 'SQL' is still moving (the group was created)."),
-        (group("SQL", 1), [app("Failed", detail="x")], ONLINE, FAILED, "In group 'SQL' on NODE1 failed: APP (x)."),
-        (group("SQL", 1, failover=WISH), [app("Failed")], MOVE, PENDING, "In group 'SQL' on NODE1 failed: APP."),
+        (
+            group("SQL", 1),
+            [app("Failed", detail="x")],
+            ONLINE,
+            FAILED,
+            "Group 'SQL' on NODE1 has failed resources: APP (x).",
+        ),
+        (
+            group("SQL", 1, failover=REQUEST),
+            [app("Failed")],
+            MOVE,
+            PENDING,
+            "Group 'SQL' on NODE1 has failed resources: APP.",
+        ),
         (group("SQL", 1), [app("Offline")], OFFLINE, DONE, "Group 'SQL' on NODE1 is Offline."),
         (group("SQL", 1), [app("Offline Pending")], OFFLINE, PENDING, "Group 'SQL' on NODE1 is still Pending."),
     ],
@@ -78,17 +90,17 @@ def test_groups(sql, its, operation, stage, why):
 
 
 def test_a_parallel_group_is_done_when_every_instance_is():
-    """One that no node can take waits, and is not waited for."""
-    pattern = group("WEB", group_type="Parallel")
-    one = group("WEB#1", 1, instance_of=pattern.id, instance=1)
-    two = group("WEB#2", 2, instance_of=pattern.id, instance=2)
-    waiting = group("WEB#3", instance_of=pattern.id, instance=3)
-    things = [node(1), node(2), pattern, one, two, waiting]
+    """An instance that no node can take is not waited for."""
+    base = group("WEB", group_type="Parallel")
+    one = group("WEB#1", 1, instance_of=base.id, instance=1)
+    two = group("WEB#2", 2, instance_of=base.id, instance=2)
+    waiting = group("WEB#3", instance_of=base.id, instance=3)
+    things = [node(1), node(2), base, one, two, waiting]
     sites = [resource(f"SITE#{n}", f"WEB#{n}", instance_of=ResourceId("SITE")) for n in (1, 2)]
     starting = resource("SITE#2", "WEB#2", instance_of=ResourceId("SITE"), state=ResourceState.ONLINE_PENDING)
 
-    assert of_group(cluster(*things, *sites), VIEW, pattern, ONLINE).stage is DONE
-    assert of_group(cluster(*things, sites[0], starting), VIEW, pattern, ONLINE).stage is PENDING
+    assert of_group(cluster(*things, *sites), VIEW, base, ONLINE).stage is DONE
+    assert of_group(cluster(*things, sites[0], starting), VIEW, base, ONLINE).stage is PENDING
 
 
 @pytest.mark.parametrize(
@@ -103,20 +115,19 @@ def test_a_parallel_group_is_done_when_every_instance_is():
 )
 def test_resources(state, moving, online, offline):
     one = app(state)
-    config = cluster(group("SQL", 1, failover=WISH if moving else None), one)
+    config = cluster(group("SQL", 1, failover=REQUEST if moving else None), one)
 
     assert of_resource(config, VIEW, one, Operation.RESOURCE_ONLINE).stage is online
     assert of_resource(config, VIEW, one, Operation.RESOURCE_OFFLINE).stage is offline
 
 
-def test_the_owner_knows_why_a_resource_failed():
-    """Also when the log has no detail."""
+def test_progress_uses_the_owners_last_failure_if_no_detail_is_stored():
     one = app("Failed")
     seen = LocalResourceView(restarts_in_period=1, last_failure="no licence")
     config = cluster(group("SQL", 1), one)
-    told = of_resource(config, replace(VIEW, resources={one.id: seen}), one, Operation.RESOURCE_ONLINE)
+    progress = of_resource(config, replace(VIEW, resources={one.id: seen}), one, Operation.RESOURCE_ONLINE)
 
-    assert told.why == "Resource 'APP' on NODE1 is Failed (no licence)."
+    assert progress.why == "Resource 'APP' on NODE1 is Failed (no licence)."
 
 
 @pytest.mark.parametrize(
@@ -142,17 +153,16 @@ def test_a_node_that_stops_waits_for_its_groups():
     stopping = node(1, stopping=True)
     config = cluster(stopping, node(2), group("SQL", 1), group("WEB", 2))
 
-    assert of_node(config, "NODE1", stopping, Operation.NODE_STOP).waits_for == "its groups to leave it: SQL"
+    assert of_node(config, "NODE1", stopping, Operation.NODE_STOP).waits_for == "its groups to move: SQL"
 
 
-def test_a_quorum_has_changed_when_nobody_acts_by_the_former_one():
+def test_quorum_change_is_done_when_no_node_uses_the_old_quorum():
     assert of_quorum(cluster(), VIEW).stage is DONE
     unsettled = of_quorum(cluster(node(1), node(2, unsettled=True)), VIEW)
-    assert (unsettled.stage, unsettled.waits_for) == (PENDING, "NODE2 to act by the present quorum alone")
+    assert (unsettled.stage, unsettled.waits_for) == (PENDING, "NODE2 to switch to the new quorum")
 
 
-def test_several_are_done_together():
-    """One that goes on keeps all going on, whatever has failed meanwhile."""
+def test_combined_stage_is_pending_while_any_operation_is_pending():
     sql, web = group("SQL", 1), group("WEB", 1)
     site = resource("SITE", "WEB", state=ResourceState.ONLINE_PENDING)
     config = cluster(sql, web, app("Failed"), site)

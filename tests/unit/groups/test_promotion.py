@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from clussvc.admin.leadership import placed_anew, target_refusal
-from clussvc.global_update.apply import apply
-from clussvc.global_update.update import ForceLeader, OnlineGroup, Proposal, SetCopies
+from clussvc.admin.checks.promotion import target_refusal, with_best_placement
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.updates import ForcePrimary, OnlineGroup, Proposal, SetSyncSet
 from tests.scenarios.test_planner import World, happen
 
 
@@ -26,32 +26,32 @@ def refusal(world, update):
 
 def test_a_forced_node_gets_the_group_once():
     world = world_of({"NODE1": 10, "NODE2": -1_000_000, "NODE3": -1})
-    assert "move the group" in refusal(world, ForceLeader(resource="LEAD", node=2))
+    assert "move the group" in refusal(world, ForcePrimary(resource="LEAD", node=2))
     happen(world, "NODE1 dies")
     world.settle()
     assert None is world.config.groups["MAIN"].owned
-    assert "no copy of it is online" in refusal(world, ForceLeader(resource="LEAD", node=1))
+    assert "no replica is online" in refusal(world, ForcePrimary(resource="LEAD", node=1))
 
-    world.do(ForceLeader(resource="LEAD", node=2))
+    world.do(ForcePrimary(resource="LEAD", node=2))
     world.settle()
 
     group = world.config.groups["MAIN"]
     assert (2, (2,)) == (group.owned, world.config.resources["LEAD"].in_step)
-    world.do(SetCopies(resource="LEAD", node=2, epoch=group.epoch, term=world.config.resources["LEAD"].term, nodes=()))
+    world.do(SetSyncSet(resource="LEAD", node=2, epoch=group.epoch, term=world.config.resources["LEAD"].term, nodes=()))
     assert () == world.config.resources["LEAD"].in_step
 
 
 def test_forcing_the_waiting_owner_starts_the_group_again():
     world = world_of({"NODE1": -1, "NODE2": -1, "NODE3": -1}, state="Online Pending")
-    world.do(ForceLeader(resource="LEAD", node=1))
+    world.do(ForcePrimary(resource="LEAD", node=1))
     world.settle()
     assert (1, 2) == (world.config.groups["MAIN"].owned, world.config.groups["MAIN"].epoch)
 
 
 def test_level_1_applies_these_updates_as_it_always_did():
     world = world_of({"NODE1": -1}, level=1, state="Failed")
-    assert "Nobody has led" in refusal(world, ForceLeader(resource="LEAD", node=1))
-    assert "in step with itself" in refusal(world, SetCopies(resource="LEAD", node=1, epoch=1, term=0, nodes=()))
+    assert "has never had a primary" in refusal(world, ForcePrimary(resource="LEAD", node=1))
+    assert "must contain the primary" in refusal(world, SetSyncSet(resource="LEAD", node=1, epoch=1, term=0, nodes=()))
 
 
 def test_a_move_to_a_node_that_is_not_a_candidate_is_refused():
@@ -64,9 +64,9 @@ def test_a_move_to_a_node_that_is_not_a_candidate_is_refused():
 def test_online_of_an_idle_group_takes_the_highest_score():
     world = world_of({"NODE1": 5, "NODE2": 5, "NODE3": 1000}, state="Offline", wanted=False)
     group, online = world.config.groups["MAIN"], OnlineGroup(group="MAIN")
-    assert online == placed_anew(world.config, replace(group, moved_by_hand=True), online)
+    assert online == with_best_placement(world.config, replace(group, moved_by_hand=True), online)
 
-    world.do(placed_anew(world.config, group, online))
+    world.do(with_best_placement(world.config, group, online))
     world.settle()
 
     assert (3, True) == (world.config.groups["MAIN"].owned, world.config.resources["LEAD"].persistent_state)

@@ -1,4 +1,4 @@
-"""What a resource is told of those on which it depends."""
+"""The provider properties that are passed to a dependent resource."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from dataclasses import replace
 from clussvc.groups import providers
 from clussvc.groups.providers import providers_of
 from clussvc.model.config import Config, Resource
-from clussvc.model.monitoring import ResourceSpec
-from clussvc.model.resource_type import RegisteredType
-from clussvc.resources.monitor.provider import provider_in, providers_in
+from clussvc.model.monitor_messages import ResourceSpec
+from clussvc.model.resources.resource_type import RegisteredType
+from clussvc.resources.sdk.provider import provider_in, providers_in
 from clussvc.resources.types.catalogue import built_in_declarations
 
 from .samples import N1, cluster, group, node, resource
@@ -19,8 +19,7 @@ def stack(*resources: Resource) -> Config:
     return cluster(node(1), group("WEB", 1), *resources)
 
 
-def test_the_nearest_come_first_and_each_once() -> None:
-    """A diamond of four with something beside it."""
+def test_providers_are_listed_once_nearest_first() -> None:
     top = resource("top", "WEB", depends_on=("left", "right"))
     config = stack(
         top,
@@ -30,14 +29,14 @@ def test_the_nearest_come_first_and_each_once() -> None:
         resource("other", "WEB"),
     )
 
-    told = providers_of(config, top, N1)
+    specs = providers_of(config, top, N1)
 
-    assert ["left", "right", "ip"] == [each.name for each in told]
-    assert "192.0.2.9" == told[-1].private["Address"]
+    assert ["left", "right", "ip"] == [each.name for each in specs]
+    assert "192.0.2.9" == specs[-1].private["Address"]
 
 
-def test_who_asks_for_an_address_finds_one_of_ipv6() -> None:
-    """After those of IPv4, by which such a question was always answered."""
+def test_ip_address_lookup_also_finds_ipv6_addresses() -> None:
+    """IPv4 addresses come first, so that existing lookups give the same result as before."""
     six = {"Address": "2001:db8::9"}
     four = {"Address": "192.0.2.9", "SubnetMask": "24"}
     top = resource("top", "WEB", depends_on=("six", "four"))
@@ -63,8 +62,8 @@ def test_who_asks_for_an_address_finds_one_of_ipv6() -> None:
     assert "four" == provider_in(spec, "IP Address").name
 
 
-def test_what_a_script_adds_stays_with_it() -> None:
-    """It may be a password, and nobody has declared that it is none."""
+def test_undeclared_properties_are_not_passed_on() -> None:
+    """They may hold passwords."""
     top = resource("top", "WEB", depends_on=("script",))
     private = {"ScriptFilepath": "/a.py", "Password": "secret"}
     config = stack(top, resource("script", "WEB", type="Generic Script", private=private))
@@ -72,8 +71,8 @@ def test_what_a_script_adds_stays_with_it() -> None:
     assert {"ScriptFilepath": "/a.py"} == providers_of(config, top, N1)[0].private
 
 
-def test_there_is_a_limit(monkeypatch) -> None:
-    """Of providers, and of what their properties take; the others are still named."""
+def test_number_and_size_of_providers_are_limited(monkeypatch) -> None:
+    """A provider is still listed if some of its properties do not fit."""
     many = [resource(f"r{at}", "WEB", depends_on=(f"r{at + 1}",)) for at in range(99)]
     config = stack(*many, resource("r99", "WEB"))
     assert providers.PROVIDERS_MAX == len(providers_of(config, many[0], N1))

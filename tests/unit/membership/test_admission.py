@@ -1,4 +1,4 @@
-"""The phases of a node as a table, and which answers of the log let it act."""
+"""Tests of the node phase table and of which log entries admit a node."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.membership.admission import LEFTOVERS_TIMEOUT_MS, PHASES, STOP_TIMEOUT_MS, Admission, Ending
+from clussvc.membership.admission import LEFTOVERS_TIMEOUT_MS, PHASES, STOP_TIMEOUT_MS, Admission, Trigger
 from clussvc.model.config import Node
 from clussvc.model.ids import NodeId
 from clussvc.model.states import NodePhase
@@ -17,7 +17,7 @@ BOOT = 5
 
 
 def known(**changes):
-    """What the log says of the node."""
+    """Return the node's entry in the configuration."""
     given = {"up": True, "boot": BOOT, "attempt": 1, "incarnation": 3}
     return Node(
         id=NodeId(1), name="n1", addresses=("10.0.0.1",), port=1, voter=True, joining=False, **{**given, **changes}
@@ -26,33 +26,33 @@ def known(**changes):
 
 @pytest.fixture
 def asking():
-    """Its question is open."""
+    """A node with an open admission request."""
     admission = Admission(leftovers=False, now_ms=0)
     admission.cleaned()
-    admission.ask()
+    admission.request_admission()
     return admission
 
 
-def test_only_an_answer_of_the_log_lets_a_node_act():
-    """Rule R2, read off the table."""
+def test_only_an_admission_makes_a_node_active():
+    """Rule R2, checked against the table."""
     into_acting = {
         (phase, ending)
         for phase, row in PHASES.items()
-        for ending, way in row.ways.items()
+        for ending, way in row.transitions.items()
         if PHASES[way.to].acts and not row.acts
     }
 
-    assert into_acting == {(NodePhase.ASKING, Ending.ADMITTED)}
+    assert into_acting == {(NodePhase.ASKING, Trigger.ADMITTED)}
 
 
-def test_whoever_acts_can_be_made_to_let_go():
+def test_every_active_phase_can_release():
     for phase, row in PHASES.items():
         if row.acts:
-            assert row.ways[Ending.OVER].to is NodePhase.RELEASING, phase
+            assert row.transitions[Trigger.OVER].to is NodePhase.RELEASING, phase
 
 
 def test_every_phase_is_reached_and_every_rule_exists():
-    ways = [way for row in PHASES.values() for way in row.ways.values()]
+    ways = [way for row in PHASES.values() for way in row.transitions.values()]
     rules = {rule for way in ways for rule in re.findall(r"\bR\d", way.rule)}
 
     assert {way.to for way in ways} == {*NodePhase}
@@ -70,40 +70,40 @@ def test_every_phase_is_reached_and_every_rule_exists():
     ],
     ids=["the open question", "another question", "an earlier life", "declared down since"],
 )
-def test_an_answer_counts_for_the_open_question(asking, said, counts):
-    assert asking.answered(said, BOOT) is counts
+def test_only_an_answer_to_the_open_request_admits(asking, said, counts):
+    assert asking.is_granted(said, BOOT) is counts
 
 
-def test_a_gap_in_the_lease_closes_the_question(asking):
-    asking.close_question()
+def test_a_lease_gap_cancels_the_request(asking):
+    asking.cancel_request()
 
-    assert not asking.answered(known(), BOOT)
-    asking.ask()
-    assert not asking.answered(known(), BOOT)
-    assert asking.answered(known(attempt=2), BOOT)
+    assert not asking.is_granted(known(), BOOT)
+    asking.request_admission()
+    assert not asking.is_granted(known(), BOOT)
+    assert asking.is_granted(known(attempt=2), BOOT)
 
 
 @pytest.mark.parametrize(
     ("said", "over"),
     [(known(), False), (known(incarnation=4), True), (known(up=False, down_because="silence"), True), (None, True)],
-    ids=["as admitted", "admitted anew", "declared down", "evicted"],
+    ids=["as admitted", "readmitted", "declared down", "evicted"],
 )
-def test_a_member_is_one_as_long_as_the_log_says_so(asking, said, over):
+def test_membership_lasts_as_long_as_the_log_records_it(asking, said, over):
     asking.admitted(3)
 
-    assert bool(asking.why_over(said)) is over
+    assert bool(asking.membership_end_reason(said)) is over
 
 
-def test_a_node_that_cannot_clean_up_says_so_once():
-    """Then somebody else has to stop it (rule R4)."""
+def test_an_overdue_cleanup_is_reported_once():
+    """The node must then be fenced (rule R4)."""
     admission = Admission(leftovers=True, now_ms=0)
 
     assert not admission.overdue(LEFTOVERS_TIMEOUT_MS - 1)
-    assert "earlier life" in admission.overdue(LEFTOVERS_TIMEOUT_MS)
+    assert "previous service process" in admission.overdue(LEFTOVERS_TIMEOUT_MS)
     assert not admission.overdue(LEFTOVERS_TIMEOUT_MS + 1)
 
 
-def test_a_service_that_stood_still_hears_its_monitors_first(asking):
+def test_a_pause_extends_the_cleanup_deadline(asking):
     asking.admitted(3)
     asking.released("the lease was lost", 300)
     asking.paused(900)
@@ -112,7 +112,7 @@ def test_a_service_that_stood_still_hears_its_monitors_first(asking):
     assert "release budget" in asking.overdue(900)
 
 
-def test_groups_have_a_while_to_leave_a_node_that_stops(asking):
+def test_groups_have_a_timeout_to_leave_a_stopping_node(asking):
     asking.admitted(3)
 
     assert [asking.leave(now_ms) for now_ms in (10, 10 + STOP_TIMEOUT_MS - 1, 10 + STOP_TIMEOUT_MS)] == [
@@ -122,7 +122,7 @@ def test_groups_have_a_while_to_leave_a_node_that_stops(asking):
     ]
 
 
-def test_a_way_that_is_not_in_the_table_is_a_broken_invariant(asking):
+def test_a_transition_that_is_not_in_the_table_is_an_assertion_error(asking):
     asking.admitted(3)
 
     with pytest.raises(AssertionError):

@@ -1,4 +1,4 @@
-"""The states of interfaces and networks: the rules as a table, and what holds whatever nodes tell."""
+"""Tests of interface and network states: a table of cases, and properties that hold for any reports."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from clussvc.membership.connectivity import (
-    LinkSeen,
-    clients_reached,
+    LinkStatus,
+    connected_pairs,
+    has_new_fault,
     interface_states,
     network_state,
     own_view,
     subnets,
-    talk_somewhere,
-    worse,
+    working_client_networks,
 )
 from clussvc.model.config import Config, Interface, Network, Node, default_network
 from clussvc.model.ids import ClusterId, NodeId
@@ -42,7 +42,7 @@ def cluster(
     networks: int = 1,
     role: int = 3,
 ) -> Config:
-    """Nodes 1 to ``count``, each with an address on every network. ``misses``: who does not hear whom on the first."""
+    """Return nodes 1 to ``count``, each on every network. ``misses`` lists who misses whom on the first network."""
     nodes = {}
     for number in map(NodeId, range(1, count + 1)):
         first = Interface(
@@ -69,7 +69,7 @@ def cluster(
 
 
 def everybody(count: int) -> set[tuple[int, int]]:
-    """Nobody hears anybody."""
+    """Return the ``misses`` in which every node misses every other."""
     return {(one, other) for one in range(1, count + 1) for other in range(1, count + 1) if one != other}
 
 
@@ -86,16 +86,16 @@ def states_of(config: Config, place: int = 0) -> tuple[str, NetworkState]:
         (cluster(1), "U", NetworkState.UP),
         (cluster(3, down={2}), "U-U", NetworkState.UP),
         (cluster(2, down={1, 2}), "--", NetworkState.UNAVAILABLE),
-        # A node knows by itself that its link is down; the others reach all that work.
+        # A node reports its own link as down, and the others reach each other.
         (cluster(3, troubled={1}), "FUU", NetworkState.UP),
         (cluster(2, troubled={1}), "FU", NetworkState.UP),
         (cluster(2, troubled={1, 2}), "FF", NetworkState.DOWN),
         (cluster(2, troubled={1}, down={2}), "F-", NetworkState.DOWN),
-        # Two nodes that miss each other: nobody can tell whose fault it is.
+        # Two nodes miss each other, so the fault cannot be located.
         (cluster(2, misses={(1, 2), (2, 1)}), "RR", NetworkState.PARTITIONED),
-        # One that reaches nobody has failed, since the others show that the network works.
+        # A node that reaches no other has failed, since the others show that the network works.
         (cluster(3, misses={(1, 2), (1, 3), (2, 1), (3, 1)}), "FUU", NetworkState.UP),
-        # One direction is enough to be apart, but not to be blamed: the other word may be on its way.
+        # A one-way report makes a node unreachable but not failed, since the other report may be in flight.
         (cluster(3, misses={(1, 2)}), "RRU", NetworkState.PARTITIONED),
         (cluster(3, misses={(1, 2), (1, 3)}), "RRR", NetworkState.PARTITIONED),
         (cluster(3, misses={(2, 1), (3, 1)}), "RRR", NetworkState.PARTITIONED),
@@ -107,12 +107,12 @@ def states_of(config: Config, place: int = 0) -> tuple[str, NetworkState]:
             "RRRR",
             NetworkState.PARTITIONED,
         ),
-        # Two alone, two together.
+        # Two nodes are isolated and two are connected.
         (cluster(4, misses=everybody(4) - {(3, 4), (4, 3)}), "FFUU", NetworkState.UP),
-        # Silence of a node that is down, or whose link is, is no news.
+        # Silence is expected from a node that is down or whose link is down.
         (cluster(3, misses={(1, 2)}, down={2}), "U-U", NetworkState.UP),
         (cluster(3, misses={(2, 1), (3, 1)}, troubled={1}), "FUU", NetworkState.UP),
-        # Nobody sends heartbeats on a network of clients alone.
+        # A client-only network carries no heartbeats.
         (cluster(3, misses={(1, 2), (1, 3)}, role=2), "UUU", NetworkState.UP),
         (cluster(3, troubled={2}, role=2), "UFU", NetworkState.UP),
     ],
@@ -121,7 +121,7 @@ def test_states(config: Config, interfaces: str, network: NetworkState) -> None:
     assert states_of(config) == (interfaces, network)
 
 
-def test_a_node_that_has_told_nothing_works() -> None:
+def test_a_node_without_a_report_is_assumed_to_work() -> None:
     config = cluster(3)
     config = replace(config, nodes={number: replace(node, interfaces=()) for number, node in config.nodes.items()})
     assert states_of(config) == ("UUU", NetworkState.UP)
@@ -150,8 +150,8 @@ def clusters(draw: st.DrawFn) -> Config:
 
 
 @given(clusters())
-def test_what_the_states_mean(config: Config) -> None:
-    """The words of the documentation, by brute force."""
+def test_states_match_their_definitions(config: Config) -> None:
+    """Check the documented definitions by brute force."""
     network = config.all_networks[0]
     states = interface_states(config, network)
     told = {number: node.interfaces[0] for number, node in config.nodes.items()}
@@ -175,10 +175,8 @@ def test_what_the_states_mean(config: Config) -> None:
 
 
 @given(st.integers(3, 6), st.permutations([1, 2, 3, 4, 5, 6]), st.integers(0, 6), st.booleans())
-def test_a_network_that_goes_or_comes_as_a_whole_is_nobodys_fault(
-    count: int, order: list[int], told: int, comes: bool
-) -> None:
-    """Whoever has told of it already, and whoever has not yet."""
+def test_an_outage_of_a_whole_network_fails_no_interface(count: int, order: list[int], told: int, comes: bool) -> None:
+    """This holds whichever nodes have reported it so far."""
     first = [number for number in order if number <= count][:told]
     silent = [number for number in range(1, count + 1) if (number in first) != comes]
     config = cluster(count, misses={pair for pair in everybody(count) if pair[0] in silent})
@@ -193,7 +191,7 @@ def test_states_do_not_depend_on_the_order_of_nodes(config: Config, order: list[
 
 
 @given(clusters())
-def test_without_the_internal_role_only_a_nodes_own_word_counts(config: Config) -> None:
+def test_without_the_internal_role_only_local_faults_count(config: Config) -> None:
     network = replace(config.all_networks[0], role=2)
     for number, state in interface_states(config, network).items():
         node = config.nodes[number]
@@ -201,12 +199,12 @@ def test_without_the_internal_role_only_a_nodes_own_word_counts(config: Config) 
         assert state is expected
 
 
-def test_who_talks_somewhere() -> None:
-    """Two networks: missing each other on one harms nobody."""
+def test_connected_pairs() -> None:
+    """With two networks, missing each other on one is harmless."""
     config = cluster(2, networks=2, misses={(1, 2)})
-    assert talk_somewhere(config) == {frozenset((N1, N2))}
-    assert talk_somewhere(cluster(2, misses={(1, 2)})) == frozenset()
-    assert talk_somewhere(cluster(2, troubled={1})) == frozenset()
+    assert connected_pairs(config) == {frozenset((N1, N2))}
+    assert connected_pairs(cluster(2, misses={(1, 2)})) == frozenset()
+    assert connected_pairs(cluster(2, troubled={1})) == frozenset()
 
 
 def test_subnets() -> None:
@@ -220,24 +218,24 @@ def test_subnets() -> None:
 def seen_by_first(
     config: Config,
     *,
-    links: dict[int, LinkSeen] | None = None,
+    links: dict[int, LinkStatus] | None = None,
     heard: Collection[tuple[NodeId, int]] = ((N2, 0), (N3, 0), (N2, 1), (N3, 1)),
     lately: Collection[NodeId] = (N2, N3),
 ) -> list[tuple[str, tuple[int, ...]]]:
-    view = own_view(config, N1, links=links or {}, heard=heard, lately=lately)
+    view = own_view(config, N1, links=links or {}, reachable=heard, recently_reachable=lately)
     return [(each.trouble, each.silent) for each in view]
 
 
-def test_a_view_without_trouble() -> None:
+def test_a_report_without_problems() -> None:
     assert seen_by_first(cluster(3, networks=2)) == [("", ()), ("", ())]
 
 
-def test_who_is_heard_elsewhere_is_missed_here() -> None:
+def test_a_peer_reachable_on_another_network_is_reported_as_silent() -> None:
     assert seen_by_first(cluster(3, networks=2), heard=[(N2, 0), (N3, 0), (N3, 1)]) == [("", ()), ("", (2,))]
 
 
-def test_a_node_that_is_heard_nowhere_is_no_matter_of_networks() -> None:
-    """It is about to be declared down. What was told of it before stays until then."""
+def test_a_peer_that_is_silent_everywhere_does_not_change_the_report() -> None:
+    """It is about to be declared down, and the earlier report stays until then."""
     config = cluster(3, networks=2)
     assert seen_by_first(config, heard=[(N3, 0), (N3, 1)], lately=[N3]) == [("", ()), ("", ())]
     told = cluster(3, networks=2, misses={(1, 2)})
@@ -245,22 +243,22 @@ def test_a_node_that_is_heard_nowhere_is_no_matter_of_networks() -> None:
     assert seen_by_first(cluster(3, networks=2, misses={(1, 2)}, down={2}), lately=[N3]) == [("", ()), ("", ())]
 
 
-def test_a_link_that_is_down_says_it_all() -> None:
-    link = LinkSeen(prefix=24, adapter="eth0", trouble="the link is down")
+def test_a_link_that_is_down_lists_no_silent_peers() -> None:
+    link = LinkStatus(prefix=24, adapter="eth0", problem="the link is down")
     config = cluster(3, networks=2)
-    view = own_view(config, N1, links={0: link}, heard=[(N2, 1), (N3, 1)], lately=[N2, N3])
+    view = own_view(config, N1, links={0: link}, reachable=[(N2, 1), (N3, 1)], recently_reachable=[N2, N3])
     assert view[0] == Interface(position=0, address="10.0.0.1", prefix=24, adapter="eth0", trouble="the link is down")
-    assert worse(config.nodes[N1].interfaces, view)
-    assert not worse(view, view)
-    assert not worse(view, config.nodes[N1].interfaces)
+    assert has_new_fault(config.nodes[N1].interfaces, view)
+    assert not has_new_fault(view, view)
+    assert not has_new_fault(view, config.nodes[N1].interfaces)
 
 
-def test_a_node_that_has_told_of_its_own_trouble_is_not_missed() -> None:
-    """Else its recovery would look like a partition until everybody has told that it is heard again."""
+def test_a_peer_with_a_local_fault_is_not_reported_as_silent() -> None:
+    """Otherwise its recovery would look like a partition until every node had updated its report."""
     assert seen_by_first(cluster(3, troubled={2}), heard=[(N3, 0)]) == [("", ())]
 
 
-def test_nobody_is_missed_where_nobody_sends() -> None:
+def test_no_peer_is_silent_on_a_network_without_heartbeats() -> None:
     assert seen_by_first(cluster(3, networks=2, role=2), heard=[(N2, 1), (N3, 1)]) == [("", ()), ("", ())]
 
 
@@ -269,21 +267,21 @@ def test_nobody_is_missed_where_nobody_sends() -> None:
     [
         (3, {}, (), 2),
         (1, {}, (), 1),
-        (3, {0: LinkSeen(trouble="the link is down")}, (), 1),
-        # Its own link works, but the others hear each other and not this node.
+        (3, {0: LinkStatus(problem="the link is down")}, (), 1),
+        # The node's link works, but the others reach only each other.
         (3, {}, ((2, 1), (3, 1), (1, 2), (1, 3)), 1),
-        (2, {1: LinkSeen(trouble="no ping target answers")}, (), 1),
+        (2, {1: LinkStatus(problem="no ping target replies")}, (), 1),
     ],
 )
 def test_client_networks_that_work(
-    role: int, links: dict[int, LinkSeen], misses: tuple[tuple[int, int], ...], expected: int
+    role: int, links: dict[int, LinkStatus], misses: tuple[tuple[int, int], ...], expected: int
 ) -> None:
     config = cluster(3, networks=2, role=role, misses=misses)
-    assert clients_reached(config, N1, links) == expected
+    assert working_client_networks(config, N1, links) == expected
 
 
-def test_a_stranger_reaches_no_clients() -> None:
-    assert clients_reached(cluster(1), NodeId(9), {}) == 0
+def test_an_unknown_node_has_no_client_networks() -> None:
+    assert working_client_networks(cluster(1), NodeId(9), {}) == 0
 
 
 @pytest.mark.parametrize(

@@ -1,10 +1,10 @@
-"""Round trips from heartbeats, and the timing profiles that they rule out."""
+"""Tests of round-trip measurement and of the timing profiles that it rules out."""
 
 from __future__ import annotations
 
 import pytest
 
-from clussvc.membership.heartbeat import Heard, Hearing, Heartbeat
+from clussvc.membership.heartbeat import Heartbeat, PeerReport, ReceivedHeartbeat
 from clussvc.membership.round_trips import VALID_MS, RoundTrips
 from clussvc.membership.timing_advice import TimingMeasured, advise
 from clussvc.model.ids import NodeId
@@ -13,8 +13,8 @@ from clussvc.model.states import NodePhase
 N1, N2 = NodeId(1), NodeId(2)
 
 
-def heard(sent_ms: int, *, round_trip_ms: int, held_ms: int) -> Heard:
-    hearing = Hearing(node=N1, boot=1, seq=1, silent_ms=held_ms)
+def heard(sent_ms: int, *, round_trip_ms: int, held_ms: int) -> ReceivedHeartbeat:
+    hearing = PeerReport(node=N1, boot=1, seq=1, silent_ms=held_ms)
     heartbeat = Heartbeat(
         sender=N2,
         boot=1,
@@ -24,15 +24,17 @@ def heard(sent_ms: int, *, round_trip_ms: int, held_ms: int) -> Heard:
         attempt=0,
         index=1,
         voters_version=1,
-        heard=(hearing,),
+        reports=(hearing,),
     )
-    return Heard(heartbeat=heartbeat, received_ms=sent_ms + round_trip_ms + held_ms, acknowledged_ms=sent_ms)
+    return ReceivedHeartbeat(
+        heartbeat=heartbeat, received_ms=sent_ms + round_trip_ms + held_ms, acknowledged_ms=sent_ms
+    )
 
 
-def test_neither_the_wait_at_the_peer_nor_one_late_heartbeat_counts() -> None:
+def test_the_median_ignores_the_peers_wait_and_one_late_heartbeat() -> None:
     measured = RoundTrips(N1)
     for number, (round_trip_ms, held_ms) in enumerate([(105, 0), (105, 90), (900, 10), (105, 40)]):
-        measured.hear(heard(100 * number, round_trip_ms=round_trip_ms, held_ms=held_ms))
+        measured.record(heard(100 * number, round_trip_ms=round_trip_ms, held_ms=held_ms))
 
     assert measured.medians_ms(1_000) == {N2: 105}
     assert measured.medians_ms(1_000 + VALID_MS) == {}

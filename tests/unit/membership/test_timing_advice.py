@@ -1,4 +1,4 @@
-"""Which timing profile is recommended."""
+"""Tests of the timing profile recommendation."""
 
 from __future__ import annotations
 
@@ -29,18 +29,20 @@ def measured(*, interval_ms: int = 100, sent: int = 0, core: int = 0, gap_ms: in
         (measured(interval_ms=20, gap_ms=55), "fast"),
     ],
 )
-def test_the_fastest_profile_that_bears_what_was_seen(seen: TimingMeasured, recommended: str) -> None:
-    """Late on the way, late at the sender, or late in the core: the worst counts."""
+def test_the_fastest_profile_that_tolerates_the_measurements_is_recommended(
+    seen: TimingMeasured, recommended: str
+) -> None:
+    """The worst of the delays in the network, at the sender and in the core counts."""
     assert next((one.profile for one in advise(seen) if one.fits), "") == recommended
 
 
-def test_what_does_not_fit_says_why() -> None:
-    """With the figures on both sides."""
+def test_an_unsuitable_profile_is_explained_with_measured_and_tolerated_delays() -> None:
     fast, lan, wan = advise(measured(gap_ms=190, core=30))
 
     assert [one.profile for one in (fast, lan, wan)] == [FAST.profile, LAN.profile, WAN.profile]
     assert fast.because == (
-        "heartbeats were up to 90 ms late, and it bears 40 ms; the service was up to 30 ms late, and it bears 25 ms"
+        "heartbeats were up to 90 ms late, and it tolerates 40 ms; "
+        "the service was up to 30 ms late, and it tolerates 25 ms"
     )
     assert lan.fits
-    assert "(90 ms seen)" in lan.because
+    assert "(90 ms measured)" in lan.because

@@ -1,4 +1,4 @@
-"""Indexes save scans and change no answer."""
+"""Cached indexes avoid scans and never change a result."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from unittest import mock
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clussvc.global_update.apply import apply
-from clussvc.global_update.outcome import with_groups, with_resources
-from clussvc.global_update.update import Batch, CreateGroup, CreateResource, OnlineGroup, Proposal, Update
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.result import with_groups, with_resources
+from clussvc.global_update.updates import Batch, CreateGroup, CreateResource, OnlineGroup, Proposal, Update
 from clussvc.model import index
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import ClusterId, GroupId, NodeId, RequestId, ResourceId
@@ -30,8 +30,8 @@ resources = st.builds(
 
 @settings(max_examples=50)
 @given(st.lists(st.lists(resources, max_size=4), max_size=8), st.booleans())
-def test_every_answer_is_that_of_a_scan(steps: list[list[Resource]], asked_before: bool) -> None:
-    """Added, exchanged, renamed, moved to another group: whether or not an index was at hand before."""
+def test_lookups_match_a_full_scan(steps: list[list[Resource]], asked_before: bool) -> None:
+    """Resources are added, replaced, renamed and moved between groups, with and without a cached index."""
     config = EMPTY
     for changed in steps:
         if asked_before:
@@ -39,7 +39,7 @@ def test_every_answer_is_that_of_a_scan(steps: list[list[Resource]], asked_befor
         before, config = config.resources, with_resources(config, changed)
 
         scanned = [key for key, each in config.resources.items() if each is not before.get(key)]
-        assert scanned == index.differing(before, config.resources)
+        assert scanned == index.changed_keys(before, config.resources)
         for group in GROUPS:
             scanned = [each for each in config.resources.values() if each.group == group.id]
             assert scanned == list(config.resources_of(group.id))
@@ -50,7 +50,7 @@ def test_every_answer_is_that_of_a_scan(steps: list[list[Resource]], asked_befor
 
 
 def test_a_renamed_group_is_found_under_its_new_name_only() -> None:
-    """An index is not carried over a change of names."""
+    """An index is not derived across a rename."""
     index.index_of(EMPTY.groups)
     renamed = with_groups(EMPTY, [replace(GROUPS[0], name="Other")])
 
@@ -72,7 +72,7 @@ def test_a_batch_scans_once() -> None:
         )
         for n in range(300)
     ]
-    with mock.patch.object(index, "_made", wraps=index._made) as scan:
+    with mock.patch.object(index, "_build_index", wraps=index._build_index) as scan:
         config = _applied(EMPTY, "creation", creation)
         config = _applied(config, "online", [OnlineGroup(group=GroupId(f"n{n}")) for n in range(100)])
 
@@ -80,15 +80,15 @@ def test_a_batch_scans_once() -> None:
     assert scan.call_count <= 2, "one scan for the groups and one for the resources, at the beginning"
 
 
-def test_a_long_batch_elsewhere_costs_no_scan() -> None:
-    """Though it pushes out the index of the configuration that everybody else still works with."""
+def test_evicted_index_is_reused_without_a_scan() -> None:
+    """A long batch evicts the index of the configuration that other threads still use."""
     config = with_resources(EMPTY, [Resource(id=ResourceId("r"), name="R", type="Generic Script", group=GROUPS[0].id)])
     index.index_of(config.resources)
     ahead = config
-    for ticket in range(3 * index.KEPT_MAX):
+    for ticket in range(3 * index.CACHED_MAX):
         ahead = with_resources(ahead, [replace(config.resources["r"], online_ticket=ticket)])
 
-    with mock.patch.object(index, "_made", wraps=index._made) as scan:
+    with mock.patch.object(index, "_build_index", wraps=index._build_index) as scan:
         assert config.resource_named("R") is config.resources["r"]
     assert not scan.called
 

@@ -1,4 +1,4 @@
-"""Common properties: what an administrator may write, what is stored, what a listing shows."""
+"""Common properties: accepted input, stored values and displayed values."""
 
 from __future__ import annotations
 
@@ -6,20 +6,20 @@ import pytest
 
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import ClusterId, GroupId, NodeId, ResourceId
-from clussvc.model.monitoring import PropertyValue
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import (
     DWORD_MAX,
     PRIVATE_PROPERTIES_MAX,
     PROPERTIES,
     BadValue,
-    Stored,
+    StoredValue,
     as_number,
     common_changes,
     common_values,
     convert,
+    display_value,
     find_property,
     private_changes,
-    shown,
 )
 from clussvc.model.reports import Report
 from clussvc.model.settings import LAN, PROPERTY_BYTES_MAX, WAN
@@ -29,7 +29,7 @@ NODE = Node(id=NodeId(1), name="n1", addresses=("192.0.2.1",), port=3343)
 GROUP = Group(id=GroupId("g"), name="Group 0")
 RESOURCE = Resource(id=ResourceId("r"), name="Disk Q:", type="Generic Script", group=GROUP.id)
 
-ACCEPTED: list[tuple[str, str, PropertyValue, Stored]] = [
+ACCEPTED: list[tuple[str, str, PropertyValue, StoredValue]] = [
     ("group", "failoverTHRESHOLD", "0xA", 10),
     ("group", "FailoverThreshold", -1, DWORD_MAX),
     ("group", "FailoverPeriod", 1193, 1193),
@@ -74,8 +74,8 @@ REFUSED: list[tuple[str, str, PropertyValue]] = [
 
 
 @pytest.mark.parametrize(("kind", "name", "value", "stored"), ACCEPTED)
-def test_accepted(kind: str, name: str, value: PropertyValue, stored: Stored) -> None:
-    """Names in any case, numbers in three spellings, and the stored form has its own type."""
+def test_valid_values_are_converted(kind: str, name: str, value: PropertyValue, stored: StoredValue) -> None:
+    """Names are case-insensitive, numbers have three spellings, and the stored value has the field's type."""
     known = find_property(kind, name)
     assert known is not None
     converted = convert(known, value)
@@ -84,36 +84,34 @@ def test_accepted(kind: str, name: str, value: PropertyValue, stored: Stored) ->
 
 
 @pytest.mark.parametrize(("kind", "name", "value"), REFUSED)
-def test_refused(kind: str, name: str, value: PropertyValue) -> None:
-    """What cannot be stored is refused with a reason."""
+def test_invalid_values_are_refused_with_a_reason(kind: str, name: str, value: PropertyValue) -> None:
     known = find_property(kind, name)
     assert known is not None
     converted = convert(known, value)
     assert isinstance(converted, BadValue)
-    assert converted.why
+    assert converted.reason
 
 
 @pytest.mark.parametrize("thing", [CONFIG, NODE, GROUP, RESOURCE])
-def test_what_is_shown_can_be_set_again(thing: Config | Node | Group | Resource) -> None:
-    """A listing, typed in again, changes nothing; a new object shows the defaults of the table."""
+def test_displayed_values_round_trip(thing: Config | Node | Group | Resource) -> None:
+    """Setting a listed value changes nothing, and a new object shows the defaults of the table."""
     for known, value in common_values(thing):
         converted = convert(known, value)
         assert not isinstance(converted, BadValue)
         assert getattr(thing, known.attribute) == converted, known.name
         if not known.read_only:
-            assert shown(known, converted) == known.default, known.name
+            assert display_value(known, converted) == known.default, known.name
 
 
 def test_every_attribute_exists_and_is_named_once() -> None:
-    """The tables name real fields, and no property twice."""
     for kind, thing in {"cluster": CONFIG, "node": NODE, "group": GROUP, "resource": RESOURCE}.items():
         names = [known.name.casefold() for known in PROPERTIES[kind]]
         assert len(names) == len(set(names))
         assert all(hasattr(thing, known.attribute) for known in PROPERTIES[kind])
 
 
-def test_group_listing_is_the_classic_one() -> None:
-    """Names, order, letters and values of ``cluster group /prop``; what MSCS did not have comes last."""
+def test_group_listing_matches_mscs() -> None:
+    """Names, order, letters and values of ``cluster group /prop``. Properties that MSCS lacks come last."""
     assert [
         ("SR", "Name", "Group 0"),
         ("S", "Description", ""),
@@ -132,7 +130,7 @@ def test_group_listing_is_the_classic_one() -> None:
 
 
 def test_changes_are_all_or_nothing() -> None:
-    """The first problem is reported; without one the fields to replace are returned, None being the default."""
+    """The first problem is reported. Otherwise the fields to replace are returned, and None means the default."""
     assert {"failover_threshold": 5, "failover_period_h": 6} == common_changes(
         "group", "group 'x'", {"failoverthreshold": 5, "FailoverPeriod": None}, level=0
     )
@@ -157,20 +155,17 @@ def test_private_properties_keep_their_first_spelling() -> None:
     [("", 1), ("a\nb", 1), (" a", 1), ("a" * 256, 1), ("a", 2**64), ("a", -(2**31) - 1), ("a", ("x" * 70_000,))],
 )
 def test_private_properties_are_bounded(name: str, value: PropertyValue) -> None:
-    """Names, numbers and lengths that could not be stored or shown are refused."""
     assert isinstance(private_changes("x", {}, {name: value}), Report)
 
 
-def test_private_properties_are_counted() -> None:
-    """There is a largest number of them."""
+def test_number_of_private_properties_is_limited() -> None:
     many = {f"p{number}": number for number in range(PRIVATE_PROPERTIES_MAX)}
     assert many == private_changes("x", {}, many)
     assert isinstance(private_changes("x", many, {"one more": 1}), Report)
 
 
 @pytest.mark.parametrize(("text", "number"), [("10", 10), ("0x1F", 31), (" -1 ", -1), ("", None), ("1.5", None)])
-def test_numbers_in_text(text: str, number: int | None) -> None:
-    """Decimal and 0x, nothing else."""
+def test_only_decimal_and_hex_numbers_are_parsed(text: str, number: int | None) -> None:
     assert number == as_number(text)
 
 

@@ -1,4 +1,4 @@
-"""Recognition of secrets by name and form, and their removal from texts."""
+"""Detection of secrets by name and by pattern, and their removal from texts."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ import json
 
 import pytest
 
-from clussvc.model.expiry import has_expired, issue_time_ms
-from clussvc.model.log_lines import LogLine
-from clussvc.model.redaction import Redactor, texts_of_secret
-from clussvc.model.secrets import looks_secret, masked_value, with_secrets_kept
+from clussvc.model.security.certificate_expiry import has_expired, issue_time_ms
+from clussvc.model.security.redaction import Redactor, texts_of_secret
+from clussvc.model.security.secrets import looks_secret, masked_value, with_secrets_kept
+from clussvc.model.service_log.lines import LogLine
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""The core of the heartbeats in C, driven by hand: equal to its twin in Python; what it drops, counts and answers."""
+"""Tests of the C heartbeat core without its thread: equivalence to the Python reference, drops, counters and probes."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from clussvc.native import Heartbeats
-from tests.unit.native.twin import CONTENT, HEADER, HEARING, Twin, signed
+from tests.unit.native.reference import CONTENT, HEADER, PEER_REPORT, ReferenceHeartbeats, signed
 
 KEY = b"k" * 16
 MEMBER = 2
@@ -53,7 +53,7 @@ def vouch(native: Heartbeats, until_ms: int = 10**9, **changed: int) -> None:
 
 
 def datagram(seq: int, *, sender: int = 2, boot: int = 1, body: bytes | None = None, key: bytes = KEY) -> bytes:
-    """A heartbeat of that node, authentic under the key."""
+    """Return a heartbeat signed with ``key``."""
     head = HEADER.pack(b"CLHB", 2, 0, sender, boot, 1, seq)
     return signed(key, head + (CONTENT.pack(MEMBER, 0, 0, 7, 1, 0) if body is None else body))
 
@@ -63,7 +63,7 @@ def dropped(native: Heartbeats) -> dict[str, int]:
     return {name: counts[f"dropped.{name}"] for name in DROPS if counts[f"dropped.{name}"]}
 
 
-# --- against the twin -------------------------------------------------------------------------------------------------
+# --- comparison with the reference ------------------------------------------------------------------------------------
 
 steps = st.one_of(
     st.tuples(st.just("say"), st.sampled_from([1, 2, 3]), st.integers(0, 400), st.booleans()),
@@ -76,11 +76,11 @@ steps = st.one_of(
 
 @settings(max_examples=50, deadline=None)
 @given(script=st.lists(steps, max_size=60), phases=st.lists(st.integers(0, 5), min_size=1))
-def test_the_core_is_its_twin(script: list[tuple[str, int, int, bool]], phases: list[int]) -> None:
-    """Byte by byte what is said, word by word what is heard, whatever is lost, doubled, late or bent."""
+def test_the_c_core_matches_the_reference(script: list[tuple[str, int, int, bool]], phases: list[int]) -> None:
+    """Sent bytes and received fields are equal, whatever is lost, duplicated, delayed or corrupted."""
     others = {node: tuple(peer for peer in (1, 2, 3) if peer != node) for node in (1, 2, 3)}
     natives = {node: heartbeats(node, boot=node, peers=others[node], level=LEVELS[node]) for node in others}
-    twins = {node: Twin(node=node, boot=node, key=KEY, level=LEVELS[node]) for node in others}
+    twins = {node: ReferenceHeartbeats(node=node, boot=node, key=KEY, level=LEVELS[node]) for node in others}
     for node, twin in twins.items():
         twin.set_peers(others[node], 0)
     said: list[bytes] = []
@@ -120,8 +120,8 @@ def test_the_core_is_its_twin(script: list[tuple[str, int, int, bool]], phases: 
         assert natives[node].take() == twins[node].take()
 
 
-def test_a_will_is_the_last_word_of_its_boot_and_no_sign_of_life() -> None:
-    """It is news; no silence ends with it, nothing of that boot is heard after it, and the next boot is."""
+def test_a_last_will_ends_its_boot_and_is_no_sign_of_life() -> None:
+    """It wakes the core and ends no silence. Later heartbeats of that boot are dropped, but not those of the next."""
     mine, peer, reborn = heartbeats(1), heartbeats(2, peers=(1, 3)), heartbeats(2, boot=2, peers=(1, 3))
     vouch(peer)
     vouch(reborn)
@@ -141,17 +141,17 @@ def test_a_will_is_the_last_word_of_its_boot_and_no_sign_of_life() -> None:
 
 
 def heard_by(native: Heartbeats, now_ms: int) -> list[tuple[int, int, int, int]]:
-    """What it says in its heartbeats of the others."""
+    """Return the peer reports in a node's next heartbeat."""
     third = heartbeats(3, peers=(1, 2))
     third.receive(native.compose(now_ms), now_ms)
     return list(third.take()[-1][12])
 
 
-# --- what is said -----------------------------------------------------------------------------------------------------
+# --- sending ----------------------------------------------------------------------------------------------------------
 
 
-def test_nothing_is_said_for_a_core_that_does_not_vouch() -> None:
-    """Never before the first word, and not after the last one has run out."""
+def test_nothing_is_sent_without_a_valid_payload() -> None:
+    """That applies before the first payload and after the last one has expired."""
     native = heartbeats()
     assert native.compose(0) == b""
     vouch(native, until_ms=500)
@@ -160,8 +160,8 @@ def test_nothing_is_said_for_a_core_that_does_not_vouch() -> None:
     assert native.compose(500) == b""
 
 
-def test_a_probe_is_asked_once_and_answered() -> None:
-    """The next heartbeat after it is an ordinary one."""
+def test_a_probe_is_sent_once_and_answered() -> None:
+    """The following heartbeat is an ordinary one."""
     one, two = heartbeats(1), heartbeats(2, peers=(1, 3))
     vouch(one, probe=1)
 
@@ -169,8 +169,8 @@ def test_a_probe_is_asked_once_and_answered() -> None:
     assert not two.receive(one.compose(20), 21)[2]
 
 
-def test_an_acknowledgement_names_the_moment_of_sending() -> None:
-    """Of the newest heartbeat that the peer had heard, as long as it is remembered."""
+def test_an_acknowledgement_yields_the_send_time() -> None:
+    """It is the send time of the newest heartbeat that the peer has received, as long as that is remembered."""
     one, two = heartbeats(1), heartbeats(2, peers=(1, 3))
     vouch(one)
     vouch(two)
@@ -183,7 +183,7 @@ def test_an_acknowledgement_names_the_moment_of_sending() -> None:
     assert [(received_ms, acknowledged_ms) for received_ms, acknowledged_ms, *_ in one.take()] == [(60, 10), (401, -1)]
 
 
-# --- what is heard ----------------------------------------------------------------------------------------------------
+# --- receiving --------------------------------------------------------------------------------------------------------
 
 ODD = [
     (b"", "too_short"),
@@ -197,15 +197,14 @@ ODD = [
     (datagram(1, sender=9), "stranger"),
     (datagram(1, sender=1), "stranger"),
     (datagram(1, body=CONTENT.pack(6, 0, 0, 0, 0, 0)), "malformed"),
-    (datagram(1, body=CONTENT.pack(MEMBER, 0, 0, 0, 0, 65) + bytes(HEARING.size)), "malformed"),
-    (datagram(1, body=CONTENT.pack(MEMBER, 0, 0, 0, 0, 2) + bytes(HEARING.size)), "malformed"),
+    (datagram(1, body=CONTENT.pack(MEMBER, 0, 0, 0, 0, 65) + bytes(PEER_REPORT.size)), "malformed"),
+    (datagram(1, body=CONTENT.pack(MEMBER, 0, 0, 0, 0, 2) + bytes(PEER_REPORT.size)), "malformed"),
     (datagram(1, body=CONTENT.pack(MEMBER, 0, 0, 0, 0, 0) + b"x"), "malformed"),
 ]
 
 
 @pytest.mark.parametrize(("data", "reason"), ODD, ids=[f"{n}-{reason}" for n, (_, reason) in enumerate(ODD)])
-def test_other_datagrams_are_dropped_and_counted_by_reason(data: bytes, reason: str) -> None:
-    """Short, long, foreign, forged, a stranger's, senseless; nothing of them is heard."""
+def test_invalid_datagrams_are_dropped_and_counted_by_reason(data: bytes, reason: str) -> None:
     native = heartbeats()
 
     assert native.receive(data, 5) == (f"dropped.{reason}", False, False)
@@ -215,8 +214,7 @@ def test_other_datagrams_are_dropped_and_counted_by_reason(data: bytes, reason: 
 
 
 @given(st.integers(0, 10_000), st.integers(0, 7))
-def test_no_changed_bit_passes(position: int, bit: int) -> None:
-    """Whatever is changed, the tag does not fit any more, or the datagram is not ours at all."""
+def test_any_flipped_bit_is_detected(position: int, bit: int) -> None:
     data = bytearray(datagram(9))
     data[position % len(data)] ^= 1 << bit
     native = heartbeats()
@@ -225,8 +223,8 @@ def test_no_changed_bit_passes(position: int, bit: int) -> None:
     assert native.take() == []
 
 
-def test_replays_and_doubles_are_told_apart() -> None:
-    """Equal, older, and of an earlier life; the same on another network is no attack."""
+def test_replays_are_distinguished_from_duplicates() -> None:
+    """The same heartbeat on another network is a duplicate. An older one, or one of an earlier boot, is a replay."""
     native = heartbeats()
     outcomes = [native.receive(datagram(seq, boot=boot), 5, 1)[0] for boot, seq in ((2, 5), (2, 5), (2, 4), (1, 900))]
 
@@ -235,7 +233,6 @@ def test_replays_and_doubles_are_told_apart() -> None:
 
 
 def test_a_node_that_left_and_came_back_cannot_be_replayed() -> None:
-    """What it has sent before stays refused."""
     native = heartbeats()
     native.receive(datagram(5), 1)
     native.set_peers((3,), 2)
@@ -246,10 +243,10 @@ def test_a_node_that_left_and_came_back_cannot_be_replayed() -> None:
     assert native.receive(datagram(6), 6)[0] == "received"
 
 
-def test_a_core_that_takes_nothing_loses_the_oldest() -> None:
-    """The queue has a bound; what falls out of it is counted."""
+def test_a_full_queue_drops_the_oldest_heartbeats() -> None:
+    """The dropped heartbeats are counted."""
     native = heartbeats(peers=tuple(range(2, 66)))
-    hearings = b"".join(HEARING.pack(node, 1, 1, 0, 0) for node in range(64))
+    hearings = b"".join(PEER_REPORT.pack(node, 1, 1, 0, 0) for node in range(64))
     for seq in range(1, 1_001):
         native.receive(datagram(seq, body=CONTENT.pack(MEMBER, 0, 0, 7, 1, 64) + hearings), seq)
     taken = [entry[4] for entry in native.take()]
@@ -258,11 +255,11 @@ def test_a_core_that_takes_nothing_loses_the_oldest() -> None:
     assert native.statistics()["overflowed"] == 1_000 - len(taken) > 0
 
 
-# --- what is news -----------------------------------------------------------------------------------------------------
+# --- waking the core --------------------------------------------------------------------------------------------------
 
 
-def test_a_change_is_news_and_the_same_once_more_is_not() -> None:
-    """A new boot, another phase, a request for admission; the index moves all the time."""
+def test_only_a_changed_payload_wakes_the_core() -> None:
+    """A new boot, phase or admission request counts. The index does not, because it changes constantly."""
     one, two = heartbeats(1), heartbeats(2, peers=(1, 3))
     news = []
     for words in (
@@ -279,8 +276,8 @@ def test_a_change_is_news_and_the_same_once_more_is_not() -> None:
     assert news == [True, False, True, False, True, False]
 
 
-def test_the_silence_of_a_watched_node_is_news_when_both_have_noticed_it() -> None:
-    """A coordinator looks at once when a peer confirms what it sees itself."""
+def test_a_watched_silence_wakes_the_core_when_both_nodes_have_noticed_it() -> None:
+    """A coordinator must react immediately when a peer confirms a silence that it sees itself."""
     one, two, three = heartbeats(1), heartbeats(2, peers=(1, 3)), heartbeats(3, peers=(1, 2))
     for native in (one, two, three):
         vouch(native)
@@ -296,7 +293,7 @@ def test_the_silence_of_a_watched_node_is_news_when_both_have_noticed_it() -> No
 
 
 def test_sixty_four_nodes_fit_into_one_packet() -> None:
-    """The largest cluster's heartbeat, on the smallest link that IPv6 allows."""
+    """The largest cluster's heartbeat must fit the minimum MTU of IPv6."""
     native = heartbeats(peers=tuple(range(2, 66)))
     vouch(native)
 

@@ -1,4 +1,4 @@
-"""The extension against published vectors and against twins that are too simple to be wrong."""
+"""Tests of the C extension against published test vectors and simple reference implementations."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ KEY = bytes(range(16))
 
 
 def crc32c_bit_by_bit(data: bytes) -> int:
-    """The definition: the reflected polynomial 0x82f63b78, all ones before and after."""
+    """Compute CRC-32C by its definition: reflected polynomial 0x82f63b78, all ones as initial and final value."""
     crc = 0xFFFFFFFF
     for byte in data:
         crc ^= byte
@@ -22,7 +22,7 @@ def crc32c_bit_by_bit(data: bytes) -> int:
 
 
 def siphash128_plain(key: bytes, data: bytes) -> bytes:
-    """SipHash-2-4-128 from its description, with Python's integers."""
+    """Compute SipHash-2-4-128 from its specification, with Python integers."""
     mask = 2**64 - 1
     k0, k1 = int.from_bytes(key[:8], "little"), int.from_bytes(key[8:], "little")
     v = [0x736F6D6570736575 ^ k0, 0x646F72616E646F6D ^ k1 ^ 0xEE, 0x6C7967656E657261 ^ k0, 0x7465646279746573 ^ k1]
@@ -54,7 +54,7 @@ def siphash128_plain(key: bytes, data: bytes) -> bytes:
 
 
 def test_published_checksums() -> None:
-    """The check value of the catalogue, and 32 zeros and ones as RFC 3720 (iSCSI) gives them."""
+    """Use the CRC catalogue's check value and the vectors of RFC 3720 (iSCSI)."""
     assert crc32c(b"123456789") == 0xE3069283
     assert crc32c(bytes(32)) == 0x8A9136AA
     assert crc32c(b"\xff" * 32) == 0x62A8AB43
@@ -62,7 +62,7 @@ def test_published_checksums() -> None:
 
 @given(st.binary(max_size=300), st.integers(0, 300))
 def test_checksums_agree_with_the_definition_in_any_number_of_pieces(data: bytes, cut: int) -> None:
-    """By instruction, by tables, bit by bit; whole and in two pieces."""
+    """Compare the CPU instruction, the tables and the definition, on whole data and on two pieces."""
     expected = crc32c_bit_by_bit(data)
 
     assert crc32c(data) == crc32c_by_tables(data) == expected
@@ -70,26 +70,24 @@ def test_checksums_agree_with_the_definition_in_any_number_of_pieces(data: bytes
 
 
 def test_long_data() -> None:
-    """Above the size at which other threads may run meanwhile."""
+    """The data is above the size at which the GIL is released."""
     data = bytes(range(256)) * 1024
 
     assert crc32c(data) == crc32c_by_tables(data)
 
 
 def test_published_tags() -> None:
-    """The first and the sixteenth vector that the authors of SipHash give for 128 bits."""
+    """Use the first and the sixteenth 128-bit vector from the authors of SipHash."""
     assert siphash128(KEY, b"").hex() == "a3817f04ba25a8e66df67214c7550293"
     assert siphash128(KEY, bytes(range(15))).hex() == "5493e99933b0a8117e08ec0f97cfc3d9"
 
 
 @given(st.binary(min_size=16, max_size=16), st.binary(max_size=200))
-def test_tags_agree_with_the_description(key: bytes, data: bytes) -> None:
-    """Any key, any length."""
+def test_tags_agree_with_the_specification(key: bytes, data: bytes) -> None:
     assert siphash128(key, data) == siphash128_plain(key, data)
 
 
 def test_bad_arguments_are_refused() -> None:
-    """A key of another length, a checksum that is none, a text."""
     with pytest.raises(ValueError, match="16 bytes"):
         siphash128(b"short", b"")
     with pytest.raises(ValueError, match="32 bits"):

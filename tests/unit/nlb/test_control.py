@@ -1,4 +1,4 @@
-"""Commands to hosts: each state with each command, as the published table of results has them."""
+"""NLB control commands: every command in every state, with the status codes of Microsoft NLB."""
 
 from __future__ import annotations
 
@@ -6,21 +6,21 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from clussvc.nlb.config.port_rule import PortRule, RuleScope, parse_scope
 from clussvc.nlb.control import (
     HOST_COMMANDS,
+    AdminState,
     ControlStatus,
-    HostWish,
-    RuleWish,
-    Wishes,
+    HostAdminState,
+    RuleAdminState,
     command_host,
     command_rules,
-    parse_wishes,
-    wishes_texts,
+    format_admin_states,
+    parse_admin_states,
 )
-from clussvc.nlb.port_rule import PortRule, RuleScope, parse_scope
 
 OK, ALREADY, DRAIN_STOP = ControlStatus.OK, ControlStatus.ALREADY, ControlStatus.DRAIN_STOP
-STARTED, STOPPED, DRAINING, SUSPENDED = HostWish
+STARTED, STOPPED, DRAINING, SUSPENDED = HostAdminState
 WEB, MAIL = PortRule(start_port=80, end_port=80), PortRule(start_port=25, end_port=25)
 RULES = (MAIL, WEB)
 
@@ -48,9 +48,9 @@ RULES = (MAIL, WEB)
         (SUSPENDED, "resume", STOPPED, OK),
     ],
 )
-def test_commands_to_hosts(before: HostWish, command: str, after: HostWish, status: ControlStatus) -> None:
-    """Resume does not start; suspended hosts refuse everything else."""
-    assert (Wishes(host=after), status) == command_host(Wishes(host=before), command)
+def test_commands_to_hosts(before: HostAdminState, command: str, after: HostAdminState, status: ControlStatus) -> None:
+    """Resume does not start a host. A suspended host refuses all other commands."""
+    assert (AdminState(host=after), status) == command_host(AdminState(host=before), command)
 
 
 @pytest.mark.parametrize(
@@ -64,57 +64,56 @@ def test_commands_to_hosts(before: HostWish, command: str, after: HostWish, stat
         (SUSPENDED, "80", ControlStatus.SUSPENDED),
     ],
 )
-def test_commands_to_rules(host: HostWish, scope: str, status: ControlStatus) -> None:
-    """What cannot be done changes nothing."""
+def test_commands_to_rules(host: HostAdminState, scope: str, status: ControlStatus) -> None:
+    """A refused command changes nothing."""
     wanted = parse_scope(scope)
     assert wanted is not None
-    after, found = command_rules(Wishes(host=host), "drain", RULES, wanted)
+    after, found = command_rules(AdminState(host=host), "drain", RULES, wanted)
 
     assert status is found
-    assert ({WEB.title: RuleWish.DRAINING} if status is OK else {}) == after.rules
+    assert ({WEB.title: RuleAdminState.DRAINING} if status is OK else {}) == after.rules
 
 
-def test_a_rule_is_commanded_as_a_whole_and_once() -> None:
-    """The second time it is so already; enabling leaves nothing behind."""
-    once, _ = command_rules(Wishes(), "disable", RULES, RuleScope())
+def test_rule_commands_are_idempotent_and_enable_removes_the_entry() -> None:
+    once, _ = command_rules(AdminState(), "disable", RULES, RuleScope())
     again = command_rules(once, "disable", RULES, RuleScope())
     enabled, status = command_rules(once, "enable", RULES, RuleScope(port=25))
 
     assert (once, ALREADY) == again
     assert OK is status
-    assert {WEB.title: RuleWish.DISABLED} == enabled.rules
+    assert {WEB.title: RuleAdminState.DISABLED} == enabled.rules
 
 
-def test_texts_that_mean_nothing_are_named() -> None:
-    """And change nothing of what the others mean."""
-    wishes, problems = parse_wishes(['NODE1 drain "All 80-80 Both"', "NODE1 explode", "NODE2", '"'])
+def test_invalid_host_states_are_reported_and_valid_ones_kept() -> None:
+    wishes, problems = parse_admin_states(['NODE1 drain "All 80-80 Both"', "NODE1 explode", "NODE2", '"'])
 
-    assert {"NODE1": Wishes(rules={WEB.title: RuleWish.DRAINING})} == wishes
+    assert {"NODE1": AdminState(rules={WEB.title: RuleAdminState.DRAINING})} == wishes
     assert 3 == len(problems)
     assert "'NODE1 explode'" in problems[0]
 
 
 hosts = st.builds(
-    Wishes,
-    host=st.sampled_from(HostWish),
+    AdminState,
+    host=st.sampled_from(HostAdminState),
     rules=st.dictionaries(
-        st.sampled_from([rule.title for rule in RULES]), st.sampled_from([RuleWish.DISABLED, RuleWish.DRAINING])
+        st.sampled_from([rule.title for rule in RULES]),
+        st.sampled_from([RuleAdminState.DISABLED, RuleAdminState.DRAINING]),
     ),
 )
 
 
 @given(st.dictionaries(st.sampled_from(["NODE1", "NODE 2", "Knoten'3"]), hosts))
-def test_texts_and_wishes_are_the_same(wishes: dict[str, Wishes]) -> None:
-    """What was written is read again."""
-    read, problems = parse_wishes(wishes_texts(wishes))
+def test_host_states_round_trip(wishes: dict[str, AdminState]) -> None:
+    read, problems = parse_admin_states(format_admin_states(wishes))
 
     assert () == problems
     assert wishes == read
 
 
 @given(hosts, st.lists(st.sampled_from(HOST_COMMANDS), max_size=6))
-def test_a_refused_command_changes_nothing(wishes: Wishes, commands: list[str]) -> None:
-    """And one that is repeated finds its work done."""
+def test_refused_command_changes_nothing_and_repeated_command_reports_already(
+    wishes: AdminState, commands: list[str]
+) -> None:
     for command in commands:
         after, status = command_host(wishes, command)
         assert status.good or after == wishes

@@ -1,4 +1,4 @@
-"""The dependency graph: closures, circles and waves."""
+"""The dependency graph: closures and cycles."""
 
 from __future__ import annotations
 
@@ -12,7 +12,6 @@ from clussvc.resources.dependency import (
     connected,
     dependents_closure,
     find_cycle,
-    online_waves,
     providers_closure,
 )
 
@@ -28,25 +27,18 @@ R = ResourceId
 
 
 def test_closures_come_nearest_first() -> None:
-    """Providers of a resource, and dependents of one, itself included."""
+    """Both closures include the resource itself."""
     assert ("app", "share", "disk", "name", "ip") == providers_closure(WEB, [R("app")])
     assert ("ip", "name", "share", "app") == dependents_closure(WEB, [R("ip")])
     assert ("other",) == providers_closure(WEB, [R("other")])
 
 
-def test_connected_goes_both_ways() -> None:
-    """All that is tied together, and nothing else."""
+def test_connected_follows_dependencies_in_both_directions() -> None:
     assert {"disk", "ip", "name", "share", "app"} == set(connected(WEB, R("disk")))
     assert ("other",) == connected(WEB, R("other"))
 
 
-def test_waves_start_what_can_start() -> None:
-    """Independent branches share a wave."""
-    assert (("disk", "ip", "other"), ("name",), ("share",), ("app",)) == online_waves(WEB)
-    assert () == online_waves({})
-
-
-def test_circles_are_shown_as_paths() -> None:
+def test_cycles_are_returned_as_paths() -> None:
     """Each resource on the path depends on the next one."""
     assert ("ip", "app", "share", "name", "ip") == find_cycle(WEB, R("ip"), R("app"))
     assert ("ip", "ip") == find_cycle(WEB, R("ip"), R("ip"))
@@ -54,10 +46,9 @@ def test_circles_are_shown_as_paths() -> None:
 
 
 def test_long_chains_do_not_exhaust_the_stack() -> None:
-    """As many levels as a cluster may have resources."""
     names = [R(f"r{number}") for number in range(8_000)]
     chain: GraphDict = {name: tuple(names[at - 1 : at]) for at, name in enumerate(names)}
-    assert 8_000 == len(online_waves(chain)) == len(providers_closure(chain, names[-1:]))
+    assert 8_000 == len(providers_closure(chain, names[-1:]))
     circle = find_cycle(chain, names[0], names[-1])
     assert circle is not None
     assert 8_001 == len(circle)
@@ -71,7 +62,7 @@ def any_graphs(draw: st.DrawFn) -> GraphDict:
 
 
 def reachable(edges: GraphDict, start: ResourceId) -> set[ResourceId]:
-    """A plain twin: repeat until nothing is added."""
+    """Compute the closure naively, as a reference: repeat until nothing is added."""
     found = {start}
     while True:
         more = found | {each for one in found for each in edges[one]}
@@ -82,8 +73,7 @@ def reachable(edges: GraphDict, start: ResourceId) -> set[ResourceId]:
 
 @given(edges=any_graphs(), data=st.data())
 @settings(max_examples=50, deadline=None)
-def test_laws(edges: GraphDict, data: st.DataObject) -> None:
-    """Closures agree with the plain twin, a circle is a real path, and waves respect every dependency."""
+def test_closures_and_cycles_match_a_naive_implementation(edges: GraphDict, data: st.DataObject) -> None:
     one, two = data.draw(st.sampled_from(list(edges))), data.draw(st.sampled_from(list(edges)))
     assert reachable(edges, one) == set(providers_closure(edges, [one]))
     assert (two in providers_closure(edges, [one])) == (one in dependents_closure(edges, [two]))
@@ -93,8 +83,3 @@ def test_laws(edges: GraphDict, data: st.DataObject) -> None:
         assert (one, two) == path[:2] or one == two
         assert one == path[-1]
         assert all(after in edges[before] for before, after in pairwise(path[1:]))
-    acyclic: GraphDict = {name: tuple(each for each in needs if each < name) for name, needs in edges.items()}
-    waves = online_waves(acyclic)
-    level = {name: number for number, wave in enumerate(waves) for name in wave}
-    assert set(acyclic) == set(level)
-    assert all(level[each] < level[name] for name, needs in acyclic.items() for each in needs)

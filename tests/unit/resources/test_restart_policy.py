@@ -1,10 +1,10 @@
-"""Restart, give up, or fail over; and how long each of them waits."""
+"""The restart policy and its backoff."""
 
 from __future__ import annotations
 
 import pytest
 
-from clussvc.resources.restart_policy import FORGOTTEN_MS, WELL_MS, Streak, Verdict, decide
+from clussvc.resources.restart_policy import FAILURE_EXPIRY_MS, STABLE_AFTER_MS, RestartBackoff, RestartVerdict, decide
 
 MINUTE_MS = 60_000
 
@@ -12,16 +12,18 @@ MINUTE_MS = 60_000
 @pytest.mark.parametrize(
     ("action", "threshold", "restarts", "verdict"),
     [
-        (0, 3, 0, Verdict.STAY_FAILED),
-        (2, 3, 0, Verdict.RESTART),
-        (2, 3, 2, Verdict.RESTART),
-        (2, 3, 3, Verdict.FAIL_OVER),
-        (1, 3, 3, Verdict.STAY_FAILED),
-        (2, 0, 0, Verdict.FAIL_OVER),
-        (1, 0, 0, Verdict.STAY_FAILED),
+        (0, 3, 0, RestartVerdict.STAY_FAILED),
+        (2, 3, 0, RestartVerdict.RESTART),
+        (2, 3, 2, RestartVerdict.RESTART),
+        (2, 3, 3, RestartVerdict.FAIL_OVER),
+        (1, 3, 3, RestartVerdict.STAY_FAILED),
+        (2, 0, 0, RestartVerdict.FAIL_OVER),
+        (1, 0, 0, RestartVerdict.STAY_FAILED),
     ],
 )
-def test_verdicts(action: int, threshold: int, restarts: int, verdict: Verdict) -> None:
+def test_the_verdict_follows_restart_action_and_threshold(
+    action: int, threshold: int, restarts: int, verdict: RestartVerdict
+) -> None:
     """A threshold of three tolerates three restarts; the fourth failure within the period escalates."""
     times = [10 * MINUTE_MS] * restarts
     decision = decide(
@@ -33,7 +35,7 @@ def test_verdicts(action: int, threshold: int, restarts: int, verdict: Verdict) 
 
 
 def test_old_restarts_do_not_count() -> None:
-    """The window slides: what happened longer ago than the period is forgotten."""
+    """Restarts older than the period fall out of the sliding window."""
     decision = decide(
         action=2,
         threshold=3,
@@ -42,12 +44,12 @@ def test_old_restarts_do_not_count() -> None:
         now_ms=15 * MINUTE_MS,
     )
 
-    assert decision.verdict is Verdict.RESTART
+    assert decision.verdict is RestartVerdict.RESTART
 
 
-def streak(failures: int) -> Streak:
-    """A resource that failed so often in a row, each time while it was starting."""
-    found = Streak()
+def streak(failures: int) -> RestartBackoff:
+    """Return the backoff of a resource that has failed this many times in a row while starting."""
+    found = RestartBackoff()
     for _ in range(failures):
         found.fail(1_000, online_ms=None)
     return found
@@ -57,36 +59,36 @@ def streak(failures: int) -> Streak:
     ("failures", "pause_ms"),
     [(1, 0), (2, 10), (3, 40), (4, 160), (5, 640), (6, 2_500), (7, 10_000), (8, 30_000), (9, 30_000), (1_000, 30_000)],
 )
-def test_pauses_grow_to_a_bound(failures: int, pause_ms: int) -> None:
-    """The first restart comes at once, and the three that are allowed by default cost 50 ms."""
-    assert pause_ms == streak(failures).pause_ms
+def test_the_backoff_grows_to_a_limit(failures: int, pause_ms: int) -> None:
+    """The first restart is immediate, and the three that are allowed by default cost 50 ms together."""
+    assert pause_ms == streak(failures).delay_ms
 
 
 @pytest.mark.parametrize(
-    ("before", "online_ms", "pause_ms"), [(2, 5_000, 0), (2, 15, 25), (6, 4_000, 6_000), (7, WELL_MS - 1, 1)]
+    ("before", "online_ms", "pause_ms"), [(2, 5_000, 0), (2, 15, 25), (6, 4_000, 6_000), (7, STABLE_AFTER_MS - 1, 1)]
 )
-def test_the_time_online_counts_towards_the_pause(before: int, online_ms: int, pause_ms: int) -> None:
-    """Attempts stay as far apart, and the next failure, while it starts, gets a whole pause again."""
+def test_the_time_online_counts_towards_the_backoff(before: int, online_ms: int, pause_ms: int) -> None:
+    """Attempts stay equally far apart, and a following failure during the start gets the full delay again."""
     known = streak(before)
     known.fail(1_000 + online_ms, online_ms=online_ms)
-    assert pause_ms == known.pause_ms
+    assert pause_ms == known.delay_ms
 
     known.fail(1_000 + online_ms + pause_ms, online_ms=None)
-    assert streak(before + 2).pause_ms == known.pause_ms
+    assert streak(before + 2).delay_ms == known.delay_ms
 
 
 @pytest.mark.parametrize(
     ("online_ms", "later_ms", "failures"),
     [
         (None, 1_000, 7),
-        (WELL_MS - 1, WELL_MS, 7),
-        (WELL_MS, WELL_MS, 1),
-        (None, FORGOTTEN_MS - 1, 7),
-        (None, FORGOTTEN_MS, 1),
+        (STABLE_AFTER_MS - 1, STABLE_AFTER_MS, 7),
+        (STABLE_AFTER_MS, STABLE_AFTER_MS, 1),
+        (None, FAILURE_EXPIRY_MS - 1, 7),
+        (None, FAILURE_EXPIRY_MS, 1),
     ],
 )
-def test_who_was_well_begins_anew(online_ms: int | None, later_ms: int, failures: int) -> None:
-    """A resource that was online for a while, or has not failed here for long; not one that only took long to start."""
+def test_the_fail_count_is_reset_after_a_stable_run(online_ms: int | None, later_ms: int, failures: int) -> None:
+    """A long time without failures also resets it, but a slow start does not."""
     known = streak(6)
     known.retries = 3
     known.fail(1_000 + later_ms, online_ms=online_ms)
@@ -108,8 +110,10 @@ def test_who_was_well_begins_anew(online_ms: int | None, later_ms: int, failures
         (0, None, 0, None),
     ],
 )
-def test_what_has_given_up_is_tried_again(
+def test_a_resource_that_gave_up_is_retried(
     action: int, period_ms: int | None, retries: int, retry_ms: int | None
 ) -> None:
-    """After RetryPeriodOnFailure, else after pauses that grow; RestartAction 0 alone means never."""
-    assert retry_ms == Streak(retries=retries).retry_ms(action, period_ms)
+    """The delay is RetryPeriodOnFailure if set, or else a growing backoff. RestartAction 0 without the period never
+    retries.
+    """
+    assert retry_ms == RestartBackoff(retries=retries).retry_ms(action, period_ms)

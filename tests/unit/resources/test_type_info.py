@@ -1,4 +1,4 @@
-"""What declarations accept and refuse, and that the types tell the truth about themselves."""
+"""Type declarations: which values they accept and refuse, and that the built-in ones are consistent."""
 
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from clussvc import codec
-from clussvc.model.resource_type import (
-    Claim,
+from clussvc.model.resources.resource_type import (
+    ExclusiveClaim,
     PropertyInfo,
     TypeDeclaration,
     check_kinds,
     claimed,
     complete_private,
-    problem_with,
+    declaration_problem,
     stands_for,
 )
-from clussvc.resources.first_types import FIRST_TYPES, check_first
+from clussvc.resources.level0_types import LEVEL0_TYPES, check_level0
 from clussvc.resources.type_info import ResourceTypeInfo, check_private
 from clussvc.resources.types.catalogue import TypeCatalogue, built_in_declarations
 from clussvc.resources.value_rules import prefix_length
@@ -33,7 +33,7 @@ VERSIONS = Path(__file__).with_name("declarations.txt")
 
 
 def problems(type_name, values):
-    """All problems as one text, as the declaration and the type itself tell them."""
+    """Return all problems found by the declaration and by the type's own check, as one string."""
     found = TypeCatalogue().find(type_name)
     return "; ".join(check_private(found.info, values) or found.check(complete_private(found.info, values)))
 
@@ -43,28 +43,28 @@ def test_every_type_is_found_by_its_name(name):
     found = TypeCatalogue().find(name.upper())
 
     assert found.info.name == name
-    assert problem_with(BUILT_IN[name]) == ""
+    assert declaration_problem(BUILT_IN[name]) == ""
     assert codec.from_plain(TypeDeclaration, codec.to_plain(BUILT_IN[name])) == BUILT_IN[name]
 
 
 def said(info):
-    """All that it declares; words that came later count where they say something."""
+    """Serialise a declaration. Fields at their default are left out, so adding a field changes nothing."""
     blank = codec.to_plain(TypeDeclaration(name="", description=""))
     plain = {name: value for name, value in codec.to_plain(info).items() if value != blank[name]}
     return json.dumps(plain, sort_keys=True).encode()
 
 
 def test_a_changed_declaration_has_another_version():
-    """Nodes learn of it by that; whoever changes a declaration writes its new line into the file."""
+    """Nodes detect changes by the version. After changing a declaration, add its new line to declarations.txt."""
     known = dict(line.split(" = ") for line in VERSIONS.read_text().splitlines() if not line.startswith("#"))
     present = {f"{name} {info.version}": hashlib.sha256(said(info)).hexdigest()[:16] for name, info in BUILT_IN.items()}
     assert present == {key: value for key, value in known.items() if key in present}, present
 
 
-@pytest.mark.parametrize("name", [known.name for known in FIRST_TYPES.values()])
-def test_a_type_of_the_first_release_keeps_what_it_had(name):
-    """Resources of that time go on with it, and its nodes may run them."""
-    first, now = FIRST_TYPES[name.casefold()].declaration, BUILT_IN[name]
+@pytest.mark.parametrize("name", [known.name for known in LEVEL0_TYPES.values()])
+def test_level_0_types_keep_their_properties(name):
+    """Resources created by release 0.1.0 still use them, and nodes of that release may run them."""
+    first, now = LEVEL0_TYPES[name.casefold()].declaration, BUILT_IN[name]
     kept = {known.name: replace(known, doc="") for known in now.private}
 
     assert {known.name: known for known in first.private}.items() <= kept.items()
@@ -107,9 +107,9 @@ ROWS = [
 
 
 @pytest.mark.parametrize(("type_name", "values", "words"), ROWS)
-def test_values(type_name, values, words):
-    """Good values have no problem; bad ones a sentence that names the property. The first release says the same."""
-    first = "; ".join(check_first(FIRST_TYPES[type_name.casefold()].declaration, values))
+def test_invalid_values_are_named(type_name, values, words):
+    """Each problem names the property, and the level 0 rules agree."""
+    first = "; ".join(check_level0(LEVEL0_TYPES[type_name.casefold()].declaration, values))
     for found in (problems(type_name, values), first):
         assert words in found
         assert bool(words) == bool(found), found
@@ -126,12 +126,12 @@ def test_values(type_name, values, words):
         ({"Address": "ff02::1"}, "cannot have that address"),
         ({"Address": "::1"}, "cannot have that address"),
         ({"Address": "::ffff:10.0.0.9"}, "cannot have that address"),
-        ({"Address": "2001:db8::"}, "any router"),
+        ({"Address": "2001:db8::"}, "any router of"),
         ({"Address": "2001:db8::10", "PrefixLength": 128}, "1..127"),
         ({"Address": "2001:db8::10", "Network": "no such/name"}, "network interface"),
     ],
 )
-def test_values_of_an_ipv6_address(values, words):
+def test_invalid_ipv6_values_are_named(values, words):
     found = problems("IPv6 Address", values)
     assert words in found
     assert bool(words) == bool(found), found
@@ -147,8 +147,8 @@ def test_values_of_an_ipv6_address(values, words):
         ("Generic Script", "IP Address", False),
     ],
 )
-def test_who_stands_for_an_address(name, wanted, expected):
-    """What all hosts have at once is nothing that a name or a server of one node could be bound to."""
+def test_which_types_can_substitute_for_an_ip_address(name, wanted, expected):
+    """An NLB address exists on all hosts at once, so a name or a server on one node cannot be bound to it."""
     assert expected == stands_for(BUILT_IN[name], wanted)
 
 
@@ -161,8 +161,8 @@ def test_incomplete_values_pass_the_check_of_kinds():
     assert () == check_kinds(BUILT_IN["IP Address"], {})
 
 
-def test_what_is_claimed_is_written_in_one_way():
-    claim = Claim(kind="address", properties=("One", "More"))
+def test_claimed_values_are_normalised():
+    claim = ExclusiveClaim(kind="address", properties=("One", "More"))
     info = TypeDeclaration(
         name="X",
         description="",
@@ -180,15 +180,15 @@ BAD = [
     ({"private": (*GOOD.private, PropertyInfo(name="SIZE", kind="S"))}, "two properties 'SIZE'"),
     ({"private": (PropertyInfo(name="Size", kind="D", default="large"),)}, "default of Size does not fit"),
     ({"private": tuple(PropertyInfo(name=f"P{n}", kind="S") for n in range(300))}, "at most 256"),
-    ({"claims": (Claim(kind="disk", properties=("Path",)),)}, "claims something by Path"),
+    ({"claims": (ExclusiveClaim(kind="disk", properties=("Path",)),)}, "claims something by Path"),
     ({"is_alive_interval_ms": 0}, "intervals"),
 ]
 
 
 @pytest.mark.parametrize(("changes", "words"), BAD)
-def test_a_declaration_that_cannot_be(changes, words):
-    assert problem_with(GOOD) == ""
-    assert words in problem_with(replace(GOOD, **changes))
+def test_invalid_declarations_are_refused(changes, words):
+    assert declaration_problem(GOOD) == ""
+    assert words in declaration_problem(replace(GOOD, **changes))
 
 
 @given(st.integers(0, 32))
@@ -199,7 +199,6 @@ def test_prefix_length_inverts_the_mask(prefix):
 
 
 @given(st.ip_addresses(v=4))
-def test_prefix_length_refuses_what_is_no_mask(mask):
-    """Either the text is the mask of the length that is found, or nothing is found."""
+def test_prefix_length_refuses_invalid_masks(mask):
     found = prefix_length(str(mask))
     assert found is None or ipaddress.IPv4Network((0, found)).netmask == mask

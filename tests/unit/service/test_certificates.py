@@ -1,4 +1,4 @@
-"""Certificates of a running node are renewed long before they end, and old and new ones trust each other."""
+"""Certificate renewal: certificates are renewed long before they expire, and old and new ones trust each other."""
 
 from __future__ import annotations
 
@@ -12,22 +12,21 @@ from clussvc.comms import authority as authority_module
 from clussvc.comms.authority import (
     Authority,
     NodeIdentity,
-    client_context,
-    ends,
+    expiry_of,
     identity_of,
     new_signing_request,
-    server_context,
 )
-from clussvc.service import certificates
-from clussvc.service.certificates import CertificateKeeper
+from clussvc.service.pki import certificates
+from clussvc.service.pki.certificates import CertificateManager
 from clussvc.tls import NO_CHECK_TIME
+from tests.adapters.comms.tls_contexts import client_context, server_context
 
 FOUNDED = authority_module.today()
 YEAR = timedelta(days=365)
 
 
 class Place:
-    """The folder of keys of one node, and who looks after it."""
+    """The key directory of one node, with its certificate manager."""
 
     def __init__(self, folder: Path, authority: Authority, node: int, *, coordinates: bool = False) -> None:
         folder.mkdir()
@@ -40,11 +39,11 @@ class Place:
         self.used: list[Authority] = []
         self.warnings: list[str] = []
         self.coordinates = coordinates
-        self.keeper = CertificateKeeper(
+        self.keeper = CertificateManager(
             folder,
             authority,
-            ask_others=lambda: self.others,
-            may_succeed=lambda: self.coordinates,
+            query_peers=lambda: self.others,
+            may_renew_authority=lambda: self.coordinates,
             use=self.used.append,
             warn=self.warnings.append,
         )
@@ -68,8 +67,10 @@ def authority() -> Authority:
 
 
 def shake_hands(server: Place, client: Place, *, dates: bool = False) -> NodeIdentity:
-    """A TLS handshake in memory; whom the client finds. Raises ssl.SSLError. ``dates``: both sides look at them, as
-    nodes of fab5760 do."""
+    """Perform a TLS handshake in memory and return the server's identity. Raises ssl.SSLError.
+
+    With ``dates``, both sides check the validity period, as release 0.1.0 does.
+    """
     to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
     contexts = server_context(**server.tls(), require_client=True), client_context(**client.tls())
     for context in contexts if dates else ():
@@ -89,54 +90,56 @@ def shake_hands(server: Place, client: Place, *, dates: bool = False) -> NodeIde
     return found
 
 
-def test_nothing_is_touched_in_the_first_years(tmp_path: Path, authority: Authority, monkeypatch) -> None:
-    """Nor by a clock that stands in the past."""
+def test_nothing_is_renewed_in_the_first_years(tmp_path: Path, authority: Authority, monkeypatch) -> None:
+    """A clock that is far in the past causes no renewal either."""
     place = Place(tmp_path / "1", authority, 1, coordinates=True)
     before = place.files()
     for date in (FOUNDED, FOUNDED + 6 * YEAR, FOUNDED - 50 * YEAR):
         set_date(monkeypatch, date)
-        place.keeper.look()
+        place.keeper.check()
 
     assert (place.files(), place.used, place.warnings) == (before, [], [])
 
 
-def test_both_are_renewed_years_before_they_end(tmp_path: Path, authority: Authority, monkeypatch) -> None:
-    """The keys stay; old and new certificates trust each other, in both directions."""
+def test_ca_and_node_certificates_are_renewed_years_before_expiry(
+    tmp_path: Path, authority: Authority, monkeypatch
+) -> None:
+    """The keys stay the same, and old and new certificates trust each other in both directions."""
     old, new = Place(tmp_path / "1", authority, 1), Place(tmp_path / "2", authority, 2, coordinates=True)
     before = new.files()
     set_date(monkeypatch, FOUNDED + 7 * YEAR)
-    new.keeper.look()
+    new.keeper.check()
     after = new.files()
 
     assert after["node.key"] == before["node.key"]
-    assert all(ends(after[name]) > ends(before[name]) + 6 * YEAR for name in ("ca.pem", "node.pem"))
+    assert all(expiry_of(after[name]) > expiry_of(before[name]) + 6 * YEAR for name in ("ca.pem", "node.pem"))
     assert [each.pair.certificate for each in new.used] == [after["ca.pem"]]
     for dates in (False, True):
         assert (shake_hands(old, new, dates=dates).node_id, shake_hands(new, old, dates=dates).node_id) == (1, 2)
     assert new.warnings == []
 
 
-def test_all_nodes_come_to_one_certificate_of_the_authority(tmp_path: Path, authority: Authority, monkeypatch) -> None:
-    """The coordinator makes it, the others take it over; one of another authority is nobody's."""
+def test_all_nodes_converge_on_one_ca_certificate(tmp_path: Path, authority: Authority, monkeypatch) -> None:
+    """The coordinator renews it and the others adopt it. The certificate of another CA is ignored."""
     first, second = Place(tmp_path / "1", authority, 1, coordinates=True), Place(tmp_path / "2", authority, 2)
     set_date(monkeypatch, FOUNDED + 7 * YEAR)
     foreign = Authority.create(cluster_id="c", cluster_name="C").renewed().pair.certificate
     second.others = [foreign, b"rubbish"]
-    second.keeper.look()
+    second.keeper.check()
     assert second.files()["ca.pem"] == authority.pair.certificate
-    first.keeper.look()
+    first.keeper.check()
     second.others += [first.files()["ca.pem"]]
-    second.keeper.look()
+    second.keeper.check()
 
     assert second.files()["ca.pem"] == first.files()["ca.pem"] != authority.pair.certificate
 
 
-def test_an_end_that_comes_near_is_told(tmp_path: Path, authority: Authority, monkeypatch) -> None:
-    """When nobody may renew the authority's certificate, as long as an older release takes part."""
+def test_an_approaching_expiry_is_reported(tmp_path: Path, authority: Authority, monkeypatch) -> None:
+    """The CA certificate cannot be renewed while an older release takes part."""
     place = Place(tmp_path / "1", authority, 1)
     set_date(monkeypatch, FOUNDED + 9.5 * YEAR)
-    place.keeper.look()
+    place.keeper.check()
 
     assert len(place.warnings) == 1
-    assert "authority ends on" in place.warnings[0]
+    assert "authority expires on" in place.warnings[0]
     assert "/upgrade" in place.warnings[0]

@@ -1,4 +1,4 @@
-"""What a service of an earlier release starts by name while the next one is installed over it."""
+"""Modules that a running older release starts by name while the next release is installed over it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The loop's parts: the bounded inbox, and the writer behind the core's back."""
+"""Parts of the main loop: the bounded inbox and the background history writer."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from unittest import mock
 
 import pytest
 
-from clussvc.actions import StopService
-from clussvc.events import Committed, Tick
-from clussvc.global_update.update import SetClusterProperties
+from clussvc.core.actions import StopService
+from clussvc.core.events import Committed, Tick
+from clussvc.global_update.updates import SetClusterProperties
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ClusterId, NodeId
@@ -28,7 +28,7 @@ def entry(cursor: int) -> HistoryEntry:
 
 
 class SlowStore:
-    """A store that fails as often as it is told to."""
+    """A store whose first saves raise the given errors."""
 
     def __init__(self, *failures: ClusterError) -> None:
         self.failures = list(failures)
@@ -52,8 +52,7 @@ class SlowStore:
         pass
 
 
-def test_the_inbox_gives_events_in_order_and_in_portions() -> None:
-    """Nothing is lost, nothing overtakes."""
+def test_the_inbox_returns_events_in_order_and_in_batches() -> None:
     inbox = Inbox()
     events = [Tick() for _ in range(100)]
     for event in events:
@@ -63,8 +62,8 @@ def test_the_inbox_gives_events_in_order_and_in_portions() -> None:
     assert inbox.take(timeout_s=0) == []
 
 
-def test_a_full_inbox_is_the_end() -> None:
-    """A core that does not keep up with anything has stopped working."""
+def test_an_inbox_overflow_is_fatal() -> None:
+    """A core that falls this far behind has stopped working."""
     inbox = Inbox()
     for _ in range(INBOX_MAX):
         inbox.put(Tick())
@@ -73,15 +72,14 @@ def test_a_full_inbox_is_the_end() -> None:
 
 
 def test_a_nudge_wakes_the_core_without_an_event() -> None:
-    """Heartbeats are taken from the extension, which says that there are some."""
+    """The native extension queues heartbeats itself, and only signals that there are some."""
     inbox = Inbox()
     inbox.nudge()
 
     assert inbox.take(timeout_s=60) == []
 
 
-def test_the_writer_merges_what_waits_and_writes_the_rest_at_the_end() -> None:
-    """One transaction for everything that came meanwhile."""
+def test_the_writer_merges_pending_entries_and_flushes_on_close() -> None:
     store = SlowStore()
     writer = HistoryWriter(store, lambda why: pytest.fail(why))
     for index in range(1, 50):
@@ -92,8 +90,8 @@ def test_the_writer_merges_what_waits_and_writes_the_rest_at_the_end() -> None:
     assert [cursor for _, cursors in store.saved for cursor in cursors] == list(range(1, 50))
 
 
-def test_what_follows_closely_is_written_together() -> None:
-    """Two hundred entries of the log within a moment do not make two hundred transactions."""
+def test_entries_in_quick_succession_are_written_together() -> None:
+    """Two hundred log entries within a moment do not cause two hundred transactions."""
     store = SlowStore()
     writer = HistoryWriter(store, lambda why: pytest.fail(why))
     writer.add(1, CONFIG, [entry(1)])
@@ -110,13 +108,13 @@ def test_what_follows_closely_is_written_together() -> None:
     assert len(store.saved) <= 3 + took_s / runtime.SAVE_GAP_S
 
 
-def test_a_save_that_nobody_waits_for_leaves_a_start_the_processor(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The failure and the restart make one transaction; who follows the history is not kept waiting."""
+def test_a_save_is_delayed_until_a_reader_waits_for_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A failure and the restart form one transaction, which leaves the CPU to the starting server."""
     monkeypatch.setattr(runtime, "GATHER_S", 600)
     store = SlowStore()
     writer = HistoryWriter(store, pytest.fail)
     writer.add(1, CONFIG, [entry(1)])
-    time.sleep(0.05)  # Room for a save that must not come.
+    time.sleep(0.05)  # Leave time for a save that must not happen.
     writer.add(2, CONFIG, [entry(2)])
     writer.wait(after=0, wait_ms=10_000)
 
@@ -124,13 +122,13 @@ def test_a_save_that_nobody_waits_for_leaves_a_start_the_processor(monkeypatch: 
     writer.close()
 
 
-def test_the_writer_gives_way_to_a_slow_core_until_somebody_asks(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(runtime, "GIVE_WAY_S", 600)
-    monkeypatch.setattr(runtime, "GIVE_WAY_S_MAX", 600)
+def test_the_writer_yields_to_a_slow_core_until_a_reader_catches_up(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(runtime, "YIELD_S", 600)
+    monkeypatch.setattr(runtime, "YIELD_S_MAX", 600)
     monkeypatch.setattr(runtime, "CATCH_UP_MS", 10_000)
     store = SlowStore()
     writer = HistoryWriter(store, pytest.fail)
-    writer.give_way()
+    writer.yield_to_core()
     writer.add(1, CONFIG, [entry(1)])
     writer.wait(after=0, wait_ms=100)
     assert store.saved == []
@@ -140,12 +138,12 @@ def test_the_writer_gives_way_to_a_slow_core_until_somebody_asks(monkeypatch: py
     writer.close()
 
 
-def test_the_writer_does_not_give_way_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(runtime, "GIVE_WAY_S", 600)
-    monkeypatch.setattr(runtime, "GIVE_WAY_S_MAX", 0.01)
+def test_the_writer_does_not_yield_forever(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(runtime, "YIELD_S", 600)
+    monkeypatch.setattr(runtime, "YIELD_S_MAX", 0.01)
     store = SlowStore()
     writer = HistoryWriter(store, pytest.fail)
-    writer.give_way()
+    writer.yield_to_core()
     writer.add(1, CONFIG, [entry(1)])
     writer.wait(after=0, wait_ms=10_000)
 
@@ -153,8 +151,7 @@ def test_the_writer_does_not_give_way_for_ever(monkeypatch: pytest.MonkeyPatch) 
     writer.close()
 
 
-def test_a_busy_database_is_tried_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What may pass is waited for; the order is kept."""
+def test_a_busy_database_is_retried(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runtime, "SAVE_PAUSE_S", 0.01)
     busy = ClusterError("database-unusable", "busy", retryable=True)
     store = SlowStore(busy, busy)
@@ -166,8 +163,8 @@ def test_a_busy_database_is_tried_again(monkeypatch: pytest.MonkeyPatch) -> None
     assert store.saved == [(1, [1])]
 
 
-def test_a_damaged_database_ends_the_service() -> None:
-    """It must not go on as if it kept its history."""
+def test_a_damaged_database_stops_the_service() -> None:
+    """The service must not continue as if it were keeping its history."""
     ended = threading.Event()
     store = SlowStore(ClusterError("database-damaged", "damaged"))
     writer = HistoryWriter(store, lambda why: ended.set())
@@ -177,8 +174,8 @@ def test_a_damaged_database_ends_the_service() -> None:
     writer.close()
 
 
-def test_a_change_that_no_log_can_take_is_refused_at_once() -> None:
-    """With the true reason; the core never hears of it."""
+def test_an_oversized_change_is_refused_at_once() -> None:
+    """The refusal gives the real reason, and the change never reaches the core."""
     access = SimpleNamespace(_view=SimpleNamespace(node=NodeId(1)), _inbox=None)
     long = SetClusterProperties(common={f"Text{number}": "x" * 60_000 for number in range(9)})
     refusal = Runtime.execute(access, long)  # type: ignore[arg-type]
@@ -189,7 +186,7 @@ def test_a_change_that_no_log_can_take_is_refused_at_once() -> None:
 
 
 @pytest.mark.parametrize(("took_ms", "gives_way"), [(runtime.SLOW_TURN_MS - 1, False), (runtime.SLOW_TURN_MS, True)])
-def test_a_slow_turn_has_the_writer_give_way(took_ms: int, gives_way: bool) -> None:
+def test_a_slow_turn_makes_the_writer_yield(took_ms: int, gives_way: bool) -> None:
     clock = mock.Mock(**{"now_ms.return_value": 0})
 
     def handle(event, **_):
@@ -203,17 +200,17 @@ def test_a_slow_turn_has_the_writer_give_way(took_ms: int, gives_way: bool) -> N
         )
     loop._turn(Tick())
 
-    assert writer.return_value.give_way.called is gives_way
+    assert writer.return_value.yield_to_core.called is gives_way
 
 
-def test_the_lease_is_looked_after_between_the_lines_of_a_long_entry() -> None:
-    """Each is written all the same, in its order, also when the service stops."""
+def test_the_core_gets_turns_between_the_records_of_a_long_entry() -> None:
+    """All records are still logged in order, even when the service stops."""
     inbox, happened = Inbox(), []
 
     def handle(event, **_):
         core.index = 1
         happened.append("turn")
-        return [StopService(why="enough")] if happened.count("turn") == 6 else []
+        return [StopService(reason="enough")] if happened.count("turn") == 6 else []
 
     core = SimpleNamespace(
         index=0, config=CONFIG, deadline_ms=0, view=lambda _: SimpleNamespace(quorum_lease_ms=0), handle=handle
@@ -226,10 +223,10 @@ def test_the_lease_is_looked_after_between_the_lines_of_a_long_entry() -> None:
         log_record=lambda one: happened.append(one.cursor),
         take_heartbeats=tuple,
     )
-    loop.performs({})
+    loop.register_handlers({})
     records = (entry(0).record,) * 500
     loop._turn(Committed(index=1, proposal=SimpleNamespace(at_ms=0), config=CONFIG, refusal=None, records=records))
-    with mock.patch.object(runtime, "SpareTime"):
+    with mock.patch.object(runtime, "GcScheduler"):
         loop.run()
 
     assert happened.index("turn", 1) == 1 + runtime.LINES_PER_TURN_MAX

@@ -1,6 +1,6 @@
-"""The first tables.
+"""Create the initial tables.
 
-Spelled out, not taken from ``tables``: this step must make the same tables for ever.
+They are spelled out instead of imported from ``tables``, because this migration must always create the same schema.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Make all tables."""
+    """Create all tables."""
     op.create_table(
         "applied",
         sa.Column("id", sa.Integer(), nullable=False, autoincrement=False),

@@ -1,4 +1,4 @@
-"""Fence devices, and quarantine of nodes that are lost too often."""
+"""Add fence devices and node quarantine."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """A table for the devices; what is known of nodes and of the cluster begins with the defaults."""
+    """Add the table of fence devices, and the new node and cluster columns with their defaults."""
     op.create_table(
         "fence_devices",
         sa.Column("id", sa.Text(), nullable=False),
@@ -35,5 +35,5 @@ def upgrade() -> None:
     op.add_column("cluster", sa.Column("quarantine_threshold", sa.BigInteger(), nullable=False, server_default="0"))
     op.add_column("cluster", sa.Column("quarantine_period_s", sa.BigInteger(), nullable=False, server_default="3600"))
     op.add_column("cluster", sa.Column("quarantine_duration_s", sa.BigInteger(), nullable=False, server_default="7200"))
-    # What a configuration holds has grown, so its digest is another one; the next save writes it.
+    # The configuration has new fields, so its digest changes. The next save writes the new one.
     op.execute("UPDATE applied SET digest = ''")

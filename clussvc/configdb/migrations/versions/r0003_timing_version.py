@@ -1,4 +1,4 @@
-"""From which version of the voters on nodes act by the present timing."""
+"""Add ``timing_version``, the version of the voters from which nodes use the current timing."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Until now timings could only become slower, so every node may be judged by the present one."""
+    """Default to 0: timings could previously only get slower, so the current one applies to every node."""
     op.add_column("cluster", sa.Column("timing_version", sa.BigInteger(), nullable=False, server_default="0"))
-    # What a configuration holds has grown, so its digest is another one; the next save writes it.
+    # The configuration has new fields, so its digest changes. The next save writes the new one.
     op.execute("UPDATE applied SET digest = ''")

@@ -1,4 +1,4 @@
-"""The quorum of the cluster."""
+"""Add the quorum configuration."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Until now every cluster was a majority node set."""
+    """Default to a majority node set, which every earlier cluster used."""
     for name, default in (("kind", "majority node set"), ("device", ""), ("disk", "")):
         op.add_column("cluster", sa.Column(f"quorum_{name}", sa.Text(), nullable=False, server_default=default))
     for name, number in (
@@ -24,5 +24,5 @@ def upgrade() -> None:
     ):
         op.add_column("cluster", sa.Column(f"quorum_{name}", sa.BigInteger(), nullable=False, server_default=number))
     op.add_column("cluster", sa.Column("quorum_reservations", sa.Boolean(), nullable=False, server_default="0"))
-    # What a configuration holds has grown, so its digest is another one; the next save writes it.
+    # The configuration has new fields, so its digest changes. The next save writes the new one.
     op.execute("UPDATE applied SET digest = ''")

@@ -1,4 +1,4 @@
-"""Networks, and what nodes tell of their interfaces."""
+"""Add networks and the nodes' interface reports."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Every network is as it is by default, and nobody has told anything of its interfaces."""
+    """Start with default networks and no interface reports."""
     op.create_table(
         "networks",
         sa.Column("id", sa.Text(), nullable=False),
@@ -28,5 +28,5 @@ def upgrade() -> None:
         sa.PrimaryKeyConstraint("id", name="pk_networks"),
     )
     op.add_column("nodes", sa.Column("interfaces", sa.JSON(), nullable=False, server_default="[]"))
-    # What a configuration holds has grown, so its digest is another one; the next save writes it.
+    # The configuration has new fields, so its digest changes. The next save writes the new one.
     op.execute("UPDATE applied SET digest = ''")

@@ -1,4 +1,4 @@
-"""Parallel groups and their instances."""
+"""Add parallel groups and their instances."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Every group runs on one node, as they all did."""
+    """Default to failover groups, which all earlier groups were."""
     op.add_column("groups", sa.Column("group_type", sa.Text(), nullable=False, server_default="failover"))
     op.add_column("groups", sa.Column("max_instances", sa.BigInteger(), nullable=False, server_default="0"))
     op.add_column("groups", sa.Column("instance_of", sa.Text(), nullable=True))
     op.add_column("groups", sa.Column("instance", sa.BigInteger(), nullable=False, server_default="0"))
     op.add_column("resources", sa.Column("instance_of", sa.Text(), nullable=True))
-    # What a configuration holds has grown, so its digest is another one; the next save writes it.
+    # The configuration has new fields, so its digest changes. The next save writes the new one.
     op.execute("UPDATE applied SET digest = ''")

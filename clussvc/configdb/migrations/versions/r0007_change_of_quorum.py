@@ -1,4 +1,4 @@
-"""What a change of the quorum leaves behind."""
+"""Add the state that a quorum change leaves behind."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Until now no cluster has changed its log."""
+    """Default to 0, because no earlier cluster has changed its log."""
     for name in ("quorum_former_hold_ms", "quorum_former_silence_ms", "settling_version"):
         op.add_column("cluster", sa.Column(name, sa.BigInteger(), nullable=False, server_default="0"))
     op.add_column("nodes", sa.Column("unsettled", sa.Boolean(), nullable=False, server_default="0"))
-    # What a configuration holds has grown, so its digest is another one; the next save writes it.
+    # The configuration has new fields, so its digest changes. The next save writes the new one.
     op.execute("UPDATE applied SET digest = ''")

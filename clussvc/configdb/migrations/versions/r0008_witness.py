@@ -1,4 +1,4 @@
-"""The file share witness, and dynamic votes."""
+"""Add the file share witness and dynamic votes."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ depends_on = None
 
 
 def upgrade() -> None:
-    """Until now no cluster had a witness."""
+    """Default to no witness."""
     for name in ("path", "token"):
         op.add_column("cluster", sa.Column(f"witness_{name}", sa.Text(), nullable=False, server_default=""))
     op.add_column("cluster", sa.Column("witness_opened", sa.BigInteger(), nullable=False, server_default="0"))
     op.add_column("cluster", sa.Column("dynamic_votes", sa.Boolean(), nullable=False, server_default="0"))
-    # What a configuration holds has grown, so its digest is another one; the next save writes it.
+    # The configuration has new fields, so its digest changes. The next save writes the new one.
     op.execute("UPDATE applied SET digest = ''")

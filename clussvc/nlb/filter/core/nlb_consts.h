@@ -1,36 +1,36 @@
-/* Limits and words of the packet filter, with their reasons. */
+/* Limits and constants of the packet filter, with their reasons. */
 
 #ifndef CLUSSVC_NLB_CONSTS_H
 #define CLUSSVC_NLB_CONSTS_H
 
-#define NLB_HOSTS_MAX 32      /* Hosts of one cluster; a host is a number in 1..32, as published. */
-#define NLB_RULES_MAX 32      /* Port rules of one cluster, as published. */
-#define NLB_SLOTS 33          /* Rules, and the default rule behind them. */
+#define NLB_HOSTS_MAX 32      /* Hosts per cluster, as in Microsoft NLB. Host ids are 1..32. */
+#define NLB_RULES_MAX 32      /* Port rules per cluster, as in Microsoft NLB. */
+#define NLB_SLOTS 33          /* The rules, followed by the default rule. */
 #define NLB_SLOT_DEFAULT 32
-#define NLB_SLOT_NONE 255     /* In a decision: no rule was looked for. */
-#define NLB_BUCKETS_MAX 1024  /* A power of two, so that one mask keeps an index inside; the larger count in use is 960. */
+#define NLB_SLOT_NONE 255     /* In a decision: no rule was looked up. */
+#define NLB_BUCKETS_MAX 1024  /* A power of two, so that a mask bounds an index. At most 960 are used. */
 #define NLB_ADDRESSES_MAX 64  /* Virtual addresses, and as many dedicated ones. */
-#define NLB_TARGETS 129       /* All of them, and none at place 0. */
-#define NLB_FOLDS 4096        /* Enough that 128 addresses find places of their own after a few hundred trials. */
-#define NLB_LISTS 33          /* Every list of rules that an address can have: that of all addresses, and its own. */
-#define NLB_RANGES 64         /* Of ports in one list: 32 rules cut each other into 63 pieces at most. */
-#define NLB_HEADERS_MAX 6     /* Extension headers of IPv6 that are walked through; RFC 8200 has each once. */
+#define NLB_TARGETS 129       /* Both kinds of address, plus an empty entry 0. */
+#define NLB_FOLDS 4096        /* Hash slots: enough for a perfect hash of 128 addresses within a few hundred trials. */
+#define NLB_LISTS 33          /* Rule lists: one for all addresses, and one per address that has its own rules. */
+#define NLB_RANGES 64         /* Port ranges per list. 32 rules split each other into at most 63 ranges. */
+#define NLB_HEADERS_MAX 6     /* IPv6 extension headers that are parsed. RFC 8200 has each once. */
 
-/* The byte of a bucket. */
-#define NLB_DIRTY 0x80 /* Of an own one: another host still has connections of it. */
-#define NLB_KEPT 0x40  /* Of another's: this host may still have connections of it. */
-#define NLB_OWNER 0x3f /* The host that owns it; 0 is nobody. */
+/* Fields of a bucket's byte. */
+#define NLB_DIRTY 0x80 /* Own bucket: another host still has connections in it. */
+#define NLB_KEPT 0x40  /* Another host's bucket: this host may still have connections in it. */
+#define NLB_OWNER 0x3f /* The owner's host id, or 0 for none. */
 
-/* What the host takes part in. */
-#define NLB_STOPPED 0         /* Takes nothing for virtual addresses: not started, suspended, or without quorum. */
+/* Host states. */
+#define NLB_STOPPED 0         /* Accepts nothing for virtual addresses: stopped, suspended, or without quorum. */
 #define NLB_RUNNING 1
 
-#define NLB_FLAG_FILTER_ICMP 1 /* Echo requests and the like are shared; otherwise every host takes them. */
-#define NLB_FLAG_REVERSE 2     /* Source and destination change their parts: the other side of a team (BDA). */
-#define NLB_FLAG_TRANSIT 4     /* What is sent to the cluster's link address for any address is shared as well. */
-#define NLB_FLAG_REWRITE 8     /* The cluster's link address is replaced by the adapter's own in what is accepted. */
+#define NLB_FLAG_FILTER_ICMP 1 /* Balance ICMP, such as echo requests. Otherwise every host accepts it. */
+#define NLB_FLAG_REVERSE 2     /* Swap source and destination: the inner side of a team (BDA). */
+#define NLB_FLAG_TRANSIT 4     /* Also balance frames for other IP addresses that are sent to the cluster's MAC. */
+#define NLB_FLAG_REWRITE 8     /* Replace the cluster's MAC address by the interface's own in accepted frames. */
 
-#define NLB_TCP 1 /* Protocols of a rule; a set of bits. */
+#define NLB_TCP 1 /* Protocols of a rule, as a bit set. */
 #define NLB_UDP 2
 
 #define NLB_MULTIPLE 0
@@ -38,13 +38,13 @@
 #define NLB_DISABLED 2
 #define NLB_DEFAULT 3 /* The mode of the default rule. */
 
-#define NLB_AFFINITY_NONE 0    /* Address and port of the client are hashed. */
-#define NLB_AFFINITY_SINGLE 1  /* Its address. */
-#define NLB_AFFINITY_NETWORK 2 /* The first 24 bits of its IPv4 address, the first 64 of its IPv6 address. */
+#define NLB_AFFINITY_NONE 0    /* Hash the client's address and port. */
+#define NLB_AFFINITY_SINGLE 1  /* Hash its address. */
+#define NLB_AFFINITY_NETWORK 2 /* Hash the first 24 bits of its IPv4 address, or 64 of its IPv6 address. */
 
-#define NLB_RULE_CUT 1 /* This host takes nothing of the rule, not even what it knows: the command "disable". */
+#define NLB_RULE_CUT 1 /* Drop all traffic of the rule on this host, even tracked flows (command "disable"). */
 
-/* Sorts of addresses that the table knows. */
+/* Kinds of address in the table. */
 #define NLB_VIRTUAL 1
 #define NLB_DEDICATED 2
 
@@ -52,12 +52,12 @@
 #define NLB_PORT_IKE 500
 #define NLB_PORT_IKE_NAT 4500
 
-/* Flow tables: what they hold, how they are bounded. */
-#define NLB_FLOWS_OPENING 0  /* A first packet was accepted, no second one yet. A flood of SYNs fills this one alone. */
+/* The flow tables and their sizes. */
+#define NLB_FLOWS_OPENING 0  /* Only the first packet has been accepted. A SYN flood fills only this table. */
 #define NLB_FLOWS_OPEN 1
-#define NLB_FLOWS_FRAGMENTS 2 /* What became of the first fragment of a datagram. */
+#define NLB_FLOWS_FRAGMENTS 2 /* The verdict on the first fragment of each datagram. */
 #define NLB_FLOW_TABLES 3
-#define NLB_WAYS 16 /* Places of a set: nlb_sets.h. */
+#define NLB_WAYS 16 /* Entries per set; see nlb_sets.h. */
 #define NLB_OPENING_SETS 1024
 #define NLB_FRAGMENT_SETS 256
 #define NLB_OPEN_SETS_MAX (1u << 17)
@@ -66,18 +66,18 @@ enum nlb_flow_state {
     NLB_UNKNOWN,
     NLB_OPENING,
     NLB_OPEN,
-    NLB_CLOSING, /* A FIN was seen; what follows is the rest of the connection. */
+    NLB_CLOSING, /* A FIN was seen, and the remaining packets are still expected. */
     NLB_FRAGMENT_ACCEPTED,
     NLB_FRAGMENT_DROPPED,
 };
 
 enum nlb_verdict {
-    NLB_PASS,   /* Not for the cluster: as if there were no filter. */
+    NLB_PASS,   /* Not for the cluster: treated as if there were no filter. */
     NLB_ACCEPT, /* For the cluster, and this host takes it. */
     NLB_DROP,
 };
 
-/* Why: name, verdict, text. The order is that of the counters, so new ones go to the end. */
+/* Reasons: name, verdict, text. The order is that of the counters, so add new ones at the end. */
 #define NLB_REASONS(X) \
     X(NOT_IP, PASS, "not-ip") \
     X(OTHER_ADDRESS, PASS, "other-address") \
@@ -105,8 +105,8 @@ enum nlb_verdict {
 
 #define NLB_REASON_VALUE(name, verdict, text) NLB_REASON_##name,
 enum nlb_reason { NLB_REASONS(NLB_REASON_VALUE) NLB_REASON_COUNT };
-/* Counters of rules that there is room for; a power of two. A rule that goes keeps its own for as long as there is room. */
+/* Number of rule counters, a power of two. A removed rule keeps its counter until another rule needs it. */
 #define NLB_RULE_COUNTS 128
-#define NLB_COUNTS 32 /* Counters that there is room for; a power of two, no less than the reasons. */
+#define NLB_COUNTS 32 /* Number of reason counters: a power of two, at least NLB_REASON_COUNT. */
 
 #endif

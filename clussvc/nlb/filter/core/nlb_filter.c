@@ -1,4 +1,4 @@
-/* See nlb_filter.h. Included by those who bring the flow tables: xdp.c for the kernel, native.c for the extension. */
+/* See nlb_filter.h. Included by the files that provide flow tables: xdp.c (kernel) and native.c (extension). */
 
 #include "nlb_filter.h"
 
@@ -6,7 +6,7 @@
 #define NLB_IPV4_BYTES 20u
 #define NLB_IPV6_BYTES 40u
 
-/* Protocols of IP. */
+/* IP protocol numbers. */
 #define NLB_IP_ICMP 1
 #define NLB_IP_TCP 6
 #define NLB_IP_UDP 17
@@ -15,7 +15,7 @@
 #define NLB_IP_AH 51
 #define NLB_IP_ICMPV6 58
 
-/* The bytes at an offset of the frame, or NULL if they are not all there. */
+/* Return the bytes at an offset of the frame, or NULL if the frame is too short. */
 NLB_CODE const uint8_t *
 nlb_at(const uint8_t *frame, uint32_t at, uint32_t bytes, const uint8_t *end)
 {
@@ -37,7 +37,7 @@ nlb_settle(struct nlb_packet *packet, uint8_t verdict, uint8_t reason)
 
 /* --- addresses ---------------------------------------------------------------------------------------------------- */
 
-/* Where an address may stand among those that the table knows. */
+/* Return the slot of an address in the table's perfect hash. */
 NLB_CODE uint32_t
 nlb_fold(uint64_t fold, struct nlb_address address)
 {
@@ -50,14 +50,14 @@ nlb_same_address(struct nlb_address one, struct nlb_address other)
     return one.high == other.high && one.low == other.low;
 }
 
-/* Whether this is an IPv4 address in the form that the table has it. */
+/* Return whether this is an IPv4-mapped address. */
 NLB_CODE int
 nlb_is_ipv4(struct nlb_address address)
 {
     return address.high == 0 && address.low == NLB_IPV4_LOW(NLB_IPV4_WORD(address.low));
 }
 
-/* Whose the destination is: true if the frame is to be shared among the hosts, with the list of rules. */
+/* Look up the destination. Return true, and set the rule list, if the frame is load-balanced. */
 NLB_CODE int
 nlb_is_shared(const struct nlb_table *table, struct nlb_address destination, int group, struct nlb_packet *packet)
 {
@@ -81,7 +81,7 @@ nlb_is_shared(const struct nlb_table *table, struct nlb_address destination, int
     return 0;
 }
 
-/* Client and server; in a reversed instance the one who is spoken to is the client. */
+/* Set client and server. With NLB_FLAG_REVERSE the destination is the client. */
 NLB_CODE void
 nlb_set_ends(const struct nlb_table *table, struct nlb_packet *packet, struct nlb_address source,
              struct nlb_address destination)
@@ -99,9 +99,9 @@ nlb_set_ports(const struct nlb_table *table, struct nlb_packet *packet, uint16_t
     packet->key.server_port = reverse ? source : destination;
 }
 
-/* --- what a frame is ---------------------------------------------------------------------------------------------- */
+/* --- parsing ------------------------------------------------------------------------------------------------------ */
 
-/* All of a session is one flow of a client, without ports, and has the rule of the port that opens it. */
+/* A session is one flow per client, without ports. It uses the rule of the port that opens it. */
 NLB_CODE void
 nlb_set_session(struct nlb_packet *packet, uint8_t protocol, uint8_t rule_protocol, uint16_t rule_port)
 {
@@ -119,7 +119,7 @@ nlb_is_ike(const struct nlb_packet *packet)
     return packet->key.server_port == NLB_PORT_IKE || packet->key.server_port == NLB_PORT_IKE_NAT;
 }
 
-/* Kind, flow and rule of a packet of this protocol, whose ends and ports are set; false for other protocols. */
+/* Set kind, flow key and rule key of a packet whose addresses and ports are set. Return false for other protocols. */
 NLB_CODE int
 nlb_classify(struct nlb_packet *packet, uint8_t protocol)
 {
@@ -141,13 +141,13 @@ nlb_classify(struct nlb_packet *packet, uint8_t protocol)
     return 1;
 }
 
-/* Whether a datagram is the first message of IKE: only the initiator has a number yet. */
+/* Return whether a datagram is the first IKE message, in which only the initiator's SPI is set. */
 NLB_CODE int
 nlb_opens_ike(const uint8_t *frame, uint32_t at, uint32_t limit, const uint8_t *end, uint16_t port)
 {
     if (port == NLB_PORT_IKE_NAT) {
         const uint8_t *marker = at + 4 > limit ? NULL : nlb_at(frame, at, 4, end);
-        if (marker == NULL || NLB_LOAD32(marker) != 0) /* ESP in UDP, or a byte that keeps the address translation. */
+        if (marker == NULL || NLB_LOAD32(marker) != 0) /* ESP in UDP, or a NAT keepalive. */
             return 0;
         at += 4;
     }
@@ -155,7 +155,7 @@ nlb_opens_ike(const uint8_t *frame, uint32_t at, uint32_t limit, const uint8_t *
     return ike != NULL && NLB_LOAD64(ike) != 0 && NLB_LOAD64(ike + 8) == 0;
 }
 
-/* An ICMP error goes where the packet came from that it quotes: from us to the client. */
+/* Parse the packet that an ICMP error quotes. The error belongs to the host that sent that packet. */
 NLB_CODE int
 nlb_parse_quoted(const struct nlb_table *table, const uint8_t *frame, uint32_t at, uint32_t limit, const uint8_t *end,
                  struct nlb_address destination, struct nlb_packet *packet)
@@ -190,7 +190,7 @@ nlb_parse_quoted(const struct nlb_table *table, const uint8_t *frame, uint32_t a
         source_port = NLB_BE16(NLB_LOAD16(ports));
         target_port = NLB_BE16(NLB_LOAD16(ports + 2));
     }
-    /* The quoted packet went the other way, so its target has the part of our source. */
+    /* The quoted packet went in the opposite direction, so swap its endpoints. */
     nlb_set_ends(table, packet, target, source);
     nlb_set_ports(table, packet, target_port, source_port);
     if (!nlb_classify(packet, protocol))
@@ -210,7 +210,7 @@ nlb_parse_icmp(const struct nlb_table *table, const uint8_t *frame, uint32_t at,
     }
     int type = icmp[0], error;
     if (packet->flags & NLB_PACKET_IPV6) {
-        /* Neighbour, router and group messages concern the link; every host answers for itself. */
+        /* Neighbour, router and multicast listener messages are link-local, so every host accepts them. */
         if (!packet->transit && ((type >= 130 && type <= 137) || type == 143)) {
             nlb_settle(packet, NLB_ACCEPT, NLB_REASON_NEIGHBOUR);
             return;
@@ -231,7 +231,7 @@ nlb_parse_icmp(const struct nlb_table *table, const uint8_t *frame, uint32_t at,
     nlb_set_ends(table, packet, source, destination);
 }
 
-/* What lies behind the headers of IP; `limit` is where the packet ends by its own words. */
+/* Parse the transport header. `limit` is the end of the packet according to its IP header. */
 NLB_CODE void
 nlb_parse_transport(const struct nlb_table *table, const uint8_t *frame, uint32_t at, uint32_t limit,
                     const uint8_t *end, uint8_t protocol, struct nlb_address source, struct nlb_address destination,
@@ -338,7 +338,7 @@ nlb_parse_ipv6(const struct nlb_table *table, const uint8_t *frame, const uint8_
     uint8_t next = ip[6];
     uint32_t at = NLB_ETHERNET_BYTES + NLB_IPV6_BYTES, limit = at + NLB_BE16(NLB_LOAD16(ip + 4));
     if (nlb_is_ipv4(destination)) {
-        /* No packet has an IPv4 address there; it would be taken for the IPv4 address in the table. */
+        /* An IPv4-mapped destination is invalid on the wire, and would match the IPv4 address in the table. */
         nlb_settle(packet, NLB_PASS, NLB_REASON_OTHER_ADDRESS);
         return;
     }
@@ -350,7 +350,7 @@ nlb_parse_ipv6(const struct nlb_table *table, const uint8_t *frame, const uint8_
     }
     nlb_set_ends(table, packet, source, destination);
     if (limit == at && next == 0)
-        limit = 0xffff; /* A jumbogram says its length in an option. */
+        limit = 0xffff; /* A jumbogram has its length in an option. */
     int walking = 1;
     NLB_UNROLL
     for (int number = 0; number <= NLB_HEADERS_MAX; number++) {
@@ -383,7 +383,7 @@ nlb_parse_ipv6(const struct nlb_table *table, const uint8_t *frame, const uint8_
     nlb_parse_transport(table, frame, at, limit, end, next, source, destination, packet);
 }
 
-/* What a frame is, as far as the table and its own bytes tell. */
+/* Parse a frame, and settle it if no rule lookup is needed. */
 NLB_CODE void
 nlb_parse(const struct nlb_table *table, const uint8_t *frame, const uint8_t *end, struct nlb_packet *packet)
 {
@@ -405,12 +405,12 @@ nlb_parse(const struct nlb_table *table, const uint8_t *frame, const uint8_t *en
         nlb_settle(packet, NLB_PASS, NLB_REASON_NOT_IP);
 }
 
-/* --- which host owns it ------------------------------------------------------------------------------------------- */
+/* --- rule and bucket lookup --------------------------------------------------------------------------------------- */
 
-/* 1 if the range at that place begins at the port or before; the sign of a difference, so there is no branch to guess. */
+/* 1 if the range at that index starts at or before the port. It uses a sign bit to avoid a branch. */
 #define NLB_BEGUN(firsts, at) (((firsts)[at] - port - 1) >> 31)
 
-/* The rule that covers a port in a list. Of 64 ranges first the eighth is found, then the place in it. */
+/* Return the rule that covers a port in a list. The 64 ranges are searched in two steps of eight. */
 NLB_CODE uint32_t
 nlb_find_rule(const struct nlb_table *table, uint32_t list, uint32_t protocol, uint32_t port)
 {
@@ -429,7 +429,7 @@ nlb_find_rule(const struct nlb_table *table, uint32_t list, uint32_t protocol, u
     return ranges->first[at] <= port && port <= ranges->last[at] ? ranges->slot[at] : NLB_SLOT_DEFAULT;
 }
 
-/* SipHash-1-3 under the cluster's seed: its beginning, a word more, and its end. */
+/* SipHash-1-3 keyed with the cluster's seed: initialise, add a word, and finalise. */
 NLB_CODE void
 nlb_sip_begin(const struct nlb_table *table, struct sip *s)
 {
@@ -454,12 +454,12 @@ nlb_sip_end(struct sip *s, uint8_t mark)
     sip_rounds(s, 3);
 }
 
-/* The hash of the client: of its address, or of the part that the affinity leaves, and of its port. */
+/* Hash the client's address and port, its address, or its network, according to the affinity. */
 NLB_CODE uint64_t
 nlb_hash(const struct nlb_table *table, struct nlb_work *work, uint8_t affinity)
 {
     const struct nlb_packet *packet = &work->packet;
-    /* The control connection of PPTP falls where its tunnel does, which has no port. */
+    /* A PPTP control connection must hash like its tunnel, which has no port. */
     int with_port = affinity == NLB_AFFINITY_NONE &&
                     (packet->key.protocol == NLB_IP_UDP ||
                      (packet->key.protocol == NLB_IP_TCP && packet->rule_port != NLB_PORT_PPTP));
@@ -470,7 +470,7 @@ nlb_hash(const struct nlb_table *table, struct nlb_work *work, uint8_t affinity)
         nlb_sip_word(&s, NLB_LE64(packet->key.client.high));
         struct sip network = s;
         nlb_sip_word(&s, NLB_LE64(packet->key.client.low));
-        work->client = s; /* The name of the flow begins alike. */
+        work->client = s; /* The flow's name reuses this state. */
         if (affinity == NLB_AFFINITY_NETWORK) {
             nlb_sip_word(&network, 0);
             s = network;
@@ -493,7 +493,7 @@ nlb_hash(const struct nlb_table *table, struct nlb_work *work, uint8_t affinity)
     return s.v0 ^ s.v1 ^ s.v2 ^ s.v3;
 }
 
-/* Rule, bucket and the byte of the bucket. */
+/* Set the decision's rule, bucket and owner, and return the bucket's byte. */
 NLB_CODE uint8_t
 nlb_place(const struct nlb_table *table, struct nlb_work *work)
 {
@@ -524,7 +524,7 @@ nlb_give(struct nlb_decision *decision, uint8_t verdict, uint8_t reason)
     decision->reason = reason;
 }
 
-/* Whether this host keeps track of the flow that a packet belongs to. */
+/* Return whether the packet belongs to a kind of flow that is tracked. */
 NLB_CODE int
 nlb_has_flow(const struct nlb_packet *packet)
 {
@@ -532,7 +532,7 @@ nlb_has_flow(const struct nlb_packet *packet)
            (packet->kind == NLB_KIND_QUOTED && packet->key.protocol != NLB_IP_UDP);
 }
 
-/* A packet that is not settled, its place, and what is known of its flow: the decision, and what to note. */
+/* Set the verdict and the flow update for an unsettled packet, given its bucket's byte and its flow state. */
 NLB_CODE void
 nlb_judge(const struct nlb_table *table, const struct nlb_packet *packet, uint8_t cell, uint8_t known,
           struct nlb_decision *decision)
@@ -566,7 +566,7 @@ nlb_judge(const struct nlb_table *table, const struct nlb_packet *packet, uint8_
                  : mode == NLB_MULTIPLE    ? NLB_REASON_OTHER_BUCKET
                  : mode == NLB_SINGLE      ? NLB_REASON_NOT_SINGLE_HOST
                                            : NLB_REASON_NOT_DEFAULT_HOST);
-        /* The client begins anew, and it does so at the owner. */
+        /* The client is opening a new connection, which goes to the owner. */
         decision->note = known != NLB_UNKNOWN ? NLB_NOTE_FORGET : NLB_NOTE_NOTHING;
         return;
     }
@@ -594,14 +594,14 @@ nlb_judge_fragment(uint8_t known, struct nlb_decision *decision)
     if (known == NLB_FRAGMENT_DROPPED)
         nlb_give(decision, NLB_DROP, NLB_REASON_OTHER_FRAGMENT);
     else
-        /* Of a datagram whose beginning has not come yet: the stack throws it away if that goes elsewhere. */
+        /* If the first fragment has not arrived yet and goes to another host, the IP stack discards this one. */
         nlb_give(decision, NLB_ACCEPT,
                  known == NLB_FRAGMENT_ACCEPTED ? NLB_REASON_FRAGMENT_FOLLOWS : NLB_REASON_FRAGMENT_UNPLACED);
 }
 
 /* --- flows -------------------------------------------------------------------------------------------------------- */
 
-/* For how long a flow in that state is remembered after its last packet. */
+/* Return the timeout of a flow in this state, counted from its last packet. */
 NLB_CODE uint64_t
 nlb_remembered_ticks(const struct nlb_table *table, const struct nlb_key *key, uint64_t state)
 {
@@ -630,7 +630,7 @@ nlb_forget(struct nlb_flows *flows, const struct nlb_key *key, const struct nlb_
     nlb_flow_forget(flows, NLB_FLOWS_OPEN, key, name);
 }
 
-/* Ports, protocol and whatever else is not an address. */
+/* Pack the ports, protocol and fragment flag of a key into one word. */
 NLB_CODE uint64_t
 nlb_ports_word(const struct nlb_key *key)
 {
@@ -638,8 +638,10 @@ nlb_ports_word(const struct nlb_key *key)
            (uint64_t)key->fragments << 16;
 }
 
-/* Strongly universal (Lemire and Kaser, "Strongly universal string hashing is fast", 2014): whoever does not know the
-   keys knows nothing of where two different names fall, whatever the names. The upper half is good. */
+/*
+ * A strongly universal hash (Lemire and Kaser, "Strongly universal string hashing is fast", 2014). Without the keys,
+ * the hashes of any two different names are unpredictable. Use only the upper half.
+ */
 NLB_CODE uint64_t
 nlb_universal(const uint64_t keys[5], uint64_t high, uint64_t low)
 {
@@ -673,7 +675,7 @@ nlb_name_ipv6(const struct sip *client, const struct nlb_key *key, struct nlb_na
     name->spot = high ^ low; /* Both are hashes already. */
 }
 
-/* The name of a flow in the kernel's tables, from nothing but its key. */
+/* Compute the name of a flow in the kernel's tables from its key. */
 NLB_CODE void
 nlb_name_flow(const struct nlb_table *table, const struct nlb_key *key, struct nlb_name *name)
 {
@@ -688,7 +690,7 @@ nlb_name_flow(const struct nlb_table *table, const struct nlb_key *key, struct n
     nlb_name_ipv6(&client, key, name);
 }
 
-/* The flow of a PPTP client's tunnel, which its control connection opens. */
+/* Return the flow key of the tunnel that a PPTP control connection opens. */
 NLB_CODE void
 nlb_tunnel_key(const struct nlb_packet *packet, struct nlb_key *key)
 {
@@ -709,7 +711,7 @@ nlb_fragment_key(const struct nlb_packet *packet, struct nlb_key *key)
     key->fragments = 1;
 }
 
-/* Notes of a flow what the decision says; `found` is what is known of it, in the table of openings if it is opening. */
+/* Update the flow as the decision requires. `found` is its entry, in the table of opening flows if `opening`. */
 NLB_CODE void
 nlb_take_note(const struct nlb_table *table, struct nlb_flows *flows, struct nlb_work *work,
               const struct nlb_flow *found, int opening)
@@ -722,13 +724,13 @@ nlb_take_note(const struct nlb_table *table, struct nlb_flows *flows, struct nlb
         return;
     }
     struct nlb_flow flow = {nlb_now(flows), NLB_OPEN};
-    if (note == NLB_NOTE_TOUCH && found != NULL) { /* What is known is found; the verifier does not know. */
+    if (note == NLB_NOTE_TOUCH && found != NULL) { /* The verifier cannot see that `found` is set. */
         if (flow.seen_ticks - found->seen_ticks <= table->touch_ticks)
             return;
         flow.state = found->state;
     }
     if (note == NLB_NOTE_OPENING) {
-        if (found != NULL && !opening) /* Too old to count, but it would hide the new one. */
+        if (found != NULL && !opening) /* The entry has expired, but would hide the new one. */
             nlb_flow_forget(flows, NLB_FLOWS_OPEN, &work->packet.key, &work->name);
         flow.state = NLB_OPENING;
         nlb_flow_put(flows, NLB_FLOWS_OPENING, &work->packet.key, &work->name, &flow);
@@ -741,7 +743,7 @@ nlb_take_note(const struct nlb_table *table, struct nlb_flows *flows, struct nlb
         nlb_flow_forget(flows, NLB_FLOWS_OPENING, &work->packet.key, &work->name);
 }
 
-/* Whoever opens a control connection of PPTP opens a tunnel; later fragments go where the first one went. */
+/* Track related traffic: a PPTP control connection opens a tunnel, and later fragments follow the first. */
 NLB_CODE void
 nlb_take_second_note(const struct nlb_table *table, struct nlb_flows *flows, struct nlb_work *work)
 {
@@ -812,8 +814,8 @@ nlb_decide_whole(const struct nlb_table *table, struct nlb_flows *flows, struct 
 }
 
 /*
- * Decides a frame; the decision lies in the work. `flows` may say less than there was: a flow that was pushed out of its
- * table is decided by its bucket, which is wrong only for a connection that has outlived a move.
+ * Decide a frame, and leave the decision in `work`. `flows` may have lost entries: an evicted flow is decided by its
+ * bucket, which is wrong only for a connection whose bucket has moved.
  */
 NLB_CODE void
 nlb_decide(const struct nlb_table *table, struct nlb_flows *flows, const uint8_t *frame, const uint8_t *end,

@@ -1,4 +1,4 @@
-/* Flow tables in ordinary memory, for the extension and the fuzzer; in the kernel they are maps. */
+/* Flow tables in ordinary memory, for the extension and the fuzzer. The kernel uses nlb_sets.h. */
 
 #ifndef CLUSSVC_NLB_FLOWS_H
 #define CLUSSVC_NLB_FLOWS_H
@@ -8,18 +8,18 @@
 
 #include "nlb_filter.h"
 
-/* A key is looked for in so many places after its own; if all are taken, the oldest gives way. */
+/* Linear probing examines this many entries. If all are in use, the oldest is evicted. */
 #define NLB_PROBES 16
 
 struct nlb_flow_entry {
     struct nlb_key key;
-    struct nlb_flow flow; /* State 0: an empty place. */
+    struct nlb_flow flow; /* State 0 marks an empty entry. */
 };
 
 struct nlb_flows {
     uint64_t now_ticks;
-    size_t capacity; /* Of each table; a power of two, at least NLB_PROBES. */
-    struct nlb_flow_entry *entries; /* All three tables, one behind the other. */
+    size_t capacity; /* Entries per table: a power of two, at least NLB_PROBES. */
+    struct nlb_flow_entry *entries; /* The three tables, one after the other. */
 };
 
 static inline bool

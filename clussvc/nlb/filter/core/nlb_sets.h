@@ -1,19 +1,18 @@
 /*
- * The flow tables in the kernel.
+ * The lock-free, set-associative flow tables in the kernel.
  *
- * A table is an array of sets, and a flow has its place in one of them: which one is a keyed hash of its name. If all
- * places of the set are taken, the oldest gives way. Noting a flow is a few stores, where the kernel's own hash table
- * would take a lock and an entry from a list.
+ * A table is an array of sets, and a keyed hash of a flow's name selects its set. A full set evicts its oldest entry.
+ * An insert is a few stores, whereas the kernel's own hash table would take a lock and an entry from a free list.
  *
- * There is no lock here. Processors (and whoever reads from outside) may come to one place at the same time, so what is
- * read may be a mixture of two flows, word by word. Nobody ever believes a mixture:
+ * Processors, and readers in user space, may access one entry concurrently, so a read may see words of two different
+ * flows. Such a torn entry is never accepted:
  *
- *   - Date, state and tag are one word, which is read and written whole. The tag is a second hash of the name.
- *   - A flow is known only if both words of its name are there and the tag is its own. Two halves of different names are
- *     the name of a third flow; its tag is neither's, but for a chance of 2^-21 that depends on the seed alone.
- *   - So a flow that loses its place to another at the same moment is lost, as if it had been the oldest; and a flow that
- *     is forgotten is gone from every place of its set. "Flows may say less than there was" (nlb_decide) covers the first,
- *     and nothing else can happen.
+ *   - Timestamp, state and tag form one word, which is read and written atomically. The tag is a second hash of the
+ *     name.
+ *   - A flow matches only if both words of its name and its tag match. Halves of two different names form the name of
+ *     a third flow, whose tag matches neither, except with a probability of 2^-21 that depends only on the seed.
+ *   - A flow that loses its entry to a concurrent insert is therefore lost as if it had been evicted, which nlb_decide
+ *     tolerates. A removed flow is removed from every entry of its set. No other outcome is possible.
  */
 
 #ifndef CLUSSVC_NLB_SETS_H
@@ -22,11 +21,11 @@
 #include "nlb_filter.h"
 
 #define NLB_STATE_BITS 3
-#define NLB_TICKS_BITS 40 /* A tick is a millisecond at least, and no machine is up for 34 years. */
+#define NLB_TICKS_BITS 40 /* A tick is at least a millisecond, so this lasts for 34 years of uptime. */
 #define NLB_TAG_BITS 21
 #define NLB_NOTED_ONCE(set, way) (*(const volatile uint64_t *)&(set)->noted[way])
 
-/* Of the sets there are a power of two. */
+/* `sets` is a power of two. */
 NLB_CODE uint32_t
 nlb_set_number(const struct nlb_name *name, uint32_t sets)
 {
@@ -48,7 +47,7 @@ nlb_noted_flow(uint64_t noted)
     return flow;
 }
 
-/* Whether a name is a hash, as those of IPv6 are, and does not tell whose it is. */
+/* Return whether a name is a hash (IPv6), from which the flow's key cannot be recovered. */
 NLB_CODE int
 nlb_is_hashed(const struct nlb_name *name)
 {
@@ -62,7 +61,7 @@ nlb_set_has(const struct nlb_set *set, uint32_t way, uint64_t noted, const struc
            set->names[way].high == name->high && set->names[way].low == name->low;
 }
 
-/* What is noted of a flow; 0 if nothing. */
+/* Return the flow's word of timestamp, state and tag, or 0 if it is not in the set. */
 NLB_CODE uint64_t
 nlb_set_find(const struct nlb_set *set, const struct nlb_name *name)
 {
@@ -75,7 +74,7 @@ nlb_set_find(const struct nlb_set *set, const struct nlb_name *name)
     return 0;
 }
 
-/* Notes a flow in its place, or in that of the oldest; an empty one is older than all. */
+/* Update a flow in place, or replace the oldest entry. An empty entry counts as the oldest. */
 NLB_CODE void
 nlb_set_put(struct nlb_set *set, const struct nlb_name *name, const struct nlb_key *key,
             const struct nlb_flow *flow)
@@ -89,7 +88,7 @@ nlb_set_put(struct nlb_set *set, const struct nlb_name *name, const struct nlb_k
             set->noted[way] = noted;
             return;
         }
-        uint64_t dated = there << NLB_TAG_BITS | way; /* Date and place in one number; the tag falls out at the top. */
+        uint64_t dated = there << NLB_TAG_BITS | way; /* Timestamp and index; the tag is shifted out. */
         if (dated < oldest)
             oldest = dated;
     }
@@ -101,7 +100,7 @@ nlb_set_put(struct nlb_set *set, const struct nlb_name *name, const struct nlb_k
         set->keys[way] = *key;
 }
 
-/* Every place is looked at: two processors may have noted the same flow at the same moment. */
+/* Check every entry, because two processors may have inserted the same flow concurrently. */
 NLB_CODE void
 nlb_set_forget(struct nlb_set *set, const struct nlb_name *name)
 {

@@ -10,14 +10,14 @@ same(struct nlb_address one, struct nlb_address other)
     return one.high == other.high && one.low == other.low;
 }
 
-/* The same as nlb_fold in nlb_filter.c, which a test compares. */
+/* Must equal nlb_fold in nlb_filter.c. A test compares them. */
 static uint32_t
 place_of(uint64_t fold, struct nlb_address address)
 {
     return (uint32_t)((((address.high * 0x9e3779b97f4a7c15ull) ^ address.low) * fold) >> 52);
 }
 
-/* splitmix64 (Steele, Lea and Flood 2014): the next number of a sequence without pattern. */
+/* splitmix64 (Steele, Lea and Flood 2014): return the next pseudo-random number. */
 static uint64_t
 next_number(uint64_t *state)
 {
@@ -33,7 +33,7 @@ is_unspecified(struct nlb_address address)
     return address.high == 0 && address.low == 0;
 }
 
-/* Numbers that only who has the seed can know, set apart from its other use by what is hashed. */
+/* Derive secret keys from the seed. The label `what` separates them from the seed's other uses. */
 static void
 make_keys(const uint64_t seed[2], const char *what, uint64_t keys[5])
 {
@@ -48,7 +48,7 @@ make_keys(const uint64_t seed[2], const char *what, uint64_t keys[5])
     }
 }
 
-/* Finds a multiplier with which no two addresses fall on one place. */
+/* Find a multiplier that hashes the addresses without collisions. */
 static bool
 lay_out(struct nlb_table *table, size_t count)
 {
@@ -75,7 +75,7 @@ covers(const struct nlb_setup_rule *rule, uint8_t protocol, uint32_t port)
     return (rule->protocol & protocol) && rule->first_port <= port && port <= rule->last_port;
 }
 
-/* The rule of a port: one of the address before one of all; the default rule if there is none. */
+/* Return the rule for a port: one for the address, else one for all addresses, else the default rule. */
 static uint8_t
 rule_of(const struct nlb_setup *setup, const struct nlb_address *address, uint8_t protocol, uint32_t port)
 {
@@ -90,7 +90,7 @@ rule_of(const struct nlb_setup *setup, const struct nlb_address *address, uint8_
     return NLB_SLOT_DEFAULT;
 }
 
-/* The rules of an address (NULL: those of all) as ranges. They begin and end where some rule does. */
+/* Convert the rules of an address (NULL: all addresses) into disjoint ranges, split at every rule's boundaries. */
 static void
 fill_ranges(struct nlb_ranges *ranges, const struct nlb_setup *setup, const struct nlb_address *address,
             uint8_t protocol)
@@ -129,7 +129,7 @@ fill_ranges(struct nlb_ranges *ranges, const struct nlb_setup *setup, const stru
         ranges->eighth[at] = ranges->first[at * 8];
 }
 
-/* ICMP has no port: the first rule of the address that several hosts share is taken for it. */
+/* ICMP has no port, so it uses the first Multiple rule that applies to the address. */
 static uint8_t
 icmp_rule(const struct nlb_setup *setup, const struct nlb_address *address)
 {

@@ -1,4 +1,4 @@
-/* Makes the table of the filter from port rules, or says what is wrong with them. Pure as the filter itself. */
+/* Builds and validates the filter's table from port rules. Like the filter, it is pure. */
 
 #ifndef CLUSSVC_NLB_TABLE_H
 #define CLUSSVC_NLB_TABLE_H
@@ -10,7 +10,7 @@
 #include "nlb_structs.h"
 
 struct nlb_setup_rule {
-    bool for_all; /* Of all addresses; otherwise of `address`. */
+    bool for_all; /* The rule is for all addresses. Otherwise it is for `address`. */
     struct nlb_address address;
     uint32_t first_port, last_port;
     uint8_t protocol, mode, affinity, flags;
@@ -33,7 +33,7 @@ struct nlb_setup {
     uint8_t default_flags, default_counter;
 };
 
-/* NULL, or a sentence without a full stop that says why there is no such table; then `table` means nothing. */
+/* Return NULL on success, or an error message without a full stop, in which case `table` is undefined. */
 const char *nlb_table_build(struct nlb_table *table, const struct nlb_setup *setup);
 
 #endif

@@ -1,0 +1,53 @@
+"""The identity of an OCF agent (OCF_RESOURCE_INSTANCE): set at creation, and unique in the cluster.
+
+Agents derive PID files, container names and SCSI serial numbers from it, so it must survive a rename.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from clussvc.model.config import Config, Resource
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.reports import Report, bad_property
+from clussvc.model.resources.ocf_agents import INSTANCE, OCF_TYPE, instance_name
+
+Changes = Mapping[str, PropertyValue | None]
+
+
+def with_instance(config: Config, resource: Resource, private: Changes) -> Changes:
+    """Return the private properties of a new resource, with its name as the identity unless one was given.
+
+    Below functional level 2 nothing is added: an older node would pass the property to the agent as a parameter.
+    """
+    if resource.type != OCF_TYPE or config.level < 2 or _identity_in(private):
+        return private
+    name = instance_name(resource.name)
+    if _resource_with_identity(config, resource, name) is not None:
+        name = f"{name}-{resource.id[:8]}"
+    return {**private, INSTANCE: name}
+
+
+def instance_refusal(config: Config, resource: Resource, changes: Changes) -> Report | None:
+    """Refuse an identity that another resource has, or that older nodes would not understand."""
+    name = _identity_in(changes) if resource.type == OCF_TYPE else ""
+    if not name:
+        return None
+    owner = f"resource {resource.name!r}"
+    if config.level < 2:
+        return bad_property(owner, INSTANCE, "it needs functional level 2; upgrade all nodes, then 'cluster /upgrade'")
+    if (other := _resource_with_identity(config, resource, name)) is not None:
+        reason = (
+            f"resource {other.name!r} uses {name!r} already, and the agents would share files; choose another value"
+        )
+        return bad_property(owner, INSTANCE, reason)
+    return None
+
+
+def _identity_in(values: Changes) -> str:
+    return next((str(value or "") for name, value in values.items() if name.casefold() == INSTANCE.casefold()), "")
+
+
+def _resource_with_identity(config: Config, resource: Resource, name: str) -> Resource | None:
+    agents = (each for each in config.resources.values() if each.type == OCF_TYPE and each.instance_of is None)
+    return next((each for each in agents if each.id != resource.id and _identity_in(each.private) == name), None)

@@ -1,0 +1,42 @@
+"""Updates that rename or delete a resource, taking account of NLB port rules that refer to it by name."""
+
+from __future__ import annotations
+
+from clussvc.admin.handlers.base import Refused
+from clussvc.global_update.apply.cluster import rename
+from clussvc.global_update.updates import Batch, DeleteResource, Rename, SetResourceProperties, Update
+from clussvc.model.config import Config, Resource
+from clussvc.model.reports import Report
+from clussvc.resources.load_balancing import rules_after_rename, rules_following
+
+
+def rename_update(config: Config, resource: Resource, name: str) -> Update:
+    """Return the update that renames a resource and rewrites the port rules that name it, in one log entry."""
+    update = Rename(kind="resource", id=resource.id, name=name)
+    rewrites = [
+        SetResourceProperties(
+            resource=balancer.id,
+            private={"PortRules": rules},
+            expected_private={"PortRules": balancer.private["PortRules"]},
+        )
+        for balancer, rules in rules_after_rename(config, resource, name)
+    ]
+    if not rewrites:
+        return update
+    # At functional level 0 the parts of a batch are applied one by one, so a refused name must be caught here.
+    if isinstance(outcome := rename(config, update), Report):
+        raise Refused(outcome)
+    return Batch(updates=(update, *rewrites), whole=config.level >= 1)
+
+
+def delete_update(config: Config, resource: Resource) -> Update:
+    """Return the update that deletes a resource. Raises Refused if a port rule names the resource."""
+    followers = rules_following(config, resource) if resource.instance_of is None else []
+    if followers:
+        rules = ", ".join(f"'{rule.title}' of {balancer.name!r}" for balancer, rule in followers)
+        message = (
+            f"Resource {resource.name!r} cannot be deleted, because these port rules follow it and would accept no "
+            f"traffic: {rules}. First use 'nlb rule' to remove each rule or to set it without a resource."
+        )
+        raise Refused(Report(code="resource-followed", status=5001, message=message))
+    return DeleteResource(resource=resource.id)

@@ -1,0 +1,128 @@
+"""Probes for services that already run outside the cluster, before resources start and during validation."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from clussvc import codec
+from clussvc.global_update import updates
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.object_values import secret_texts
+from clussvc.groups import probing
+from clussvc.groups.probing import Conflict
+from clussvc.insight.findings import FAIL, PASS, WARNING, Finding
+from clussvc.model.config import Config, Resource
+from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.reports import Report
+from clussvc.model.resources.probes import PROBE_TOPIC, Activity, ResourceProbe
+from clussvc.model.security.redaction import Redactor
+from clussvc.ports import ClusterAccess
+
+REQUEST_BYTES_MAX: Final = 1 << 20
+"""Larger sets of probes are split over several requests."""
+TIMEOUT_S: Final = 20.0
+"""No further request is sent after this time, so that the client gets its answer."""
+SHOWN_MAX: Final = 5
+_STATUS_ALREADY_RUNNING: Final = 1056
+"""ERROR_SERVICE_ALREADY_RUNNING."""
+
+
+def start_refusal(access: ClusterAccess, update: updates.Update, notes: list[str]) -> Report | None:
+    """Refuse an update that would start a service that is active outside the cluster. Warnings go to ``notes``."""
+    if not _may_start(update):
+        return None
+    before, at_ms = access.config(), time.time_ns() // 1_000_000
+    proposal = updates.Proposal(request=RequestId("probe"), proposer=access.node_id(), at_ms=at_ms, update=update)
+    # Below functional level 1 a refused batch takes partial effect, so use the result even after a refusal.
+    after = apply(replace(before, recent={}), proposal).config
+    found, unprobed = _probe(access, after, probing.being_started(before, after))
+    if blocking := [each for each in found if each.blocks]:
+        shown = " ".join(each.text for each in blocking[:SHOWN_MAX])
+        more = f" 'cluster validate' lists {len(blocking) - SHOWN_MAX} more." if len(blocking) > SHOWN_MAX else ""
+        message = f"{shown}{more} Nothing was started. {blocking[0].remedy}"
+        return Report(code="already-active", status=_STATUS_ALREADY_RUNNING, message=message)
+    notes += [f"{each.text} {each.remedy}" for each in (*found[:SHOWN_MAX], *unprobed)]
+    return None
+
+
+def _may_start(update: updates.Update) -> bool:
+    if isinstance(update, updates.Batch):
+        return any(map(_may_start, update.updates))
+    if isinstance(update, updates.CreateResource | updates.SetResourceProperties | updates.SetGroupProperties):
+        return any(name.casefold() == "persistentstate" for name in update.common)
+    return isinstance(update, updates.OnlineGroup | updates.OnlineResource)
+
+
+def with_probes(access: ClusterAccess, groups: Collection[GroupId], others: Sequence[Finding]) -> list[Finding]:
+    """Probe the resources of ``groups`` (of all groups if it is empty), and merge the results with ``others``."""
+    config = access.config()
+    chosen = [each for each in config.resources.values() if not groups or each.group in groups]
+    found, unprobed = _probe(access, config, [each for each in chosen if each.instance_of is None])
+    # Do not report an unreachable node twice. Drop the PASS findings of nodes that have a blocking conflict.
+    unprobed = [each for each in unprobed if not any(one.text.startswith(f"{each.node} was not") for one in others)]
+    failed = tuple(f"{each.node} " for each in found if each.blocks)
+    return [
+        *(each for each in others if each.level != PASS or not each.text.startswith(failed)),
+        *(Finding(FAIL if each.blocks else WARNING, "groups", each.text, each.remedy) for each in (*found, *unprobed)),
+    ]
+
+
+def _probe(
+    access: ClusterAccess, config: Config, resources: Sequence[Resource]
+) -> tuple[list[Conflict], list[Conflict]]:
+    """Return the conflicts that the nodes found, and a warning for each node that did not answer."""
+    probes = [probe for each in resources if (probe := probing.probe_for(config, each, access.node_id()))]
+    found: list[Conflict] = []
+    unreachable: dict[str, str] = {}
+    deadline_s = time.monotonic() + TIMEOUT_S
+    for some in _batches(probes):
+        probed = [config.resources[each.resource] for each in some]
+        owners = {each.id: probing.probed_on(config, each) for each in probed}
+        names = {config.node_name(node): node for nodes in owners.values() for node in nodes}
+        if time.monotonic() > deadline_s:
+            unreachable = {**dict.fromkeys(names, "the time ran out before all resources were probed"), **unreachable}
+            break
+        request = {"topic": PROBE_TOPIC, "probes": codec.to_plain(some), "owners": owners}
+        answers: dict[NodeId, dict[ResourceId, Activity]] = {}
+        for name, answer in access.inquire(request, list(names)).items() if names else ():
+            if "silent" in answer:
+                unreachable[name] = _no_answer_reason(answer["silent"])
+            else:
+                answers[names[name]] = _activities(config, answer.get("active", {}))
+        found += probing.conflicts(config, probed, answers)
+    remedy = "Make sure that the services do not run there."
+    unprobed = [
+        Conflict(node=name, text=f"{name} was not probed for running services: {reason}.", remedy=remedy, blocks=False)
+        for name, reason in unreachable.items()
+    ]
+    return list(probing.with_alternatives(config, found)), unprobed
+
+
+def _activities(config: Config, plain: object) -> dict[ResourceId, Activity]:
+    """Parse one node's answer and redact it: agents may print their parameters, even secrets that are not
+    stored yet.
+    """
+    found = codec.from_plain(dict[ResourceId, Activity], plain)
+    redactor = Redactor(secret_texts(config) if found else ())
+    return {resource: replace(each, text=redactor.redact(each.text)) for resource, each in found.items()}
+
+
+def _no_answer_reason(answer: str) -> str:
+    """Explain a missing answer. Release 0.2.0 fails with a KeyError on an unknown topic."""
+    return "it runs an older release" if f"KeyError: {PROBE_TOPIC!r}" in answer else answer
+
+
+def _batches(probes: Sequence[ResourceProbe]) -> Iterator[list[ResourceProbe]]:
+    batch: list[ResourceProbe] = []
+    size = 0
+    for probe in probes:
+        batch.append(probe)
+        size += len(ascii(probe))
+        if size > REQUEST_BYTES_MAX:
+            yield batch
+            batch, size = [], 0
+    if batch:
+        yield batch

@@ -1,0 +1,74 @@
+"""Checks and placement for commands on a group with a Leadership resource (a primary), before they are proposed."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
+from clussvc.global_update.instances import possible_nodes, replicas_of
+from clussvc.global_update.updates import Batch, MoveGroup, Update
+from clussvc.groups.planning.placement import Hosting, choose_target
+from clussvc.groups.promotion import is_leadership, promotion_obstacle, worse_candidates
+from clussvc.model.config import Config, Group, Resource
+from clussvc.model.ids import NodeId
+from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.reports import Report, bad_argument
+from clussvc.model.states import MoveCause, ResourceState
+
+
+def possible_owners(config: Config, resource: Resource) -> list[NodeId]:
+    """Return the possible owners of a resource. For a primary, only those that may also run its replicas."""
+    nodes = sorted(config.nodes) if resource.possible_owners is None else list(resource.possible_owners)
+    for replica in replicas_of(config, resource)[:1]:
+        return [node for node in nodes if node in possible_nodes(config, replica.group)]
+    return nodes
+
+
+def force_refusal(config: Config, primary: Resource) -> Report | None:
+    """Refuse a forced promotion below functional level 2, which cannot record that a promotion score is ignored."""
+    if config.level >= 2 or not uses_scores(config, primary):
+        return None
+    return bad_argument(
+        f"Forcing {primary.name!r} past the promotion score of its agent needs functional level 2."
+        " Upgrade all nodes and run 'cluster /upgrade', or repair the data so that the agent sets a score."
+    )
+
+
+def target_refusal(config: Config, group: Group, node: NodeId, *, online: bool = False) -> Report | None:
+    """Refuse to move a group to a node whose replica cannot be promoted: the move would only demote the primary.
+
+    ``online`` is true if the same command brings the group online.
+    """
+    for resource in config.resources_of(group.id):
+        wanted = replace(resource, persistent_state=True) if online else resource
+        if (reason := promotion_obstacle(config, wanted, node)) is not None:
+            message = (
+                f"Group {group.name!r} cannot move to {config.node_name(node)}: {reason}. 'cluster explain "
+                f'"{group.name}"\' lists the nodes that can take it.'
+            )
+            return Report(code="not-a-candidate", status=5071, message=message)
+    return None
+
+
+def with_best_placement(config: Config, group: Group, online: Update) -> Update:
+    """Return the update ``online``, preceded by a move if the group is offline and another node has a better replica.
+
+    Such a group got its owner before the replicas reported their status. A group that an administrator moved stays.
+    """
+    resources = list(config.resources_of(group.id))
+    idle = all(each.state is ResourceState.OFFLINE and not each.persistent_state for each in resources)
+    free = group.move is None and not group.moved_by_hand and not maintenance_reason(config, group)
+    if group.owned is None or not idle or not free:
+        return online
+    if not any(is_leadership(config, each) and not each.in_step for each in resources):
+        return online
+    wanted = [replace(each, persistent_state=True) for each in resources]
+    cause = MoveCause.FIRST_PLACEMENT
+    choice = choose_target(config, group, cause, resources=wanted, hosting=Hosting.of(config))
+    if choice.node is None or choice.node == group.owned:
+        return online
+    reason = worse_candidates(config, wanted, {group.owned, choice.node}).get(group.owned)
+    if reason is None:
+        return online
+    move = MoveGroup(group=group.id, to=choice.node, cause=cause, because=f"{reason}; {choice.because}")
+    return Batch(updates=(move, online), whole=True)

@@ -1,0 +1,79 @@
+"""Input validation for property values, beyond the kinds and ranges in their declarations.
+
+Before a change is proposed, a value that is certainly wrong is refused, and a doubtful one gets a note.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Any
+
+from clussvc.global_update import updates
+from clussvc.model.config import Config, Resource
+from clussvc.model.properties import common_changes, kind_of, private_changes
+from clussvc.model.reports import Report, bad_property
+from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.user_input.known_settings import PropertyOwner
+from clussvc.resources.known_types import find_type
+from clussvc.resources.mistakes import mistakes_of
+
+
+def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) -> Report | None:
+    """Refuse an update that sets a value that is certainly wrong. Warnings about doubtful values go to ``notes``."""
+    for before, after, names in _changes(config, update):
+        owner = f"{kind_of(after)} {after.name!r}"
+        if needed := _cleared_required_property(config, before, after):
+            reason = "it is required while the resource is online; give a value, or take the resource offline first"
+            return bad_property(owner, needed, reason)
+        stored = {name.casefold(): value for name, value in before.private.items()}
+        wanted = {name.casefold(): value for name, value in after.private.items()}
+        for mistake in mistakes_of(after if isinstance(after, Config) else config, after, names):
+            key = mistake.name.casefold()
+            # A wrong value that is already stored may be set again, because scripts may rely on that. ``cluster
+            # validate`` reports it.
+            if mistake.certain and stored.get(key) != wanted.get(key):
+                return bad_property(owner, mistake.name, mistake.reason)
+            notes.append(f"Property {mistake.name} of {owner}: {mistake.reason}.")
+    return None
+
+
+def _cleared_required_property(config: Config, before: PropertyOwner, after: PropertyOwner) -> str:
+    """Return a required property that would be cleared while the resource should be online; its next start
+    would fail.
+    """
+    if not (isinstance(after, Resource) and after.persistent_state and (info := find_type(config, after.type))):
+        return ""
+    old, new = complete_private(info, before.private), complete_private(info, after.private)
+    lost = (each.name for each in info.private if each.required and new.get(each.name, "") in ("", ()))
+    return next((name for name in lost if old.get(name, "") not in ("", ())), "")
+
+
+def _changes(config: Config, update: updates.Update) -> Iterator[tuple[PropertyOwner, PropertyOwner, list[str]]]:
+    """Yield each changed object, before and after, with the property names. Invalid changes are left to ``apply``."""
+    before: Any
+    match update:
+        case updates.Batch():
+            for each in update.updates:
+                yield from _changes(config, each)
+            return
+        case updates.SetClusterProperties():
+            before = config
+        case updates.SetNodeProperties():
+            before = config.nodes.get(update.node)
+        case updates.SetGroupProperties():
+            before = config.groups.get(update.group)
+        case updates.SetNetworkProperties():
+            before = next((each for each in config.all_networks if each.id == update.network), None)
+        case updates.SetResourceProperties():
+            before = config.resources.get(update.resource)
+        case updates.CreateResource():
+            before = Resource(id=update.resource, name=update.name, type=update.type, group=update.group)
+        case _:
+            return
+    if before is None:
+        return
+    common = common_changes(kind_of(before), "", update.common, level=config.level)
+    private = private_changes("", before.private, update.private)
+    if not isinstance(common, Report) and not isinstance(private, Report):
+        yield before, replace(before, private=private, **common), [*update.common, *update.private]

@@ -1,0 +1,127 @@
+"""Validation of property values by the resource type's own code, before a change is proposed.
+
+Every node checks a change against the type's declaration when it applies it. Checks that need the type's code cannot
+run there, so they run here, on the node that receives the command, and again before the resource comes online. The
+server's own configuration checker runs last, on a node that runs the resource or could run it.
+
+Together with :mod:`.property_mistakes`, this is the config validation that runs on every property change.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from clussvc.admin.checks.property_mistakes import mistake_refusal
+from clussvc.admin.list_values import FREE_TEXT_LISTS, how_to_quote
+from clussvc.admin.many import DryRun
+from clussvc.global_update.object_values import secret_texts
+from clussvc.global_update.result import with_resources
+from clussvc.global_update.updates import Batch, CreateResource, SetResourceProperties, Update
+from clussvc.groups.config_checks import check_on, checking_node, interface_nodes
+from clussvc.model.config import Config, Resource
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId
+from clussvc.model.reports import Report, bad_property
+from clussvc.model.resources.config_check import INTERFACE_PROPERTIES
+from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.security.redaction import without_secrets
+from clussvc.ports import ClusterAccess
+from clussvc.resources.known_types import check_private, find_type
+
+
+def type_refusal(access: ClusterAccess, config: Config, update: Update, notes: list[str]) -> Report | None:
+    """Return the first objection of a type to the update, or None. Checks that could not run are added to ``notes``.
+
+    A restore is never refused for these reasons, because the cluster has accepted its values before.
+    """
+    refusal = mistake_refusal(config, update, notes) or _first_objection(access, config, update, notes)
+    if refusal is not None and isinstance(access, DryRun) and access.restoring:
+        notes.append(f"{refusal.message.removesuffix(' Nothing was changed.')} It is restored anyway.")
+        return None
+    return refusal
+
+
+def _first_objection(access: ClusterAccess, config: Config, update: Update, notes: list[str]) -> Report | None:
+    if not config.types:
+        return None  # Functional level 0: every node validates as release 0.1.0 did.
+    for resource, names in _changed_resources(config, update):
+        info, owner = find_type(config, resource.type), f"resource {resource.name!r}"
+        if info is None or check_private(config, info, resource.private):
+            continue  # The values are incomplete, or ``apply`` will refuse them with a better message.
+        try:
+            problems = access.value_problems(info.name, complete_private(info, resource.private))
+        except ClusterError as error:
+            notes.append(f"The values of {owner} were not checked by their type: {error.message}.")
+            continue
+        if problems := problems or _server_problems(access, config, resource, names, notes):
+            named = ", ".join(names)[:255]
+            reason = "; ".join(each.removeprefix(f"{named}: ") for each in problems)
+            return bad_property(owner, named, reason + _quoting_hint(resource, names))
+    return None
+
+
+def _quoting_hint(resource: Resource, names: tuple[str, ...]) -> str:
+    """Return a hint on quoting commas, if a list with several items was refused."""
+    lists = (name for name in names if isinstance(value := resource.private.get(name), tuple) and len(value) > 1)
+    name = next((each for each in lists if each in FREE_TEXT_LISTS), None)
+    return f". {how_to_quote(name)}" if name else ""
+
+
+def _server_problems(
+    access: ClusterAccess, config: Config, resource: Resource, names: tuple[str, ...], notes: list[str]
+) -> Sequence[str]:
+    """Return the errors that the server's own configuration checker finds, with secrets redacted."""
+    if resource.group not in config.groups:
+        return ()
+    desired = with_resources(config, [resource])
+    if resource.type in INTERFACE_PROPERTIES:
+        return _interface_problems(access, desired, resource, names, notes)
+    node = checking_node(desired, resource, access.node_id())
+    return () if node is None else _problems_on(access, desired, resource, node, names, notes)
+
+
+def _interface_problems(
+    access: ClusterAccess, desired: Config, resource: Resource, names: tuple[str, ...], notes: list[str]
+) -> Sequence[str]:
+    """Check that the interface exists on every node that runs the resource, or else on at least one possible owner."""
+    nodes, running = interface_nodes(desired, resource)
+    found: list[str] = []
+    for node in nodes:
+        problems = _problems_on(access, desired, resource, node, names, notes) if desired.nodes[node].up else ()
+        if problems and running:
+            return problems
+        if not problems and not running:
+            notes += [f"Resource {resource.name!r} cannot start on every node: {each}." for each in found]
+            return ()
+        found += problems
+    return found
+
+
+def _problems_on(
+    access: ClusterAccess, desired: Config, resource: Resource, node: NodeId, names: tuple[str, ...], notes: list[str]
+) -> Sequence[str]:
+    where = desired.node_name(node)
+    try:
+        problems = access.check_config(check_on(desired, resource, node, names), where)
+    except ClusterError as error:
+        reason = without_secrets(error.message, secret_texts(desired))
+        notes.append(f"The server's own checker could not check resource {resource.name!r} on {where}: {reason}.")
+        return ()
+    return [without_secrets(each, secret_texts(desired)).rstrip(".") for each in problems]
+
+
+def _changed_resources(config: Config, update: Update) -> Iterator[tuple[Resource, tuple[str, ...]]]:
+    """Yield each resource whose private properties are set, with its new values, and the names of those properties."""
+    if isinstance(update, Batch):
+        for each in update.updates:
+            yield from _changed_resources(config, each)
+        return
+    if isinstance(update, CreateResource):
+        resource = Resource(id=update.resource, name=update.name, type=update.type, group=update.group)
+    elif isinstance(update, SetResourceProperties) and update.private and update.resource in config.resources:
+        resource = config.resources[update.resource]
+    else:
+        return
+    values = {name: value for name, value in {**resource.private, **update.private}.items() if value is not None}
+    yield replace(resource, private=values), tuple(update.private)

@@ -1,0 +1,423 @@
+"""Base class of the API request handlers: authorization, argument checks, retries and name look-up.
+
+A handler serves one connection and knows its caller. Every exposed method is decorated with :func:`query` or
+:func:`change`. These check the required role and the argument types, and turn every outcome into a plain mapping (see
+:mod:`clussvc.admin.wire`), so no exception leaves a handler. A test checks that every method has a role.
+
+The first argument of a change is a request id *made by the client*, which makes a retry after a lost connection safe.
+The ids of new objects are derived from it, and a request that the cluster has already seen gets its first outcome, even
+if the object that it named no longer exists.
+
+Every change accepts the keyword ``reason``. From functional level 1 on, the event history records it with the caller's
+name.
+
+A query is answered at once from the configuration that this node has applied, which may be stale. With ``fresh=True``
+the node first commits an empty update and waits for it, so the query sees every change that was acknowledged before the
+call. That costs as much as a change, and is refused whenever a change would be.
+
+A plain query can thus be a stale read. A fresh one is a linearizable read, which goes through the log instead of using
+a read index. The permission check compares the caller's role with the one that the method requires.
+"""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import logging
+import uuid
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from typing import Any, Final, TypeVar, cast, get_type_hints
+
+import Pyro5.server
+import structlog
+
+from clussvc.admin.checks.names import new_name, resolve_name
+from clussvc.admin.checks.probes import start_refusal
+from clussvc.admin.checks.type_values import type_refusal
+from clussvc.admin.chunking import Transfers
+from clussvc.admin.handlers.request_ids import bind_request
+from clussvc.admin.redaction import redact_answer, redactor_of_call
+from clussvc.admin.roles import Caller, Role, find_role, on_behalf
+from clussvc.admin.views import dto
+from clussvc.admin.views.dto import Plain
+from clussvc.admin.views.stored_output import without_printed_secrets
+from clussvc.codec import from_plain, to_plain
+from clussvc.global_update import updates
+from clussvc.global_update.apply.certificates import is_revoked
+from clussvc.global_update.updates import Update
+from clussvc.model import reports
+from clussvc.model.aliases import resolve_alias
+from clussvc.model.config import Config, Group, Network, Node, Resource
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import RequestId
+from clussvc.model.records import Author
+from clussvc.model.reports import Report
+from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.security.certificate_expiry import has_expired
+from clussvc.model.security.redaction import USER_TEXT
+from clussvc.model.service_log.lines import stamp
+from clussvc.model.user_input.text import sanitize
+from clussvc.ports import ClusterAccess
+from clussvc.resources.known_types import find_type, type_names
+
+log = logging.getLogger(__name__)
+
+REQUEST_ID_LENGTH_MAX = 64
+REASON_LENGTH_MAX = 500
+WHO_LENGTH_MAX = 100
+EXECUTE_TIMEOUT_MS = 10_000
+CLOCKS_AGE_MS, CLOCKS_RECENT_MS = 60_000, 2_000
+"""Maximum age of the readings of the nodes' clocks, which decide whether a certificate has expired.
+
+The shorter age applies once any clock shows the certificate as expired.
+"""
+_IDENTIFIERS: Final = uuid.UUID("6f0c8b1e-6a0f-4b0e-9d55-2f1d7a6f3b10")
+"""The UUID namespace for deriving the ids of new objects from request ids."""
+
+_BATCH_METHODS: Final = ("change_many", "apply")
+"""Methods that consist of other changes, and so cannot be part of a batch."""
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+
+class Refused(Exception):
+    """Raised in a handler to send a report to the client."""
+
+    def __init__(self, report: Report) -> None:
+        super().__init__(report.message)
+        self.report = report
+
+
+def query(role: Role = Role.READ_ONLY) -> Callable[[F], F]:
+    """Expose a method that does not change the replicated configuration."""
+    return _exposed(role, changes=False)
+
+
+def change(role: Role) -> Callable[[F], F]:
+    """Expose a method that returns an update. The update is executed with the request id that precedes the
+    arguments.
+    """
+    return _exposed(role, changes=True)
+
+
+def _api_name(method: Callable[..., Any]) -> str:
+    """Return a method's name as clients know it, such as ``Group.create``.
+
+    Request ids contain a digest of this name, so it must be the same in every release.
+    """
+    return method.__qualname__.replace("Handler.", ".")
+
+
+def _exposed(role: Role, *, changes: bool) -> Callable[[F], F]:
+    def decorate(method: F) -> F:
+        signature = inspect.signature(method)
+
+        @functools.wraps(method)
+        def call(self: Handler, *args: Any, **kwargs: Any) -> Plain:
+            if changes and self.in_batch:
+                return respond(self, *args, **kwargs)
+            return _with_chunking(self, functools.partial(respond, self), args, kwargs)
+
+        def respond(self: Handler, /, *args: Any, **kwargs: Any) -> Plain:
+            if "behalf" in kwargs:
+                caller = on_behalf(self.caller, kwargs.pop("behalf"), self.access.console_sessions().caller_of)
+                self = type(self)(self.access, caller, self.kinds)
+            answer = attempt(self, *args, **kwargs)
+            if "report" in answer or (changes and answer["notes"]):
+                by_value = self.caller.role is Role.ADMINISTRATOR
+                answer = redact_answer(answer, self.access.redactor(), (args, kwargs), by_value=by_value)
+            if changes and "report" in answer and not self.in_batch:
+                _log_refusal(self.caller, _api_name(method), args[1:2], answer["report"])
+            return answer
+
+        def attempt(self: Handler, /, *args: Any, **kwargs: Any) -> Plain:
+            try:
+                self.require(role)
+                request, self._redacts_output = None, not changes and method.__name__ != "fingerprint"
+                if not changes and kwargs.pop("fresh", False) is not False:
+                    self.catch_up()
+                if changes:
+                    self.reason = self.checked_reason(kwargs.pop("reason", ""), args)
+                    if not args:
+                        raise Refused(reports.bad_argument("The first argument of a change must be a request id."))
+                    request, args = self.request_id(args[0]), args[1:]
+                arguments = _checked(signature, method, args, kwargs)
+                if request is not None:
+                    request = self.bound_request_id(request, _api_name(method), arguments)
+                    if request in self.config.recent:
+                        return self.answer(self.config.recent[request])
+                result = method(self, **arguments)
+                if changes:
+                    return self.answer(self.execute(result, request))
+                return {"ok": to_plain(result), "notes": dto.notes_of(self.access.view(), self.config)}
+            except Refused as refused:
+                return {"report": dto.report_of(refused.report)}
+            except ClusterError as error:
+                return {"report": dto.error_of(error)}
+            except Exception:
+                # A bug. Log the traceback, and tell the client only where to find it.
+                log.exception("admin.defect in %s", _api_name(method))
+                message = f"An internal error occurred in {_api_name(method)}; see the service log for details."
+                return {"report": {"code": "internal-error", "status": 1, "message": message, "severity": "error"}}
+
+        call._role = role  # type: ignore[attr-defined]
+        call._changes = changes  # type: ignore[attr-defined]
+        return cast(F, Pyro5.server.expose(call))
+
+    return decorate
+
+
+def _with_chunking(handler: Handler, respond: Callable[..., Plain], args: tuple[Any, ...], kwargs: Plain) -> Plain:
+    """Answer a call whose request or answer may be too large for one message; see :mod:`clussvc.admin.chunking`."""
+    try:
+        if "download" in kwargs:
+            return handler.transfers.download(kwargs["download"])
+        if "upload" in kwargs:
+            handler.require(Role.ADMINISTRATOR)
+            return handler.transfers.upload(kwargs["upload"])
+        if "uploaded" in kwargs:
+            args, kwargs = handler.transfers.uploaded()
+    except Refused as refused:
+        return {"report": dto.report_of(refused.report)}
+    except ClusterError as error:
+        return {"report": dto.error_of(error)}
+    return handler.transfers.fit(respond(*args, **kwargs))
+
+
+def _log_refusal(caller: Caller, method: str, about: tuple[Any, ...], report: Plain) -> None:
+    """Log a refusal for ``cluster explain /refusals``."""
+    what = " ".join([method, *(repr(each[:100]) for each in about if isinstance(each, str))])
+    if structlog.is_configured():
+        message = f"{caller.who} requested {what}: {report['message']}"
+        structlog.get_logger().info("admin.refused", message=message, **{USER_TEXT: True})
+
+
+_hints_of = functools.cache(get_type_hints)
+
+
+def _checked(
+    signature: inspect.Signature, method: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]
+) -> dict[str, Any]:
+    """Return the arguments by name, each converted to the type that the method declares."""
+    try:
+        bound = signature.bind(None, *args, **kwargs)
+    except TypeError as problem:
+        raise Refused(reports.bad_argument(f"{_api_name(method)}: {problem}.")) from problem
+    hints = _hints_of(method)
+    checked = {}
+    bound.apply_defaults()  # A retry may spell out a default, and is still the same request.
+    for name, value in list(bound.arguments.items())[1:]:
+        try:
+            checked[name] = from_plain(hints[name], value)
+        except ClusterError as problem:
+            message = f"{_api_name(method)}: argument {name}: {problem.message}"
+            raise Refused(reports.bad_argument(message)) from problem
+    return checked
+
+
+def is_locked_out(config: Config, caller: Caller) -> bool:
+    """Return whether the caller's certificate is revoked, or claims a higher role than the cluster recorded for it."""
+    noted = (find_role(each.role) for each in config.certificates if each.key == caller.key)
+    claims_more = any(role is not None and caller.role is not None and role < caller.role for role in noted)
+    return claims_more or is_revoked(config, caller.who, caller.key)
+
+
+class Handler:
+    """Base class of the API objects. Holds the cluster access and the caller, and looks up names."""
+
+    def __init__(self, access: ClusterAccess, caller: Caller, kinds: Mapping[str, type[Handler]]) -> None:
+        """``kinds`` has all handler classes by object name, for batches that span several objects."""
+        self.access = access
+        self.caller = caller
+        self.kinds = kinds
+        self.transfers = Transfers()
+        self.notes: list[str] = []
+        """Notes about the current change, which are sent with its answer."""
+        self.reason = ""
+        """The caller's reason for the current change."""
+        self.types_checked = False
+        """The resource types have already validated every value in the change."""
+        self.in_batch = False
+        """The change is part of a batch or a preview."""
+        self._redacts_output = False
+        """The current call is a query that gets the configuration with secrets redacted from stored program output."""
+
+    @property
+    def config(self) -> Config:
+        """The configuration as this node has applied it."""
+        config = self.access.config()
+        return without_printed_secrets(config, self.access.redactor()) if self._redacts_output else config
+
+    def require(self, role: Role) -> None:
+        """Refuse a caller that has a lower role or whose certificate or session is no longer valid."""
+        if self.caller.key and is_locked_out(self.config, self.caller):
+            message = (
+                f"This certificate of {self.caller.who} was revoked. Run 'cluster admincert' on a node to create a "
+                "new one."
+            )
+            raise Refused(Report(code="access-denied", status=5, message=message))
+        if self.caller.session and self.caller.role is None:
+            raise Refused(Report(code="session-ended", status=5, message="Your session has ended."))
+        if self.caller.role is None or self.caller.role < role:
+            raise Refused(reports.access_denied(self.caller.who, role.word))
+        if self.caller.ends_ms and not self.in_batch:
+            self._require_unexpired(len(self.config.nodes))
+
+    def _require_unexpired(self, nodes: int) -> None:
+        ends_ms = self.caller.ends_ms
+        if all(each <= ends_ms for each in self.access.clocks_ms(CLOCKS_AGE_MS)):
+            return
+        if has_expired(ends_ms, self.access.clocks_ms(CLOCKS_RECENT_MS), nodes):
+            message = (
+                f"The certificate of {self.caller.who} expired on {stamp(ends_ms)[:10]} according to the clocks of "
+                "most nodes. Run 'cluster admincert' on a node to create a new one."
+            )
+            raise Refused(Report(code="access-denied", status=5, message=message))
+
+    def require_quorum_if_remote(self, what: str) -> None:
+        """Refuse to hand out keys or an identity to another machine unless this node knows every revocation."""
+        if self.caller.local:
+            return
+        refusal = self.access.execute(updates.Batch(updates=()), timeout_ms=EXECUTE_TIMEOUT_MS)
+        if refusal is not None:
+            message = (
+                f"{what} is only issued to a remote client by a node that has quorum, and "
+                f"{self.config.node_name(self.access.node_id())} cannot confirm its quorum. Connect to another node, "
+                "or run the command on the node itself."
+            )
+            raise Refused(replace(refusal, code="no-quorum", message=message))
+        self.require(Role.READ_ONLY)
+        if self.caller.ends_ms:
+            # Here one known clock is enough to treat the certificate as expired: a wrong clock fails only this request.
+            self._require_unexpired(1)
+
+    def request_id(self, given: object) -> RequestId:
+        """Validate a client's request id."""
+        if not isinstance(given, str) or not 8 <= len(given) <= REQUEST_ID_LENGTH_MAX or not given.isascii():
+            raise Refused(reports.bad_argument("A request id must have 8 to 64 ASCII characters."))
+        return RequestId(given)
+
+    def bound_request_id(self, request: RequestId, method: str, arguments: Mapping[str, Any]) -> RequestId:
+        """Return the id of a change in the Raft log. Refuses an id that was used for a different change."""
+        found = request if self.in_batch else bind_request(self.config, request, method, arguments)
+        if isinstance(found, Report):
+            raise Refused(found)
+        return found
+
+    def checked_reason(self, given: object, arguments: object = ()) -> str:
+        """Return the text of /reason, without known secrets and those among the change's ``arguments``."""
+        if not isinstance(given, str) or len(given) > REASON_LENGTH_MAX:
+            raise Refused(reports.bad_argument(f"A reason must be a text of at most {REASON_LENGTH_MAX} characters."))
+        if not given:
+            return ""
+        reason, redactor = sanitize(" ".join(given.split())), self.access.redactor()
+        reason = redactor_of_call(redactor, arguments).by_value(reason)
+        return redactor.redact(reason) if self.caller.role is Role.ADMINISTRATOR else redactor.by_pattern(reason)
+
+    @property
+    def author(self) -> Author:
+        """The caller, as the event history records it."""
+        origin = self.caller.address or self.config.node_name(self.access.node_id())
+        return Author(who=self.caller.who[:WHO_LENGTH_MAX], place=origin, why=self.reason)
+
+    def execute(self, update: object, request: RequestId | None) -> Report | None:
+        """Validate an update and propose it to the cluster."""
+        if isinstance(update, DeferredUpdate):
+            assert request is not None
+            try:
+                update = update.build(str(uuid.uuid5(_IDENTIFIERS, request)))
+            except Refused:
+                # The refusal may be due to an earlier attempt of this request that has just been applied.
+                if request not in self.config.recent:
+                    raise
+                return self.config.recent[request]
+        proposed = cast(Update, update)
+        refusal = None if self.types_checked else type_refusal(self.access, self.config, proposed, self.notes)
+        if refusal is None and not self.in_batch:
+            refusal = start_refusal(self.access, proposed, self.notes)
+        if refusal is not None:
+            return refusal
+        return self.access.execute(proposed, request=request, author=self.author, timeout_ms=EXECUTE_TIMEOUT_MS)
+
+    def change_method(self, access: ClusterAccess, object_: str, method: str) -> Any:
+        """Return a change method of any object, bound to that access and this caller; None if there is no
+        such method.
+        """
+        kind = self.kinds.get(object_)
+        known = getattr(kind, method, None)
+        if kind is None or not getattr(known, "_changes", False) or method in _BATCH_METHODS:
+            return None
+        handler = kind(access, self.caller, self.kinds)
+        handler.in_batch = True
+        return getattr(handler, method)
+
+    def catch_up(self) -> None:
+        """Wait until this node has applied every change that any node has acknowledged so far."""
+        refusal = self.access.execute(updates.Batch(updates=()), timeout_ms=EXECUTE_TIMEOUT_MS)
+        if refusal is not None:
+            raise Refused(refusal)
+
+    def answer(self, refusal: Report | None) -> Plain:
+        """Build the answer to a change."""
+        notes, self.notes = self.notes, []
+        if refusal is not None:
+            return {"report": dto.report_of(refusal)}
+        return {"ok": None, "notes": notes}
+
+    # --- names ----------------------------------------------------------------------------------------------------
+
+    def node(self, name: str | None) -> Node:
+        """Return the node with that name, or the local node for None."""
+        config = self.config
+        nodes = config.nodes
+        found = (
+            nodes.get(self.access.node_id()) if name is None else resolve_name(name, config.node_named, nodes.values())
+        )
+        if found is None:
+            raise Refused(reports.node_not_found(name or "", (node.name for node in nodes.values())))
+        return found
+
+    def group(self, name: str) -> Group:
+        """Return the group with that name."""
+        found = resolve_name(name, self.config.group_named, self.config.groups.values())
+        if found is None:
+            raise Refused(reports.group_not_found(name))
+        return found
+
+    def resource(self, name: str) -> Resource:
+        """Return the resource with that name."""
+        found = resolve_name(name, self.config.resource_named, self.config.resources.values())
+        if found is None:
+            raise Refused(reports.resource_not_found(name))
+        return found
+
+    def network(self, name: str) -> Network:
+        """Return the network with that name."""
+        found = resolve_name(name, self.config.network_named, self.config.all_networks)
+        if found is None:
+            raise Refused(reports.network_not_found(name))
+        return found
+
+    def new_name(self, kind: str, name: str) -> str:
+        """Validate a new name, and return it in its stored form."""
+        found = new_name(kind, name)
+        if isinstance(found, Report):
+            raise Refused(found)
+        return found
+
+    def type_info(self, name: str) -> TypeDeclaration:
+        """Return the resource type with that name or alias."""
+        name = resolve_alias("type", name, self.config.types)
+        found = find_type(self.config, name)
+        if found is None:
+            installed = any(each.name.casefold() == name.casefold() for each in self.access.installed_types())
+            raise Refused(reports.type_not_found(name, type_names(self.config), installed=installed))
+        return found
+
+
+class DeferredUpdate:
+    """An update that is built once the id of its new object has been derived from the request id."""
+
+    def __init__(self, build: Callable[[str], Update]) -> None:
+        self.build = build

@@ -1,0 +1,418 @@
+"""The API object Cluster: status, properties, quorum, certificates and simulations."""
+
+from __future__ import annotations
+
+import hashlib
+import time
+from dataclasses import replace
+from typing import Any
+
+from clussvc import __version__
+from clussvc.admin.checks import quorum_checks
+from clussvc.admin.checks.names import resolve_name
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
+from clussvc.admin.handlers.properties import private_changes_of, private_rows
+from clussvc.admin.handlers.waiting import wait_for_operation
+from clussvc.admin.many import Change, prepare
+from clussvc.admin.roles import Role, find_role
+from clussvc.admin.values import Assigned, common_changes
+from clussvc.admin.views import dto
+from clussvc.admin.views.dto import Plain
+from clussvc.admin.wire import POLL_WAIT_MS_MAX
+from clussvc.codec import config_digest, to_plain
+from clussvc.global_update import updates
+from clussvc.global_update.apply.certificates import is_revoked
+from clussvc.global_update.apply.cluster import set_cluster_properties
+from clussvc.global_update.result import Accepted
+from clussvc.global_update.updates import Update
+from clussvc.groups.progress import Operation, Progress, of_group, of_node, of_quorum, of_resource
+from clussvc.groups.reporting.overview import overview
+from clussvc.groups.reporting.resilience import (
+    NO_SITES,
+    ResilienceCache,
+    loss_of_network,
+    sites,
+    tolerates_failure,
+    tolerates_node_failure,
+)
+from clussvc.groups.reporting.what_if import (
+    GroupMoved,
+    NodeDies,
+    NodePaused,
+    NodeResumed,
+    NodeReturns,
+    ResourceFails,
+    simulate,
+)
+from clussvc.membership.timing_advice import advise
+from clussvc.model import reports
+from clussvc.model.errors import ClusterError
+from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.properties import common_values
+from clussvc.model.quorum import Quorum, QuorumKind
+from clussvc.model.reports import Report
+from clussvc.model.witness import Witness
+
+TOKEN_VALID_S_MAX = 7 * 86_400
+LINES_MAX = 1_000
+PAGE_LINES, PAGE_WAIT_MS, PAGE_POLL_MS = 50, 5_000, 100
+
+_OUTLOOK = ResilienceCache(time.monotonic)
+"""Cache of the failure tolerance. All clients share it, because a handler lives only as long as its connection."""
+
+
+def _check(refusal: Report | None) -> None:
+    if refusal is not None:
+        raise Refused(refusal)
+
+
+class ClusterHandler(Handler):
+    """The cluster as a whole."""
+
+    @query()
+    def status(self) -> Plain:
+        """Return the name, quorum and membership as this node sees them."""
+        return {
+            **dto.cluster_of(self.config, self.access.view()),
+            "certificate_ends": dict(self.access.certificate_ends()),
+        }
+
+    @query()
+    def version(self) -> Plain:
+        """Return the release of this node and the functional level."""
+        return {
+            "cluster": self.config.name,
+            "version": __version__,
+            "node": self.node(None).name,
+            "level": self.config.level,
+            "level_max": LEVEL_MAX,
+        }
+
+    @change(Role.ADMINISTRATOR)
+    def upgrade(self) -> Update:
+        """Raise the functional level to the highest that this release supports. Every node must be up and run such a
+        release. Nodes of older releases can no longer join afterwards.
+        """
+        built_in = tuple(each for each in self.access.installed_types() if not each.package)
+        return updates.SetLevel(level=LEVEL_MAX, types=built_in)
+
+    @query()
+    def progress(self, operation: str, names: list[str] | None = None, wait_ms: int = 0) -> Plain:
+        """Return the progress of an operation on these groups, resources or nodes: ``done``, ``pending`` or ``failed``,
+        with the reason. :mod:`clussvc.groups.progress` lists the operations. The call waits up to ``wait_ms`` (at most
+        30 s) for an answer that is ``final``.
+        """
+        known = {each.value: each for each in Operation}
+        wanted = known.get(operation)
+        if wanted is None:
+            raise Refused(reports.bad_argument(f"Unknown operation {operation[:40]!r}; use one of {', '.join(known)}."))
+        if wait_ms < 0 or bool(names) != (wanted is not Operation.QUORUM_CHANGE):
+            raise Refused(
+                reports.bad_argument(f"Give the names that {operation!r} applies to, and a wait of 0 ms or more.")
+            )
+        return wait_for_operation(
+            self.access, lambda: self._progress(wanted, names or []), min(wait_ms, POLL_WAIT_MS_MAX)
+        )
+
+    def _progress(self, operation: Operation, names: list[str]) -> dict[str, Progress]:
+        """Return the progress of each object. Deleted objects are skipped, unless only one object was named."""
+        config, view = self.config, self.access.view()
+        match operation.kind:
+            case "group":
+                groups = [self.group(names[0])] if len(names) == 1 else filter(None, map(config.group_named, names))
+                return {each.name: of_group(config, view, each, operation) for each in groups}
+            case "resource":
+                found = (
+                    [self.resource(names[0])] if len(names) == 1 else filter(None, map(config.resource_named, names))
+                )
+                return {each.name: of_resource(config, view, each, operation) for each in found}
+            case "node":
+                nodes = {name: resolve_name(name, config.node_named, config.nodes.values()) for name in names}
+                return {name: of_node(config, name, node, operation) for name, node in nodes.items()}
+            case _:
+                return {config.name: of_quorum(config, view)}
+
+    @query()
+    def quorum(self) -> Plain:
+        """Return the quorum and the voters. For each node, ``seen_by`` has the reason why it cannot use the quorum disk
+        or witness: empty if it can, None if unknown.
+        """
+        return {**dto.quorum_of(self.config, self.access.view()), "seen_by": quorum_checks.device_access(self.access)}
+
+    @query()
+    def properties(self) -> list[Plain]:
+        """Return the common properties."""
+        return [dto.property_of(*pair) for pair in common_values(self.config)]
+
+    @query()
+    def private(self) -> list[Plain]:
+        """Return the private properties."""
+        return private_rows(self.config, self.config)
+
+    @change(Role.ADMINISTRATOR)
+    def set_properties(self, assigned: list[Assigned], reset: list[str]) -> Update:
+        """Set common properties. Those in ``reset`` return to their defaults."""
+        update = updates.SetClusterProperties(common=common_changes(self.config, assigned, reset), quicker=True)
+        if isinstance(preview := set_cluster_properties(self.config, update), Accepted):
+            _check(quorum_checks.timing_refusal(self.access, preview.config.timing))
+        return update
+
+    @change(Role.ADMINISTRATOR)
+    def set_quorum(self, kind: str, max_log_kb: int, hold_ms: int = 0, place: str = "", force: bool = False) -> Update:
+        """Change the quorum: its ``kind`` (``majority node set``, ``local quorum`` or ``quorum disk``), the maximum log
+        size on a quorum disk, and the disk lease ``hold_ms`` (-1: from the timing profile). An empty string or 0 leaves
+        a setting unchanged.
+
+        ``place`` is the path or URL of a quorum disk; if it is empty, the smallest suitable disk is used. This node
+        prepares the disk; ``force`` overwrites existing data.
+        """
+        known = {each.value: each for each in QuorumKind}
+        if kind and kind not in known:
+            raise Refused(reports.bad_argument(f"Unknown quorum type {kind!r}; use one of {', '.join(known)}."))
+        present = self.config.quorum
+        wanted = known[kind] if kind else QuorumKind.DISK if place else present.kind
+        if place and wanted is not QuorumKind.DISK:
+            raise Refused(reports.bad_argument(f"A {wanted.value} has no path; leave /path out."))
+        same = wanted is present.kind if not place else False
+        if not place and wanted is QuorumKind.DISK and same and hold_ms:
+            self._check_leases(replace(present, hold_ms=max(0, hold_ms)))
+        if same or (wanted is not QuorumKind.DISK and present.replicated):
+            return updates.SetQuorum(kind=known[kind] if kind else None, max_log_kb=max_log_kb, hold_ms=hold_ms)
+        where = {QuorumKind.MAJORITY: "majority", QuorumKind.LOCAL: "local"}.get(wanted, place or "auto")
+        self._check_before_preparing(Quorum(kind=wanted, hold_ms=max(0, hold_ms)))
+        try:
+            quorum = self.access.choose_quorum(place=where, max_log_kb=max_log_kb, hold_ms=hold_ms, force=force)
+        except ClusterError as error:
+            refusal = reports.quorum_cannot_become(present.kind.value, wanted.value, error.message.rstrip("."))
+            raise Refused(replace(refusal, message=error.message) if error.code == refusal.code else refusal) from error
+        if quorum.disk == present.disk and quorum.on_disk:
+            return updates.SetQuorum(max_log_kb=max_log_kb, hold_ms=hold_ms)
+        if quorum.on_disk:
+            self.notes += quorum_checks.disk_warnings(self.access, quorum)
+        return updates.SetQuorum(quorum=quorum, voters_version=self.config.voters_version)
+
+    def _check_before_preparing(self, wanted: Quorum) -> None:
+        """Refuse now what would otherwise be refused after the disk has been written."""
+        _check(quorum_checks.refusal_without_quorum(self.access))
+        if node := quorum_checks.unreachable_node(self.access):
+            reason = f"{node} is unreachable; wait until it answers or has been declared down"
+            raise Refused(reports.quorum_cannot_become(self.config.quorum.kind.value, wanted.kind.value, reason))
+        self._check_leases(wanted)
+
+    def _check_leases(self, wanted: Quorum) -> None:
+        _check(quorum_checks.timing_refusal(self.access, wanted.timing_of(self.config.timing.profile)))
+
+    @change(Role.ADMINISTRATOR)
+    def renew_log(self) -> Update:
+        """Start a new Raft log, so that a node that has lost its log can rejoin."""
+        present = self.config.quorum
+        if not present.replicated:
+            raise Refused(reports.bad_argument(f"A {present.kind.value} has no Raft log to renew."))
+        quorum = Quorum(kind=present.kind, generation=present.generation + 1)
+        return updates.SetQuorum(quorum=quorum, voters_version=self.config.voters_version, anew=True)
+
+    @change(Role.ADMINISTRATOR)
+    def set_witness(self, path: str, force: bool = False) -> Any:
+        """Set the file share witness: a directory on a share that every node mounts at this path and that no node
+        serves. An empty path removes the witness. This node prepares the directory. ``force`` accepts a share whose
+        server cannot be determined.
+        """
+        if not path:
+            return updates.SetWitness(path="", token="")
+
+        def prepared(identifier: str) -> Update:
+            token = hashlib.blake2b(identifier.encode(), digest_size=8).hexdigest()
+            _check(quorum_checks.refusal_without_quorum(self.access))
+            try:
+                self.access.prepare_witness(path, token, force=force)
+            except ClusterError as error:
+                raise Refused(reports.witness_refused(error.message)) from error
+            self.notes += quorum_checks.witness_warnings(self.access, Witness(path=path, token=token))
+            return updates.SetWitness(path=path, token=token)
+
+        return DeferredUpdate(prepared)
+
+    @change(Role.ADMINISTRATOR)
+    def set_private(self, assigned: list[Assigned], reset: list[str]) -> Update:
+        """Set private properties. Those in ``reset`` are removed."""
+        return updates.SetClusterProperties(private=private_changes_of(self.config, assigned, reset))
+
+    @change(Role.ADMINISTRATOR)
+    def rename(self, new_name: str) -> Update:
+        """Rename the cluster."""
+        return updates.Rename(kind="cluster", id="", name=self.new_name("cluster", new_name))
+
+    @change(Role.OPERATOR)
+    def change_many(self, changes: list[Change]) -> Any:
+        """Make all changes in one log entry, or none; see :mod:`clussvc.admin.many`. Each also needs its own role."""
+        return DeferredUpdate(lambda identifier: self._batch(changes, identifier))
+
+    def _batch(self, changes: list[Change], identifier: str) -> Update:
+        batch = prepare(self.access, changes, identifier, self.change_method)
+        if isinstance(batch, Report):
+            raise Refused(batch)
+        self.types_checked = True
+        return batch
+
+    @query(Role.ADMINISTRATOR)
+    def make_join_token(self, node_name: str, valid_s: int) -> str:
+        """Create a one-time join token for a new node. Only its hash is stored."""
+        if not 1 <= valid_s <= TOKEN_VALID_S_MAX:
+            raise Refused(reports.bad_argument(f"A token can be valid for 1 to {TOKEN_VALID_S_MAX} seconds."))
+        self.require_quorum_if_remote("A join token")
+        created = self.access.make_join_token(node_name=node_name, valid_s=valid_s)
+        if isinstance(created, Report):
+            raise Refused(created)
+        self.access.audit("join_token", f"A join token for {node_name or 'any node'} was issued.", self.author)
+        return created
+
+    @query(Role.ADMINISTRATOR)
+    def make_admin_certificate(self, name: str, role: str) -> Plain:
+        """Issue a client certificate with a role, and return it with the nodes' administration addresses."""
+        found = find_role(role)
+        if found is None:
+            known = ", ".join(each.word for each in Role)
+            raise Refused(reports.bad_argument(f"There is no role {role!r}; the roles are: {known}."))
+        if not name or len(name) > 64 or not name.isprintable() or "/" in name:
+            raise Refused(reports.bad_name("administrator", name, "use 1 to 64 printable characters without '/'"))
+        self.require_quorum_if_remote("A certificate")
+        created = dict(self.access.make_admin_certificate(name=name, role=found.word))
+        if self.config.level and (self.access.view().holds_quorum or not self.caller.local):
+            refusal = self.execute(updates.RecordCertificate(name=name, key=created["id"], role=found.word), None)
+            if refusal is not None and not self.caller.local:
+                raise Refused(refusal)
+        if is_revoked(self.config, name, created["id"]):
+            raise Refused(
+                reports.bad_argument(
+                    f"A new certificate for {name} is valid only if the cluster records it, which needs quorum."
+                )
+            )
+        if all(each.key != created["id"] for each in self.config.certificates):
+            message = (
+                f"Certificate {created['id']} was issued to {name} ({found.word}); the cluster could not record it."
+            )
+            self.access.audit("certificate", message, self.author)
+        nodes = self.config.nodes.values()
+        created["addresses"] = "\n".join(
+            f"{node.addresses[0]}:{node.admin_port}" for node in nodes if node.admin_port and node.addresses
+        )
+        return {"cluster": self.config.name, **created}
+
+    @query()
+    def renew_certificate(self) -> Plain:
+        """Issue a renewed certificate to the caller, with the same key and role."""
+        if not self.caller.certificate:
+            raise Refused(reports.bad_argument("A local caller has no certificate to renew."))
+        self.require_quorum_if_remote("A renewed certificate")
+        renewed = dict(self.access.renew_admin_certificate(self.caller.certificate))
+        self.access.audit("certificate", f"Certificate {self.caller.key} was renewed.", self.author)
+        return renewed
+
+    @query()
+    def what_if(self, kind: str, event: str, name: str, to: str | None = None) -> Any:
+        """Simulate an event with the real planner, without changing anything. The arguments are those of ``cluster
+        simulate``.
+        """
+        config = quorum_checks.config_with_access(self.access)
+        return simulate(config, self._hypothesis(kind, event, name, to), now_ms=self._wall_ms())
+
+    @query()
+    def any_node_may_fail(self) -> Any:
+        """Return whether the cluster tolerates the failure of any one node (N+1), and if not, why."""
+        return tolerates_node_failure(quorum_checks.config_with_access(self.access), now_ms=self._wall_ms())
+
+    @query()
+    def any_may_fail(self, kind: str) -> Any:
+        """Return whether the cluster tolerates the failure of any one ``node``, ``network`` or ``site``."""
+        if kind not in ("node", "network", "site"):
+            raise Refused(reports.bad_argument("Use 'any node', 'any network' or 'any site'."))
+        return tolerates_failure(quorum_checks.config_with_access(self.access), kind, now_ms=self._wall_ms())
+
+    @query()
+    def next_page(self, index: int, holds_quorum: bool, matching: str = "") -> Plain:
+        """Return the overview as soon as ``index`` or ``holds_quorum`` changes, or after a few seconds.
+
+        It lists the groups whose names contain ``matching``, and omits the failure tolerance, which can be slow.
+        """
+        for _ in range(PAGE_WAIT_MS // PAGE_POLL_MS):
+            view = self.access.view()
+            if (view.index, view.holds_quorum) != (index, holds_quorum):
+                break
+            self.access.wait_for_index(index + 1, PAGE_POLL_MS)
+        view, config = self.access.view(), self.config
+        page = to_plain(overview(config, lines_max=PAGE_LINES, matching=matching)) if view.index != index else None
+        return {**dto.cluster_of(config, view), "page": page}
+
+    @query()
+    def overview(self, lines: int = 200, unless: int = -1) -> Plain:
+        """Return the overview: the answering node and its quorum, the owner of each group, and whether any one node can
+        fail. ``page`` is None while the log index equals ``unless``, which makes polling cheap.
+        """
+        if not 0 <= lines <= LINES_MAX:
+            raise Refused(reports.bad_argument(f"Request 0 to {LINES_MAX} lines."))
+        view, config = self.access.view(), self.config
+        page = None
+        if view.index != unless:
+            outlook = _OUTLOOK.tolerates_node_failure(config, now_ms=self._wall_ms())
+            page = {**to_plain(overview(config, lines_max=lines)), "any_node_may_fail": to_plain(outlook)}
+        return {**dto.cluster_of(config, view), "page": page}
+
+    def _hypothesis(self, kind: str, event: str, name: str, to: str | None) -> Any:
+        match (kind, event):
+            case ("node", "down"):
+                return NodeDies(node=self.node(name).id)
+            case ("node", "pause"):
+                return NodePaused(node=self.node(name).id)
+            case ("node", "resume"):
+                return NodeResumed(node=self.node(name).id)
+            case ("node", "up"):
+                return NodeReturns(node=self.node(name).id)
+            case ("network", "down"):
+                return loss_of_network(self.config, self.network(name))
+            case ("site", "down"):
+                if name.casefold() not in (found := sites(self.config)):
+                    there = ", ".join(each.what for each in found.values())
+                    raise Refused(reports.bad_argument(f"Unknown site; the sites are: {there}." if there else NO_SITES))
+                return found[name.casefold()]
+            case ("group", "moveto"):
+                return GroupMoved(group=self.group(name).id, to=self.node(to).id if to else None)
+            case ("resource", "fail"):
+                return ResourceFails(resource=self.resource(name).id)
+        known = "node NAME down|pause|resume|up, network|site NAME down, group NAME moveto [NODE], resource NAME fail"
+        raise Refused(reports.bad_argument(f"{kind} {event} cannot be simulated; use one of: {known}."))
+
+    @staticmethod
+    def _wall_ms() -> int:
+        return time.time_ns() // 1_000_000
+
+    @query()
+    def fingerprint(self) -> Plain:
+        """Return this node's applied log index and a hash of the whole configuration.
+
+        Idle nodes at the same index must have the same hash. While changes arrive, the hash may be of a later index.
+        """
+        return {"index": self.access.view().index, "sha256": config_digest(self.config)}
+
+    @query()
+    def measure_timing(self) -> Plain:
+        """Return the worst heartbeat and service delays since the last call, and the timing profiles that tolerate
+        them. Call it once to start measuring, and again for the result.
+        """
+        measured = self.access.measure_timing()
+        advice = advise(measured)
+        return {
+            "node": self.config.node_name(self.access.node_id()),
+            "profile": self.config.timing.profile,
+            "interval_ms": measured.interval_ms,
+            "sender_late_ms": measured.sender_late_ms,
+            "core_late_ms": measured.core_late_ms,
+            "gaps_ms": dict(measured.gaps_ms),
+            "round_trips_ms": dict(measured.round_trips_ms),
+            "profiles": [{"profile": one.profile, "fits": one.fits, "because": one.because} for one in advice],
+            "recommended": next((one.profile for one in advice if one.fits), ""),
+        }
+
+    @query()
+    def statistics(self) -> Plain:
+        """Return the counters of the adapters."""
+        return dict(self.access.statistics())

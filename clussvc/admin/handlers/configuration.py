@@ -1,0 +1,223 @@
+"""The API object Configuration: export, compare, apply and restore, and previews of changes (dry runs)."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import time
+from typing import Any, Final, cast
+
+from clussvc.admin.document import BadDocument, changes_to, document_of
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
+from clussvc.admin.many import Change, DryRun, WhatIfRun, prepare
+from clussvc.admin.redaction import UnprivilegedAccess
+from clussvc.admin.restore import restoring
+from clussvc.admin.restore.history import HistoryIncomplete, earlier_document, earlier_state, renames
+from clussvc.admin.restore.ignored_values import ignored_values
+from clussvc.admin.restore.steps import steps_of
+from clussvc.admin.roles import Caller, Role
+from clussvc.admin.views import dto
+from clussvc.admin.views.dto import Plain
+from clussvc.admin.wire import POLL_EVENTS_MAX
+from clussvc.codec import to_plain
+from clussvc.global_update.audit_trail import value_changes
+from clussvc.global_update.updates import AssignGroup, Update
+from clussvc.groups.reporting.what_if import Changed, simulate
+from clussvc.model.config import Config
+from clussvc.model.records import HistoryEntry, Selection, ValueChange
+from clussvc.model.reports import Report, bad_argument
+from clussvc.ports import ClusterAccess
+
+HISTORY_TIMEOUT_S = 3.0
+"""How long to wait for the latest change to appear in the event history."""
+_CHANGED: Final = Report(
+    code="configuration-changed",
+    status=5023,
+    message="The configuration has changed since the difference was shown; nothing was done. Review the difference "
+    "again.",
+)
+
+
+class ConfigurationHandler(Handler):
+    """The configuration as a whole."""
+
+    @query()
+    def export(self) -> Plain:
+        """Return everything that administrators have configured, without secrets; see :mod:`clussvc.admin.document`."""
+        return document_of(self.config)
+
+    @query()
+    def suppose(self, changes: list[Change]) -> Plain:
+        """Preview changes (in the format of ``Cluster.change_many``) and their consequences, without making them."""
+        return self._previewer()._preview(changes)
+
+    @query()
+    def compare(
+        self, document: dict[str, Any], prune: bool = False, cursor: int | None = None, brief: bool = False
+    ) -> Plain:
+        """Return what :meth:`apply` would change, and the ``digest`` to pass to it. ``steps`` is how often it must be
+        called, because one log entry holds a limited number of changes. With ``cursor``, pass an empty document: the
+        target is the configuration at that event. With ``brief``, only ``changed``, ``digest`` and ``steps`` are
+        computed.
+        """
+        previewer = self._previewer()
+        changes, notes = previewer._changes(document, prune=prune, cursor=cursor)
+        now, waiting = _split(self.config, changes)
+        plan = {
+            "changed": bool(changes),
+            "digest": _digest(changes),
+            "steps": len([*steps_of(now), *steps_of(waiting)]),
+        }
+        if brief:
+            return plan
+        found = previewer._preview(now, always=bool(waiting), restores=_restores(document, cursor))
+        deleted = [ValueChange(kind="group", object=name, name="Name", old=name) for _, _, (name,), _ in waiting]
+        values = [*found["values"], *map(dto.change_of, deleted)]
+        return {**found, **plan, "values": values, "notes": notes + found["notes"], "brief": False}
+
+    @change(Role.ADMINISTRATOR)
+    def apply(self, document: dict[str, Any], digest: str, prune: bool = False, cursor: int | None = None) -> Any:
+        """Make the configuration match the document, provided that the difference still has that ``digest``."""
+
+        def build(identifier: str) -> Update:
+            # Compare inside ``build``: if an earlier attempt of this request has just changed the configuration,
+            # ``execute`` then returns that attempt's outcome instead of a refusal.
+            changes, _ = self._changes(document, prune=prune, cursor=cursor)
+            if _digest(changes) != digest:
+                raise Refused(_CHANGED)
+            now, waiting = _split(self.config, changes)
+            dry_run = DryRun(self.access, restoring=_restores(document, cursor))
+            batch = prepare(self.access, next(steps_of(now or waiting), []), identifier, self.change_method, dry_run)
+            if isinstance(batch, Report):
+                raise Refused(batch)
+            self.types_checked = True
+            return batch
+
+        return DeferredUpdate(build)
+
+    def _previewer(self) -> ConfigurationHandler:
+        """Return the handler for previews. For a lower role, it can preview any change but knows no secrets."""
+        if self.caller.role is Role.ADMINISTRATOR:
+            return self
+        access = cast("ClusterAccess", UnprivilegedAccess(self.access))
+        return ConfigurationHandler(access, Caller(who=self.caller.who, role=Role.ADMINISTRATOR), self.kinds)
+
+    def _preview(self, changes: list[Change], *, always: bool = False, restores: bool = False) -> Plain:
+        if not changes and not always:
+            return {"changed": False, "values": [], "notes": [], "what_if": None}
+        before, access = self.config, self.access
+        updates: list[Update] = []
+        notes: list[str] = []
+        for number, some in enumerate(steps_of(changes)):
+            dry_run = WhatIfRun(access, restoring=restores)
+            _place_new_groups(dry_run, before)
+            step = prepare(access, some, f"supposed {number}", self.change_method, dry_run)
+            if isinstance(step, Report):
+                raise Refused(step)
+            updates += step.updates
+            notes += dry_run.notes
+            access = cast("ClusterAccess", dry_run)
+        values = [dto.change_of(each) for each in value_changes(before, access.config())]
+        what_if = simulate(before, Changed(updates=tuple(updates)), now_ms=time.time_ns() // 1_000_000)
+        return {"changed": True, "values": values, "notes": notes, "what_if": to_plain(what_if)}
+
+    def _changes(self, document: Plain, *, prune: bool, cursor: int | None) -> tuple[list[Change], list[str]]:
+        """Return the necessary changes, and notes about them."""
+        try:
+            if cursor is None and restoring.IDENTIFIERS in document:
+                return self._changes_to_backup(document, prune=prune)
+            if cursor is None:
+                return changes_to(self.config, document, prune=prune), [*ignored_values(self.config, document)][:20]
+            return self._changes_to_event(cursor)
+        except BadDocument as problem:
+            raise Refused(bad_argument(f"The document cannot be applied: {problem}.")) from problem
+        except HistoryIncomplete as problem:
+            remedy = "Apply a file that was exported at that time (cluster /apply:FILE)"
+            raise Refused(
+                bad_argument(f"The configuration at event {cursor} cannot be restored: {problem}. {remedy}.")
+            ) from problem
+
+    def _changes_to_backup(self, document: Plain, *, prune: bool) -> tuple[list[Change], list[str]]:
+        named = [*restoring.renames_to_backup(self.config, document)]
+        config = self._renamed(named)
+        document, notes = restoring.fit_to_cluster(config, document)
+        return named + changes_to(config, document, prune=prune), notes
+
+    def _renamed(self, renames: list[Change]) -> Config:
+        """Return the configuration as it would be after these renames."""
+        dry_run = WhatIfRun(self.access)
+        for some in steps_of(renames):
+            step = prepare(self.access, some, "former names", self.change_method, dry_run)
+            if isinstance(step, Report):
+                raise Refused(step)
+        return dry_run.config()
+
+    def _changes_to_event(self, cursor: int) -> tuple[list[Change], list[str]]:
+        now = self.config
+        since: list[HistoryEntry] = []
+        reached, before = 0, 0
+        self._wait_for_history(now.changes)
+        while not reached:
+            only = Selection(numbered=True, newest=True, before=before)
+            page = self.access.history(after=0, limit=POLL_EVENTS_MAX, only=only)[::-1]
+            since += [entry for entry in page if entry.cursor > cursor]
+            reached = next((entry.record.number for entry in page if entry.cursor <= cursor), 0)
+            if len(page) < POLL_EVENTS_MAX:
+                break
+            before = page[-1].cursor
+        if not reached and not self._history_complete_since(cursor):
+            raise HistoryIncomplete(
+                "this node's event history does not reach back that far, or did not record values then"
+            )
+        found = earlier_state(now, since, reached)
+        named = [*renames(found)]
+        then = self._renamed(named)
+        changes = changes_to(then, earlier_document(then, found), prune=False, gone=found.new)
+        notes = [
+            f"The event history does not store the secret {each}; set it again if it has to change."
+            for each in found.secrets
+        ]
+        return named + changes, notes
+
+    def _history_complete_since(self, cursor: int) -> bool:
+        """Return whether every change since the cursor is numbered. Below functional level 1 none is."""
+        oldest = self.access.history(after=0, limit=1)
+        reaches = bool(oldest) and (oldest[0].cursor <= cursor or oldest[0].record.name == "cluster.formed")
+        raised = self.access.history(after=cursor, limit=1, only=Selection(kind="cluster.level"))
+        return self.config.level > 0 and reaches and not raised
+
+    def _wait_for_history(self, number: int) -> None:
+        """Wait for the latest change, which is written to the event history shortly after it is applied."""
+        until_s = time.monotonic() + HISTORY_TIMEOUT_S
+        while time.monotonic() < until_s:
+            newest = self.access.history(after=0, limit=1, only=Selection(numbered=True, newest=True))
+            if not number or (newest and newest[0].record.number >= number):
+                return
+            time.sleep(0.05)
+
+
+def _restores(document: Plain, cursor: int | None) -> bool:
+    return cursor is not None or restoring.IDENTIFIERS in document
+
+
+def _place_new_groups(dry_run: WhatIfRun, before: Config) -> None:
+    """Assign each newly created group to its requested node, as the coordinator will between two steps."""
+    for group in dry_run.config().groups.values():
+        if group.id not in before.groups and group.owner is None and group.move and group.move.to is not None:
+            dry_run.execute(
+                AssignGroup(group=group.id, epoch=group.epoch, to=group.move.to, because=group.move.because)
+            )
+
+
+def _split(config: Config, changes: list[Change]) -> tuple[list[Change], list[Change]]:
+    """Split off the deletions of parallel groups, which must wait until no instance is left."""
+    parallel = {config.groups[each.instance_of].name for each in config.groups.values() if each.instance_of is not None}
+    now: list[Change] = []
+    waiting: list[Change] = []
+    for each in changes:
+        (waiting if each[:2] == ("Group", "delete") and each[2][0] in parallel else now).append(each)
+    return now, waiting
+
+
+def _digest(changes: list[Change]) -> str:
+    return hashlib.sha256(json.dumps(changes, sort_keys=True).encode()).hexdigest()

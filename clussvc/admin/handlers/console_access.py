@@ -1,0 +1,99 @@
+"""The console session methods of the API object Upkeep: sign in, sign out, list and end sessions."""
+
+from __future__ import annotations
+
+import pwd
+from dataclasses import replace
+from typing import Final
+
+from clussvc.admin.console_sessions import LINK
+from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Handler, Refused, query
+from clussvc.admin.roles import Caller, Role, find_role
+from clussvc.admin.views.dto import Plain
+from clussvc.model.records import Author
+from clussvc.model.reports import Report, bad_argument
+
+_USED_LINK: Final = Report(code="access-denied", status=5, message="This link has expired or was already used.")
+
+
+class ConsoleAccess(Handler):
+    """Base class of the Upkeep handler, with the methods for console sessions."""
+
+    @query(Role.ADMINISTRATOR)
+    def sign_in(
+        self, address: str, link: str = "", who: str = "", role: str = "", key: str = "", ends_ms: int = 0
+    ) -> Plain:
+        """Console process only: open a ``session`` for a link, a certificate, or a password that it has checked."""
+        self._require_console()
+        sessions = self.access.console_sessions()
+        method = "link" if link else "certificate" if key else "password"
+        if link:
+            found = sessions.find(link)
+            if found is None or found.method != LINK or sessions.end(link) is None:
+                self._refused_sign_in("a link that is no longer valid", address)
+                raise Refused(_USED_LINK)
+            caller = replace(found.caller, address=address)
+        else:
+            caller = Caller(who=who, role=find_role(role), address=address, key=key, ends_ms=ends_ms)
+        try:
+            Handler(self.access, caller, self.kinds).require(Role.READ_ONLY)
+        except Refused:
+            self._refused_sign_in(f"the revoked or expired certificate of {caller.who[:WHO_LENGTH_MAX]}", address)
+            raise
+        session = sessions.begin(caller, method).as_row()
+        message = f"Console session {session['id']} ({session['role']}) began from {address} with a {method}."
+        self.access.audit("sign_in", message, Author(who=caller.who[:WHO_LENGTH_MAX], place=address))
+        return {"session": session["id"], "who": caller.who, "role": session["role"]}
+
+    @query(Role.ADMINISTRATOR)
+    def sign_in_refused(self, address: str, account: str | None = None) -> None:
+        """Console process only: record a refused password, or a refused link if there is no account."""
+        self._require_console()
+        try:
+            what = "an unknown link" if account is None else f"a password for {pwd.getpwnam(account).pw_name}"
+        except (KeyError, ValueError):
+            # Do not log the name: it may be a password typed into the wrong field.
+            what = "a password for an unknown account"
+        self._refused_sign_in(what, address)
+
+    @query()
+    def sign_out(self) -> None:
+        """End the caller's console session."""
+        if self.access.console_sessions().end(self.caller.session):
+            self.access.audit("sign_out", f"Console session {self.caller.session} ended.", self.author)
+
+    @query(Role.ADMINISTRATOR)
+    def sessions(self) -> Plain:
+        """Return the console ``sessions`` and unused links on all nodes, and the nodes that are ``unreachable``."""
+        return self._query_all_nodes({})
+
+    @query(Role.ADMINISTRATOR)
+    def end_sessions(self, which: str, why: str = "") -> Plain:
+        """End the console session with this id, or all sessions and links of this user, and return them."""
+        self.reason = self.checked_reason(why)
+        if not which:
+            raise Refused(bad_argument("Give a session id or a user name; 'cluster /sessions' lists them."))
+        found = self._query_all_nodes({"end": which})
+        for each in found["sessions"]:
+            message = f"Console session {each['id']} of {each['who']} on {each['node']} was ended."
+            self.access.audit("session_ended", message, self.author)
+        return found
+
+    def _query_all_nodes(self, request: Plain) -> Plain:
+        answers = self.access.inquire({"topic": "sessions", **request})
+        return {
+            "sessions": [
+                {**each, "node": node} for node, reply in answers.items() for each in reply.get("sessions", ())
+            ],
+            "unreachable": [node for node, reply in answers.items() if "silent" in reply],
+        }
+
+    def _require_console(self) -> None:
+        if not self.caller.local:
+            raise Refused(
+                Report(code="access-denied", status=5, message="Only the console of this node may call this.")
+            )
+
+    def _refused_sign_in(self, what: str, address: str) -> None:
+        message = f"A console sign-in from {address} with {what} was refused."
+        self.access.audit("sign_in_refused", message, Author(place=address), warning=True)

@@ -1,0 +1,69 @@
+"""The API object EventStream: the event history (audit trail), read with a cursor.
+
+The cursor serves both pagination and subscription to new events.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from clussvc.admin.handlers.base import Handler, Refused, query
+from clussvc.admin.views import dto
+from clussvc.admin.views.dto import Plain
+from clussvc.admin.wire import POLL_EVENTS_MAX, POLL_WAIT_MS_MAX
+from clussvc.codec import from_plain
+from clussvc.global_update.secret_events import redacted
+from clussvc.model import reports
+from clussvc.model.records import EVERYTHING, GAP, HistoryEntry, Selection
+
+
+class EventStreamHandler(Handler):
+    """The event history. A cursor ensures that no event is lost or repeated across reconnects."""
+
+    @query()
+    def poll(self, cursor: int, limit: int, wait_ms: int, only: Selection = EVERYTHING) -> Plain:
+        """Return the events after ``cursor``, oldest first, waiting up to ``wait_ms`` (at most 30 s) if there are none.
+
+        Pass the answer's ``cursor`` to the next call. ``only`` is a :class:`~clussvc.model.records.Selection`. Events
+        that this node missed are fetched from other nodes; ``lost`` is true if no node has them any more.
+        """
+        if not 1 <= limit <= POLL_EVENTS_MAX or cursor < 0 or wait_ms < 0:
+            raise Refused(reports.bad_argument(f"Request 1 to {POLL_EVENTS_MAX} events after a cursor of 0 or more."))
+        # Move the cursor past filtered events, or every later poll would return at once.
+        known = self.access.history(after=cursor, limit=1, only=Selection(newest=True)) if only != EVERYTHING else []
+        entries = self.access.history(after=cursor, limit=limit, wait_ms=min(wait_ms, POLL_WAIT_MS_MAX), only=only)
+        reached = (entries or known)[-1].cursor if entries or known else cursor
+        oldest = self.access.history(after=0, limit=1)
+        lost = bool(cursor and oldest and oldest[0].cursor > cursor and oldest[0].record.name != "cluster.formed")
+        gaps = self.access.history(after=cursor, limit=1, only=Selection(names=(GAP,), before=reached + 1))
+        if gaps:
+            entries, reached, lost = self._read_across_gap(gaps[0].cursor, cursor, limit, only)
+        return {"events": [dto.event_of(entry) for entry in entries], "cursor": reached, "lost": lost}
+
+    def _read_across_gap(
+        self, gap: int, cursor: int, limit: int, only: Selection
+    ) -> tuple[list[HistoryEntry], int, bool]:
+        """Return the local events before a gap, or else another node's events within it; the next cursor; and
+        ``lost``.
+        """
+        found, lost = self.access.history(after=cursor, limit=limit, only=Selection(before=gap)), False
+        if not found:
+            answers = [
+                reply
+                for reply in self.access.inquire({"topic": "history", "after": cursor}).values()
+                if reply.get("whole")
+            ]
+            most: list[object] = max((reply["entries"] for reply in answers), key=len, default=[])
+            # A node of an earlier release sends events with their secrets.
+            sent, redactor, lost = from_plain(list[HistoryEntry], most)[:limit], self.access.redactor(), not answers
+            found = [replace(each, record=redacted(each.record, redactor, frozenset())) for each in sent]
+        return [each for each in found if only.matches(each)], found[-1].cursor if found else gap, lost
+
+    @query()
+    def newest(self, limit: int, only: Selection = EVERYTHING) -> Plain:
+        """Return the newest events, oldest first, and the cursor to continue from."""
+        if not 1 <= limit <= POLL_EVENTS_MAX:
+            raise Refused(reports.bad_argument(f"Request 1 to {POLL_EVENTS_MAX} events."))
+        shown = self.access.history(after=0, limit=limit, only=replace(only, newest=True))
+        last = shown or self.access.history(after=0, limit=1, only=Selection(newest=True))
+        return {"events": [dto.event_of(entry) for entry in shown], "cursor": last[-1].cursor if last else 0}

@@ -1,0 +1,157 @@
+"""The API object Fence: fence devices (STONITH)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+from clussvc.admin import fencing
+from clussvc.admin.checks.names import resolve_name
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
+from clussvc.admin.handlers.properties import common_rows, private_rows, raise_if_refused
+from clussvc.admin.roles import Role
+from clussvc.admin.values import Assigned, common_changes, private_changes
+from clussvc.admin.views.dto import Plain
+from clussvc.global_update import updates
+from clussvc.global_update.secret_values import wholly_secret
+from clussvc.global_update.updates import Update
+from clussvc.model import reports
+from clussvc.model.config import FenceDevice
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import FenceDeviceId
+from clussvc.model.monitor_messages import PropertyValue
+
+
+class FenceHandler(Handler):
+    """Fence devices, which power nodes off."""
+
+    @query()
+    def status(self, name: str | None = None) -> list[Plain]:
+        """Return one device or all, in the order in which they are tried."""
+        config = self.config
+        devices = [self.device(name)] if name else config.fence_devices.values()
+        ordered = sorted(devices, key=lambda one: (one.node, one.order))
+        return [fencing.device_of(config, device) for device in ordered]
+
+    @query()
+    def properties(self, name: str | None = None) -> list[Plain]:
+        """Return the common properties of one device or of all."""
+        return common_rows([self.device(name)] if name else self.config.fence_devices.values())
+
+    @query()
+    def private(self, name: str | None = None) -> list[Plain]:
+        """Return the agent parameters, with secrets masked."""
+        devices = [self.device(name)] if name else self.config.fence_devices.values()
+        return [line for device in devices for line in private_rows(self.config, device, device.name)]
+
+    @change(Role.ADMINISTRATOR)
+    def create(
+        self,
+        name: str,
+        node: str,
+        agent: str,
+        common: list[Assigned] | None = None,
+        private: list[Assigned] | None = None,
+    ) -> Any:
+        """Create a fence device for a node. The agent must be installed on this node and accept the parameters."""
+        target, name = self.node(node), self.new_name("fence device", name)
+        owner = target.id
+        blank = FenceDevice(id=FenceDeviceId(""), name=name, node=owner, agent=agent)
+        changes = common_changes(blank, common or [], [])
+        parameters = raise_if_refused(private_changes(f"fence device {name!r}", {}, None, private or [], []))
+        known = self.access.fence_agent(agent)
+        parameters = raise_if_refused(
+            fencing.canonical_parameters(known, f"fence device {name!r}", agent, target.name, parameters)
+        )
+        parameters = fencing.complete_parameters(known, target.name, parameters)
+        verify = _verifies(changes, blank)
+        bad = fencing.check_verification(known, blank, verify) or fencing.check_parameters(
+            self.access, known, blank, parameters
+        )
+        if bad is not None:
+            raise Refused(bad)
+        self.notes += fencing.level_notes(self.config, _with_order(blank, changes))
+        return DeferredUpdate(
+            lambda identifier: updates.CreateFenceDevice(
+                device=FenceDeviceId(identifier),
+                name=name,
+                node=owner,
+                agent=agent,
+                common=changes,
+                private=parameters,
+            )
+        )
+
+    @change(Role.ADMINISTRATOR)
+    def delete(self, name: str) -> Update:
+        """Delete the device."""
+        return updates.DeleteFenceDevice(device=self.device(name).id)
+
+    @change(Role.ADMINISTRATOR)
+    def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
+        """Set common properties."""
+        device = self.device(name)
+        changes = common_changes(device, assigned, reset)
+        if _verifies(changes, device) and not device.verify:
+            bad = fencing.check_verification(self.access.fence_agent(device.agent), device, verify=True)
+            if bad is not None:
+                raise Refused(bad)
+        if (ordered := _with_order(device, changes)) != device:
+            self.notes += fencing.level_notes(self.config, ordered)
+        return updates.SetFenceDeviceProperties(device=device.id, common=changes)
+
+    @change(Role.ADMINISTRATOR)
+    def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
+        """Set agent parameters, which must be listed in the agent's metadata."""
+        device = self.device(name)
+        owner, node = f"fence device {device.name!r}", self.config.node_name(device.node)
+        hidden = {name.casefold() for name in wholly_secret(self.config, device)}
+        parameters = raise_if_refused(private_changes(owner, device.private, None, assigned, reset, hidden))
+        known = self.access.fence_agent(device.agent)
+        parameters = raise_if_refused(fencing.canonical_parameters(known, owner, device.agent, node, parameters))
+        bad = fencing.check_parameters(self.access, known, device, {**device.private, **parameters})
+        # Parameters that were already invalid may be fixed one at a time.
+        if bad is not None and fencing.check_parameters(self.access, known, device, device.private) is None:
+            raise Refused(bad)
+        return updates.SetFenceDeviceProperties(device=device.id, private=parameters)
+
+    @query(Role.OPERATOR)
+    def test(self, name: str) -> Plain:
+        """Check that the device answers this node and knows the machine. Nothing is powered off."""
+        device = self.device(name)
+        node = self.config.nodes[device.node]
+        problem = ""
+        try:
+            self.access.use_fence_device(device, "monitor", min(device.timeout_ms, fencing.MANUAL_TIMEOUT_MS))
+        except ClusterError as error:
+            problem = error.message
+            if error.code == "fence-says-off":
+                problem = (
+                    f"{problem}, but {node.name} is up, so the device would power off another machine"
+                    if node.up
+                    else ""
+                )
+        return {**fencing.device_of(self.config, device), "from": self.node(None).name, "problem": problem}
+
+    def device(self, name: str) -> FenceDevice:
+        """Return the device with that name."""
+        found = resolve_name(name, self.config.fence_device_named, self.config.fence_devices.values())
+        if found is None:
+            raise Refused(reports.fence_device_not_found(name))
+        return found
+
+
+def _with_order(device: FenceDevice, changes: Mapping[str, PropertyValue | None]) -> FenceDevice:
+    """Return the device with its Order after these changes. ``apply`` refuses a value that is not a number."""
+    for name, value in changes.items():
+        if name.casefold() == "order":
+            default = FenceDevice(id=device.id, name="", node=device.node, agent="").order
+            return replace(device, order=value if isinstance(value, int) else default)
+    return device
+
+
+def _verifies(changes: Mapping[str, PropertyValue | None], device: FenceDevice) -> bool:
+    """Return the device's Verify setting after these changes. ``apply`` refuses an invalid value."""
+    given = [value for name, value in changes.items() if name.casefold() == "verify"]
+    return bool(device.verify if not given else given[-1] is None or given[-1])

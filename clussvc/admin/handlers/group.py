@@ -1,0 +1,166 @@
+"""The API object Group.
+
+Property changes can name the values that they expect, for optimistic concurrency control (compare-and-swap).
+"""
+
+from __future__ import annotations
+
+import time
+from typing import Any
+
+from clussvc.admin.checks.maintenance_mode import online_during_maintenance
+from clussvc.admin.checks.promotion import target_refusal, with_best_placement
+from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
+from clussvc.admin.handlers.properties import common_rows, private_changes_of, private_rows, without_instances
+from clussvc.admin.roles import Role
+from clussvc.admin.values import Assigned, common_changes
+from clussvc.admin.views import dto, instances
+from clussvc.admin.views.dto import Plain
+from clussvc.global_update import updates
+from clussvc.global_update.updates import Update
+from clussvc.groups.reporting.explain import explain_group
+from clussvc.model.ids import GroupId
+from clussvc.model.reports import Report
+from clussvc.model.states import MoveCause
+from clussvc.resources.checkpoints import unsaved_warnings
+
+
+class GroupHandler(Handler):
+    """Resource groups."""
+
+    @query()
+    def status(self, name: str | None = None, node: str | None = None) -> list[Plain]:
+        """Return one group or all, limited to those that ``node`` owns if it is given. Instances are nested."""
+        config = self.config
+        owner = self.node(node).id if node else None
+        groups = [self.group(name)] if name else without_instances(config.groups.values())
+        members = config.resources_by_group()
+        shown = [(group, instances.group_of(config, group, members.get(group.id, ()), owner)) for group in groups]
+        return [one for group, one in shown if owner is None or group.owned == owner or one["instances"]]
+
+    @query()
+    def instance(self, name: str, node: str) -> str:
+        """Return the name of a parallel group's instance on the node."""
+        found = instances.instance_on(self.config, self.group(name), self.node(node))
+        if isinstance(found, Report):
+            raise Refused(found)
+        return found.name
+
+    @query()
+    def properties(self, name: str | None = None) -> list[Plain]:
+        """Return the common properties of one group or of all."""
+        return common_rows([self.group(name)] if name else without_instances(self.config.groups.values()))
+
+    @query()
+    def private(self, name: str | None = None) -> list[Plain]:
+        """Return the private properties of one group or of all."""
+        groups = [self.group(name)] if name else without_instances(self.config.groups.values())
+        return [line for group in groups for line in private_rows(self.config, group, group.name)]
+
+    @query()
+    def owners(self, name: str) -> list[str]:
+        """Return the preferred owners, most preferred first."""
+        return dto.names_of(self.config, self.group(name).preferred_owners)
+
+    @query()
+    def explain(self, name: str) -> Any:
+        """Explain why the group is on its node, and which other nodes could run it."""
+        now_ms, trials = time.time_ns() // 1_000_000, self.access.view().trials
+        return explain_group(self.config, self.group(name).id, now_ms=now_ms, uptimes=trials)
+
+    @change(Role.ADMINISTRATOR)
+    def create(self, name: str, on: str | None = None) -> Any:
+        """Create an empty group."""
+        node, stored = self.node(on).id if on else None, self.new_name("group", name)
+        return DeferredUpdate(lambda identifier: updates.CreateGroup(group=GroupId(identifier), name=stored, on=node))
+
+    @change(Role.ADMINISTRATOR)
+    def delete(self, name: str) -> Update:
+        """Delete an empty group."""
+        return updates.DeleteGroup(group=self.group(name).id)
+
+    @change(Role.ADMINISTRATOR)
+    def rename(self, name: str, new_name: str) -> Update:
+        """Rename the group."""
+        return updates.Rename(kind="group", id=self.group(name).id, name=self.new_name("group", new_name))
+
+    @change(Role.OPERATOR)
+    def move(self, name: str, to: str | None = None) -> Update:
+        """Move the group (switchover) to the node ``to``, or to the best available node."""
+        group = self.group(name)
+        target = self.node(to).id if to else None
+        if target is not None and (refusal := target_refusal(self.config, group, target)) is not None:
+            raise Refused(refusal)
+        for resource in self.config.resources_of(group.id):
+            self.notes += [f"{resource.name}: {text}." for text in unsaved_warnings(resource).values()]
+        because = f"{self.caller.who} moved it{f' ({self.reason})' if self.reason else ''}"
+        return updates.MoveGroup(group=group.id, to=target, cause=MoveCause.ADMIN, because=because)
+
+    @change(Role.OPERATOR)
+    def online(self, name: str, to: str | None = None) -> Update:
+        """Bring all resources of the group online. For a parallel group, ``to`` selects one instance."""
+        group, node = self.group(name), self.node(to) if to else None
+        if group.parallel and node is not None:
+            found = instances.instance_on(self.config, group, node)
+            if isinstance(found, Report):
+                raise Refused(found)
+            return updates.OnlineGroup(group=found.id)
+        if node is None:
+            return online_during_maintenance(
+                self.config, group, with_best_placement(self.config, group, updates.OnlineGroup(group=group.id))
+            )
+        if (refusal := target_refusal(self.config, group, node.id, online=True)) is not None:
+            raise Refused(refusal)
+        return updates.OnlineGroup(group=group.id, to=node.id)
+
+    @change(Role.OPERATOR)
+    def offline(self, name: str) -> Update:
+        """Take all resources of the group offline."""
+        return updates.OfflineGroup(group=self.group(name).id)
+
+    @change(Role.OPERATOR)
+    def clear_failures(self, name: str) -> Update:
+        """Reset the fail counts, and retry resources that exceeded their limits. Needs functional level 1."""
+        return updates.ClearFailures(group=self.group(name).id)
+
+    @change(Role.ADMINISTRATOR)
+    def set_owners(self, name: str, nodes: list[str]) -> Update:
+        """Set the preferred owners."""
+        found = tuple(self.node(node).id for node in nodes)
+        return updates.SetPreferredOwners(group=self.group(name).id, nodes=found)
+
+    @change(Role.ADMINISTRATOR)
+    def set_properties(
+        self,
+        name: str,
+        assigned: list[Assigned],
+        reset: list[str],
+        expected: list[Assigned] | None = None,
+        expected_default: list[str] | None = None,
+    ) -> Update:
+        """Set common properties. Refused with ``property-changed`` if the ``expected`` values do not match."""
+        group = self.group(name)
+        named = {each.casefold() for each in (*(one.name for one in assigned), *reset)}
+        return updates.SetGroupProperties(
+            group=group.id,
+            common=common_changes(group, assigned, reset),
+            instances=not named.isdisjoint(("grouptype", "maxinstances")),
+            expected_common=common_changes(group, expected or [], expected_default or []),
+        )
+
+    @change(Role.ADMINISTRATOR)
+    def set_private(
+        self,
+        name: str,
+        assigned: list[Assigned],
+        reset: list[str],
+        expected: list[Assigned] | None = None,
+        expected_absent: list[str] | None = None,
+    ) -> Update:
+        """Set private properties. Refused with ``property-changed`` if the ``expected`` values do not match."""
+        group = self.group(name)
+        return updates.SetGroupProperties(
+            group=group.id,
+            private=private_changes_of(group, assigned, reset),
+            expected_private=private_changes_of(group, expected or [], expected_absent or []),
+        )

@@ -1,0 +1,236 @@
+"""The API object Insight: explanations, validation, diagnosis, and the service logs of all nodes."""
+
+from __future__ import annotations
+
+import contextlib
+import secrets
+import time
+from collections.abc import Iterator
+from typing import Final
+
+from clussvc.admin.checks import quorum_checks
+from clussvc.admin.checks.probes import with_probes
+from clussvc.admin.console_sessions import LINK
+from clussvc.admin.handlers.base import Handler, Refused, query
+from clussvc.admin.handlers.evidence import EvidenceCollector, Sections
+from clussvc.admin.roles import Role
+from clussvc.admin.views.dto import Plain
+from clussvc.groups.reporting.overview import overview
+from clussvc.groups.reporting.resilience import loss_of_network, problems_after
+from clussvc.insight import findings, past, patterns, present
+from clussvc.insight.findings import PASS, Finding
+from clussvc.insight.network_paths import path_findings
+from clussvc.insight.resource_findings import property_findings
+from clussvc.insight.timeline import TimelineRow, timeline_rows
+from clussvc.model import reports
+from clussvc.model.config import Group, Network, Node, Resource
+from clussvc.model.errors import ClusterError
+from clussvc.model.records import Selection
+from clussvc.model.resources.resource_type import claimed
+from clussvc.model.service_log.lines import format_time
+from clussvc.model.tags import tag_of
+
+DAY_MS: Final = 86_400_000
+SHOWN_MAX: Final = 10
+ABOUT: Final = ("", "outage", "changes", "refusals")
+
+
+class InsightHandler(Handler):
+    """Explanations and troubleshooting."""
+
+    @query()
+    def explain(self, name: str = "", about: str = "", at_ms: int = 0, node: str = "", kind: str = "") -> Plain:
+        """Explain a group, resource, node or network, or without a name the cluster, as titled lists (``parts``).
+
+        ``about`` is ``outage``, ``changes``, ``refusals``, or empty for the state. ``at_ms`` selects an earlier time.
+        With ``node``, explain why the group is not on that node.
+        """
+        if about not in ABOUT or at_ms < 0:
+            raise Refused(
+                reports.bad_argument(
+                    f"'about' must be one of {', '.join(ABOUT[1:])} or empty, and the time must be after 1970."
+                )
+            )
+        target = self._find_object(name, kind) if name else None
+        if about == "refusals":
+            parts: Sections = [("", self._refusals(target.name if target else "", at_ms or _now_ms()))]
+        elif about == "changes":
+            parts = [("", self._changes(target, at_ms))]
+        elif target is None:
+            parts = self._cluster(at_ms)
+        elif isinstance(target, Group | Resource):
+            parts = self._explain_service(target, about, at_ms, node)
+        else:
+            parts = [("", list(self._explain_node_or_network(target, about, at_ms)))]
+        return {"kind": tag_of(type(target)).lower() if target else "cluster", "parts": parts}
+
+    def _find_object(self, name: str, kind: str) -> Group | Resource | Node | Network:
+        for word in ("group", "resource", "node", "network"):
+            with contextlib.suppress(*(() if kind else (Refused,))):
+                if kind in ("", word):
+                    found: Group | Resource | Node | Network = getattr(self, word)(name)
+                    return found
+        raise Refused(reports.group_not_found(name))
+
+    def _explain_service(self, target: Group | Resource, about: str, at_ms: int, node: str) -> Sections:
+        config, evidence = self.config, self._evidence
+        group = target if isinstance(target, Group) else config.groups[target.group]
+        if about or at_ms:
+            each_one = config.instances_of(group.id)[:SHOWN_MAX] or [group]
+            return [part for each in each_one for part in evidence.explain_group(each, at_ms)]
+        if node:
+            there = self.node(node)
+            replies = self.access.inquire({"topic": "ready", "groups": [group.instance_of or group.id]}, [there.name])
+            problems = [each.text for each in findings.group_findings(replies) if each.level == findings.FAIL]
+            return [("", list(present.describe_placement(config, group, there, problems, _now_ms())))]
+        outage = evidence.group_history(group)[0].open
+        steps = outage.steps if outage else []
+        if isinstance(target, Resource):
+            return [("", list(present.describe_resource(config, target, steps)))]
+        return [("", list(present.describe_group_problems(config, group, steps))[: 2 * SHOWN_MAX])]
+
+    def _explain_node_or_network(self, target: Node | Network, about: str, at_ms: int) -> Iterator[str]:
+        if isinstance(target, Node):
+            yield from self._evidence.explain_node(target.name, at_ms)
+            if target.up and not (about or at_ms):
+                yield from present.describe_shutdown(quorum_checks.config_with_access(self.access), target, _now_ms())
+        elif about or at_ms:
+            yield from self._last(Selection(objects=(target.name,), until_ms=at_ms))
+        else:
+            reasons = list(problems_after(self.config, loss_of_network(self.config, target), _now_ms()))
+            yield from (
+                f"The cluster {'does not tolerate' if reasons else 'tolerates'} the failure of {target.name}.",
+                *reasons,
+            )
+
+    def _cluster(self, at_ms: int) -> Sections:
+        if at_ms:
+            return [("Last events up to that time:", self._last(Selection(until_ms=at_ms)))]
+        found, view = self._findings([]), self.access.view()
+        first = [overview(self.config, lines_max=0).sentence]
+        if not view.holds_quorum:
+            first = [f"This node has no quorum ({view.note}). Last known state:", *first]
+        first += [each.text for each in found if (each.level, each.area) == (PASS, "configuration")]
+        return [("", first), ("Problems:", [f"{each.text} {each.remedy}" for each in found if each.level != PASS])]
+
+    def _last(self, only: Selection) -> list[str]:
+        found = self._evidence.newest(only, 1)[-SHOWN_MAX:]
+        return [f"{format_time(each.at_ms)}: {each.record.message}" for each in found] or [
+            "There are no events up to that time."
+        ]
+
+    def _changes(self, target: Group | Resource | Node | Network | None, at_ms: int) -> list[str]:
+        names = self._evidence.names(tag_of(type(target)).lower(), [target.name]) if target else ()
+        names += tuple(each.name for each in self.config.resources_of(target.id)) if isinstance(target, Group) else ()
+        changed = past.settings_changed(self._evidence.newest(Selection(objects=names, numbered=True, until_ms=at_ms)))
+        return [past.describe_change(*each) for each in changed[::-1][:SHOWN_MAX]] or [
+            "The event history has no changes of it."
+        ]
+
+    def _refusals(self, name: str, until_ms: int) -> list[str]:
+        self.require(Role.OPERATOR)
+        lines = [line for log in self._evidence.logs(until_ms - DAY_MS, until_ms).values() for line in log]
+        sentences = [f"{format_time(each.at_ms)}: {each.message}." for each in lines if each.event == "admin.refused"]
+        found = sorted((each for each in sentences if name.casefold() in each.casefold()), reverse=True)
+        return found[:SHOWN_MAX] or ["No change was refused in the preceding 24 hours."]
+
+    @query()
+    def validate(self, groups: list[str] | None = None) -> list[Finding]:
+        """Validate the cluster and return the findings, worst first. With ``groups``, check only whether every possible
+        owner can run them.
+
+        Nothing is moved or changed. For an administrator, fence devices are also tested and the networks measured.
+        """
+        measures = not groups and self.caller.role is Role.ADMINISTRATOR
+        return findings.worst_first([*self._findings(groups or []), *(self._network_findings() if measures else ())])
+
+    def _network_findings(self) -> Iterator[Finding]:
+        word = secrets.token_hex(16)
+        listening = self.access.inquire({"topic": "listen", "word": word})
+        replies = self.access.inquire({"topic": "ways", "word": word, "listening": listening})
+        return path_findings(
+            [path for each in replies.values() for path in each.get("ways", ())], self.config.timing.lease_ms
+        )
+
+    def _findings(self, groups: list[str]) -> list[Finding]:
+        wanted = [self.group(each).id for each in groups]
+        found = list(findings.group_findings(self.access.inquire({"topic": "ready", "groups": wanted})))
+        found = with_probes(self.access, wanted, found)
+        found += property_findings(self.config, wanted)
+        if not groups:
+            request = {"topic": "machine", "devices": self.caller.role is Role.ADMINISTRATOR}
+            found += findings.node_findings(self.config, self.access.inquire(request))
+            found += quorum_checks.device_findings(self.access, may_write=self.caller.role is Role.ADMINISTRATOR)
+            config = quorum_checks.config_with_access(self.access)
+            found += findings.configuration_findings(config, self.access.certificate_ends(), _now_ms())
+        return findings.worst_first(found)
+
+    @query()
+    def diagnose(self, since_ms: int = 0) -> list[Finding]:
+        """Search the event history and all service logs for known failure patterns; by default those of the
+        last week.
+        """
+        since_ms = since_ms or _now_ms() - 7 * DAY_MS
+        history = self._evidence.newest(Selection(names=tuple(patterns.KNOWN_PATTERNS), since_ms=since_ms))
+        lines = (line for log in self._evidence.logs(since_ms, _now_ms()).values() for line in log)
+        return list(patterns.diagnose(history, lines))
+
+    @query()
+    def outages(self, since_ms: int = 0) -> list[TimelineRow]:
+        """Return the nodes and groups that have had downtime since then, with the times and causes."""
+        return timeline_rows(self.config, self._evidence.newest(Selection()), since_ms)
+
+    @query()
+    def dependencies(self, group: str | None = None) -> list[Plain]:
+        """Return the resources of one group or of all, each with the resources it ``needs`` and the ``disks`` it
+        claims.
+        """
+        config = self.config
+        found = config.resources_of(self.group(group).id) if group else config.resources.values()
+        return [
+            {
+                "name": each.name,
+                "type": each.type,
+                "state": "" if config.groups[each.group].parallel else each.state.value,
+                "group": config.groups[each.group].name,
+                "node": config.node_name(config.groups[each.group].owned),
+                "needs": [config.resources[below].name for below in each.depends_on],
+                "disks": [
+                    text for claim, text in claimed(self.type_info(each.type), each.private) if claim.kind == "disk"
+                ],
+            }
+            for each in found
+        ]
+
+    @query(Role.OPERATOR)
+    def log(self, node: str, since_ms: int, until_ms: int, skip: int = 0) -> Plain:
+        """Return redacted ``lines`` of a node's service log and whether there are ``more``, or why it is ``silent``."""
+        request = {"topic": "log", "since_ms": since_ms, "until_ms": until_ms, "skip": max(skip, 0)}
+        return dict(*self.access.inquire(request, [self.node(node).name]).values())
+
+    @query(Role.ADMINISTRATOR)
+    def without_secrets(self, text: str) -> str:
+        """Redact this cluster's passwords and keys in the text, and anything that looks like one."""
+        return self.access.redactor().redact(text)
+
+    @query()
+    def console_link(self) -> Plain:
+        """Create a one-time ``link`` with which the caller can sign in to this node's web console."""
+        assert self.caller.role is not None
+        sessions = self.access.console_sessions()
+        link = sessions.begin(self.caller, LINK)
+        try:
+            served = dict(self.access.console_link(link.id, self.caller.who))
+        except ClusterError:
+            sessions.end(link.id)
+            raise
+        self.access.audit("console_link", f"Console link {link.id} ({self.caller.role.word}) was issued.", self.author)
+        return served
+
+    @property
+    def _evidence(self) -> EvidenceCollector:
+        return EvidenceCollector(self.access, _now_ms())
+
+
+def _now_ms() -> int:
+    return time.time_ns() // 1_000_000

@@ -1,0 +1,155 @@
+"""The API object Upkeep: maintenance mode, certificate revocation, key rotation, backups and rolling upgrades."""
+
+from __future__ import annotations
+
+import base64
+import time
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+from typing import Final
+
+from clussvc.admin.handlers.base import WHO_LENGTH_MAX, Refused, change, query
+from clussvc.admin.handlers.console_access import ConsoleAccess
+from clussvc.admin.handlers.request_ids import find_request
+from clussvc.admin.roles import Role
+from clussvc.admin.views import dto
+from clussvc.admin.views.dto import Plain
+from clussvc.global_update.updates import RecordCertificate, RevokeCertificate, RotateKeys, SetMaintenanceMode, Update
+from clussvc.insight.rolling_upgrade import next_steps
+from clussvc.membership.key_rotation import STEPS, RotationState, next_step, rotation_number
+from clussvc.model.config import Certificate
+from clussvc.model.maintenance_mode import MAINTENANCE_S_MAX, NOT_IN_MAINTENANCE, maintenance_key
+from clussvc.model.reports import Report, bad_argument
+
+ROUNDS_MAX: Final = 12
+"""Limit on the rounds of one key rotation, which normally takes four."""
+PIECE_BYTES: Final = 1 << 20
+
+
+class UpkeepHandler(ConsoleAccess):
+    """Maintenance operations."""
+
+    _backup = b""
+
+    @change(Role.OPERATOR)
+    def hold(self, kind: str, name: str, seconds: int) -> Update:
+        """Put a ``group``, a ``node`` or the ``cluster`` into maintenance mode for ``seconds``; 0 ends it."""
+        if kind not in ("cluster", "node", "group") or not 0 <= seconds <= MAINTENANCE_S_MAX:
+            raise Refused(bad_argument("/hold applies to the cluster, a node or a group, for at most 7 days."))
+        target = self.config if kind == "cluster" else self.node(name or None) if kind == "node" else self.group(name)
+        if not seconds and maintenance_key(target) not in self.config.holds:
+            self.notes.append(NOT_IN_MAINTENANCE.format(kind=kind, name=target.name))
+        left_ms = seconds * 1000 if self.config.level >= 2 else 0
+        return SetMaintenanceMode(
+            key=maintenance_key(target), until_ms=seconds and int(time.time() + seconds) * 1000, left_ms=left_ms
+        )
+
+    @query(Role.ADMINISTRATOR)
+    def certificates(self) -> list[Certificate]:
+        """Return the recorded certificates. An empty ``key`` stands for all other certificates with that name."""
+        return list(self.config.certificates)
+
+    @change(Role.ADMINISTRATOR)
+    def revoke(self, name: str, key: str = "") -> Update:
+        """Revoke one certificate with that name, or all existing ones. This also affects open connections."""
+        if not 0 < len(name) <= WHO_LENGTH_MAX or not name.isprintable():
+            raise Refused(bad_argument("Give the name in the certificate; 'cluster admincert /list' shows the names."))
+        if all(each.name.casefold() != name.casefold() for each in self.config.certificates):
+            self.notes.append(f"No certificate of {name} is recorded; check that the name is spelled as it was issued.")
+        return RevokeCertificate(name=name, key=key.casefold())
+
+    @query()
+    def outcome(self, request: str) -> Plain:
+        """Return whether the request id is ``known`` among the recent changes, and its ``refusal`` if it was
+        refused.
+        """
+        self.catch_up()
+        config = self.config
+        recent, found = config.recent, find_request(config, self.request_id(request))
+        refusal = None if found is None else recent[found]
+        if refusal is not None:
+            refusal = replace(refusal, message=self.access.redactor().by_pattern(refusal.message))
+        return {"known": found is not None, "refusal": refusal and dto.report_of(refusal), "among": len(recent)}
+
+    @query(Role.ADMINISTRATOR)
+    def backup(self, offset: int = 0) -> Plain:
+        """Return a ``piece`` (base64) of a backup of ``size`` bytes, with all keys and secrets. Offset 0 makes a new
+        one.
+        """
+        if offset <= 0:
+            self.require_quorum_if_remote("A backup")
+            self._backup = self.access.backup()
+            self.access.audit("backup", "A backup with all keys and secrets was made.", self.author)
+        return {"piece": base64.b64encode(self._backup[offset:][:PIECE_BYTES]).decode(), "size": len(self._backup)}
+
+    @query()
+    def update(self) -> Plain:
+        """Return the running and the installed release of the ``nodes``, and the next ``steps`` of a rolling
+        upgrade.
+        """
+        answers = self.access.inquire({"topic": "release"})
+        nodes = [
+            {"name": name, **{key: reply.get(key, "") for key in ("runs", "installed")}}
+            for name, reply in answers.items()
+        ]
+        return {"nodes": nodes, "steps": next_steps(self.config, answers, time.time_ns() // 1_000_000)}
+
+    @query(Role.ADMINISTRATOR)
+    def restart(self, name: str, process: str = "") -> Plain:
+        """Return a node's service ``process``. If it is the given one, restart it in place, which needs the profile
+        wan.
+        """
+        known = self.node(name).name
+        reply = self.access.inquire({"topic": "restart", "process": process}, [known])[known]
+        return {**reply, "profile": self.config.timing.profile}
+
+    @query(Role.ADMINISTRATOR)
+    def rotate_keys(self, dry: bool = False, why: str = "") -> Plain:
+        """Rotate the keys on all ``nodes``, or complete an ``unfinished`` rotation. The ``kept`` certificates
+        stay valid.
+        """
+        self.reason = self.checked_reason(why)
+        if not self.config.level:
+            raise Refused(bad_argument("Nodes of earlier releases cannot rotate keys; run 'cluster /upgrade' first."))
+        nodes, caller = self._key_states(), self.caller
+        number, unfinished = rotation_number(nodes), any(each.steps % STEPS for each in nodes.values())
+        valid_names = {each.name for each in self.config.certificates if not each.revoked}
+        if not dry:
+            own = RecordCertificate(name=caller.who, key=caller.key, role=Role.ADMINISTRATOR.word)
+            for update in (own, RotateKeys(number=number)):
+                if refusal := self.execute(update, None):
+                    raise Refused(refusal)
+            self._rotate(number, nodes)
+        names = sorted(valid_names | {caller.who} if caller.key else valid_names)
+        return {"number": number, "nodes": list(nodes), "unfinished": unfinished, "kept": names}
+
+    def _rotate(self, number: int, nodes: Mapping[str, RotationState]) -> None:
+        for _ in range(ROUNDS_MAX):
+            to, who = next_step(nodes)
+            self._query_key_states({"step": to.steps, "next": to.next_keys}, who)
+            # The last step closes all connections, so do not query the nodes after it.
+            if to.steps == number * STEPS or rotation_number(nodes := self._key_states()) > number:
+                return
+        raise Refused(_rotation_incomplete("The nodes did not complete the key rotation"))
+
+    def _key_states(self) -> Mapping[str, RotationState]:
+        reply = self._query_key_states({}, ())
+        # Catch up after the query, because a node may have admitted a new node just before it answered.
+        self.catch_up()
+        names = [node.name for _, node in sorted(self.config.nodes.items())]
+        if set(names) != set(reply):
+            raise Refused(_rotation_incomplete("A node joined or left during the key rotation"))
+        return {name: reply[name] for name in names}
+
+    def _query_key_states(self, wanted: Plain, who: Collection[str]) -> Mapping[str, RotationState]:
+        answers = self.access.inquire({"topic": "keys", **wanted}, who)
+        if unreachable := "; ".join(
+            f"{name}: {reply['silent']}" for name, reply in answers.items() if "silent" in reply
+        ):
+            raise Refused(_rotation_incomplete(f"Every node must take part ({unreachable}); start, repair or evict it"))
+        return {name: RotationState(reply["steps"], reply["next"]) for name, reply in answers.items()}
+
+
+def _rotation_incomplete(reason: str) -> Report:
+    message = f"{reason}. The old keys are still accepted and the cluster keeps running; repeat the command."
+    return Report(code="keys-not-exchanged", status=5037, message=message)

@@ -1,0 +1,488 @@
+"""Request handlers for network load balancing (NLB): the server side of the ``nlb`` command.
+
+The desired state (parameters, rules, hosts, control commands) is stored in the resource's private properties. Each
+update is conditional on the value that was read, so two administrators cannot silently overwrite each other. The actual
+state comes from the local NLB host, the process that runs while the resource is online on this node; it knows the other
+hosts from their heartbeats.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping
+from dataclasses import replace
+from ipaddress import ip_address
+from typing import Any
+
+from clussvc.admin.handlers.base import Handler, Refused, change, query
+from clussvc.admin.roles import Role
+from clussvc.admin.views.dto import Plain
+from clussvc.admin.views.nlb_findings import config_mismatches, failed_hosts, host_findings
+from clussvc.admin.views.nlb_rows import dip_text, host_row, parameter_rows, rule_row
+from clussvc.global_update import updates
+from clussvc.global_update.updates import Update
+from clussvc.model import reports
+from clussvc.model.config import Resource
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import HostId
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.reports import Report
+from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.states import ResourceState
+from clussvc.nlb.config.parameters import HostParameters, RuleNumber, parse_host
+from clussvc.nlb.config.port_rule import FilteringMode, PortRule, RuleScope, parse_rule, parse_scope, sort_rules
+from clussvc.nlb.config.properties import TYPE_NAME, NlbProperties, properties_digest, read_properties, with_profile
+from clussvc.nlb.control import (
+    HOST_COMMANDS,
+    RULE_COMMANDS,
+    AdminState,
+    ControlStatus,
+    HostAdminState,
+    command_host,
+    command_rules,
+    format_admin_states,
+)
+from clussvc.nlb.mac import mac_text
+
+
+class NlbHandler(Handler):
+    """Network load balancing (NLB) clusters."""
+
+    # --- desired state ------------------------------------------------------------------------------------------------
+
+    @query()
+    def clusters(self, name: str | None = None) -> list[Plain]:
+        """Return the parameters, rules and hosts of one NLB cluster or of all."""
+        found = [self.nlb_cluster(name)] if name else self.all_nlb_clusters()
+        return [self._cluster(resource, instance) for resource, instance in found]
+
+    @query()
+    def judge(self, name: str, command: str, host: str, ports: str) -> list[Plain]:
+        """Return the nlb.exe status code that a control command would give on each selected host."""
+        _, instance = self.nlb_cluster(name)
+        return [
+            {"node": one.node, "id": int(one.host), "status": status.value}
+            for one, _, status in self._command_results(name, instance, command, host, ports)
+        ]
+
+    @change(Role.OPERATOR)
+    def control(self, name: str, command: str, host: str, ports: str) -> Update:
+        """Run a control command on the hosts whose state allows it. An empty ``host`` selects all hosts. See
+        :mod:`clussvc.nlb.control`.
+        """
+        resource, instance = self.nlb_cluster(name)
+        desired_states = {one.node: instance.desired_state_of(one.node) for one in instance.hosts}
+        for one, after, status in self._command_results(name, instance, command, host, ports):
+            if status.good:
+                desired_states[one.node] = after
+        return self._set(resource, "HostStates", format_admin_states(desired_states))
+
+    @change(Role.ADMINISTRATOR)
+    def edit_rules(self, name: str, what: str, rule: str, bound_to: str = "", probe: str = "") -> Update:
+        """``add`` or ``remove`` a port rule, or ``set`` (replace) the rule with the same address, ports and protocol.
+
+        ``bound_to`` names the resource that the rule follows and ``probe`` its health probe, if the rule text does not.
+        """
+        resource, instance = self.nlb_cluster(name)
+        known = {one.title.casefold(): one for one in instance.cluster.rules}
+        if what == "remove":
+            title = " ".join(rule.split()[:3]).casefold()
+            if title not in known:
+                found = ", ".join(f"'{one.title}'" for one in instance.cluster.rules)
+                raise Refused(_not_found(f"There is no port rule {rule!r}; the rules are: {found}."))
+            del known[title]
+        else:
+            parsed = self._rule(rule, bound_to, probe)
+            if what == "add" and parsed.title.casefold() in known:
+                raise Refused(
+                    reports.bad_argument(f"Port rule '{parsed.title}' already exists; use 'set' to replace it.")
+                )
+            if what == "set" and parsed.title.casefold() not in known:
+                raise Refused(_not_found(f"There is no port rule '{parsed.title}'; use 'add' to create it."))
+            if what not in ("add", "set"):
+                raise Refused(reports.bad_argument(f"Unknown action {what!r}; use add, remove or set."))
+            known[parsed.title.casefold()] = parsed
+        return self._set(resource, "PortRules", tuple(one.text() for one in sort_rules(known.values())))
+
+    def _rule(self, text: str, bound_to: str, probe: str) -> PortRule:
+        parsed = parse_rule(f"{text} probe={shlex.quote(probe)}" if probe else text)
+        if isinstance(parsed, str):
+            raise Refused(reports.bad_argument(parsed))
+        parsed = replace(parsed, resource=bound_to or parsed.resource)
+        if parsed.resource:
+            parsed = replace(parsed, resource=self.resource(parsed.resource).name)
+        return parsed
+
+    @change(Role.ADMINISTRATOR)
+    def set_weight(self, name: str, node: str, ports: str, value: str) -> Update:
+        """Set a host's load weight in the selected rules, or its handling priority in single-host rules."""
+        resource, instance = self.nlb_cluster(name)
+        one = self._find_host(instance, node)
+        scope = _scope(ports)
+        selected = [rule for rule in instance.cluster.rules if scope.matches(rule)]
+        if not selected:
+            raise Refused(_not_found(f"No port rule contains {ports}."))
+        single = {rule.mode is FilteringMode.SINGLE for rule in selected}
+        if len(single) != 1:
+            raise Refused(
+                reports.bad_argument(f"{ports} matches rules with different filtering modes; select one rule.")
+            )
+        kind = "handling" if single == {True} else "weight"
+        former = one.handling if kind == "handling" else one.weights
+        others = tuple(each for each in former if each.scope != scope)
+        if value.casefold() in ("equal", "default"):
+            changed = others
+        elif value.isdecimal() and len(value) <= 3:
+            changed = (*others, RuleNumber(scope=scope, number=int(value)))
+        else:
+            raise Refused(reports.bad_argument(f"{value!r} is neither a number nor 'equal'."))
+        one = replace(one, handling=changed) if kind == "handling" else replace(one, weights=changed)
+        return self._set_hosts(resource, instance, [*(each for each in instance.hosts if each.node != one.node), one])
+
+    @change(Role.ADMINISTRATOR)
+    def add_host(self, name: str, node: str, priority: str = "", dip: str = "") -> Any:
+        """Add a node as a host. Without ``priority`` it gets the lowest free number."""
+        resource, instance = self.nlb_cluster(name)
+        member = self.node(node)
+        if instance.host(member.name) is not None:
+            raise Refused(reports.bad_argument(f"{member.name} is already a host of {instance.address}."))
+        used = {one.host for one in instance.hosts}
+        number = priority or str(next(each for each in range(1, 99) if HostId(each) not in used))
+        parsed = parse_host(f"{member.name} priority={number}" + (f" dip={dip}" if dip else ""))
+        if isinstance(parsed, str):
+            raise Refused(reports.bad_argument(parsed))
+        parameters = self._set_hosts(resource, instance, [*instance.hosts, parsed])
+        if resource.possible_owners is None or member.id in resource.possible_owners:
+            return parameters
+        return updates.Batch(updates=(parameters, updates.AddPossibleOwner(resource=resource.id, node=member.id)))
+
+    @change(Role.ADMINISTRATOR)
+    def remove_host(self, name: str, node: str) -> Any:
+        """Remove a host. The resource goes offline on that node."""
+        resource, instance = self.nlb_cluster(name)
+        one = self._find_host(instance, node)
+        if len(instance.hosts) == 1:
+            raise Refused(
+                reports.bad_argument(f"{one.node} is the last host of {instance.address}; delete the resource instead.")
+            )
+        left = [each for each in instance.hosts if each.node != one.node]
+        parameters = self._set_hosts(resource, instance, left)
+        member = self.config.node_named(one.node)
+        possible = resource.possible_owners
+        if member is None or (possible is not None and member.id not in possible):
+            return parameters
+        return updates.Batch(updates=(parameters, updates.RemovePossibleOwner(resource=resource.id, node=member.id)))
+
+    def _set_hosts(self, resource: Resource, instance: NlbProperties, hosts: list[HostParameters]) -> Update:
+        ordered = sorted(hosts, key=lambda one: (one.host, one.node))
+        return self._set(resource, "HostParameters", tuple(one.text() for one in ordered))
+
+    def _set(self, resource: Resource, name: str, value: tuple[str, ...]) -> Update:
+        """Set a property, provided that it has not changed since it was read."""
+        return updates.SetResourceProperties(
+            resource=resource.id, private={name: value}, expected_private={name: resource.private.get(name)}
+        )
+
+    # --- actual state -------------------------------------------------------------------------------------------------
+
+    @query()
+    def status(self, name: str) -> Plain:
+        """Return the state of every host, as the local host sees it."""
+        resource, instance = self.nlb_cluster(name)
+        return self._status(resource, instance)
+
+    @query()
+    def port_status(self, name: str, ports: str) -> Plain:
+        """Return the selected rules with their state on every host. Packets are counted on this node only."""
+        resource, instance = self.nlb_cluster(name)
+        scope = _scope(ports)
+        live, detail = self._query_host(resource, {"ask": "status"})
+        known = {one["title"]: one for one in live.get("rules", ())}
+        counted = live.get("packets", {}).get("by_rule", {})
+        status = self._status(resource, instance)
+        rules = []
+        for rule in instance.cluster.rules:
+            if scope.matches(rule):
+                hosts = [self._rule_on(instance, rule, host, known.get(rule.title)) for host in status["hosts"]]
+                for host in hosts:
+                    host["packets"] = counted.get(rule.title) if host.pop("here") else None
+                rules.append({"title": rule.title, "hosts": hosts})
+        return status | {"rules": rules, "packets": live.get("packets"), "detail": detail}
+
+    def _rule_on(self, instance: NlbProperties, rule: PortRule, host: Plain, known: Mapping[str, Any] | None) -> Plain:
+        adjectives = {"enable": "enabled", "disable": "disabled", "drain": "draining"}
+        state = adjectives[instance.desired_state_of(host["node"]).of(rule).value]
+        because = ""
+        weight = share = None
+        if rule.mode is FilteringMode.DISABLED:
+            state, because = "disabled", "The rule is disabled on all hosts."
+        if known is not None:
+            share = known["buckets"].get(str(host["id"]), 0)
+            if host["here"]:
+                state, because, weight = known["state"], known["because"], known["weight"]
+        return {
+            **{key: host[key] for key in ("id", "node", "dip", "here")},
+            "state": state,
+            "because": because,
+            "weight": weight,
+            "buckets": share,
+        }
+
+    @query()
+    def params(self, name: str) -> Plain:
+        """Return the local host's parameters (under their nlb.exe names), rules and statistics."""
+        resource, instance = self.nlb_cluster(name)
+        here = self.node(None).name
+        live, _ = self._query_host(resource, {"ask": "status"})
+        return {
+            "parameters": parameter_rows(instance, here, live=bool(live)),
+            "rules": [rule_row(instance, rule, here) for rule in instance.cluster.rules],
+            "statistics": dict(live.get("statistics", {})),
+        }
+
+    @query()
+    def display(self, name: str) -> Plain:
+        """Return the local host's parameters, rules, events, addresses, packet counts and state."""
+        resource, instance = self.nlb_cluster(name)
+        here = self.node(None).name
+        live, _ = self._query_host(resource, {"ask": "status"})
+        return {
+            "parameters": parameter_rows(instance, here, live=bool(live)),
+            "rules": [rule_row(instance, rule, here) for rule in instance.cluster.rules],
+            "events": list(live.get("events", ())),
+            "addresses": [str(vip) for vip in instance.cluster.all_vips],
+            "packets": live.get("packets"),
+            **self._status(resource, instance),
+        }
+
+    @query()
+    def reload(self, name: str) -> Plain:
+        """Return whether the local host is using the current parameters."""
+        resource, _ = self.nlb_cluster(name)
+        live, detail = self._query_host(resource, {"ask": "status"})
+        wanted = properties_digest(self._private(resource))
+        in_use = live.get("parameters_digest") == wanted
+        because = detail or live.get("parameters_trouble") or "The new parameters are being applied."
+        return {"in_use": in_use, "because": "" if in_use else because}
+
+    @query()
+    def connections(self, name: str) -> Plain:
+        """Return the connections that the local host tracks."""
+        resource, _ = self.nlb_cluster(name)
+        return self._require_answer(resource, {"ask": "connections"})
+
+    @query()
+    def history(self, name: str) -> Plain:
+        """Return the local host's convergence history."""
+        resource, _ = self.nlb_cluster(name)
+        return {"steps": list(self._require_answer(resource, {"ask": "status"}).get("history", ()))}
+
+    @query()
+    def explain(self, name: str, protocol: str, client: str, server: str, flags: str = "") -> Plain:
+        """Return which host accepts a packet with these addresses, and why."""
+        resource, instance = self.nlb_cluster(name)
+        request = {"ask": "explain", "protocol": protocol, "client": client, "server": server, "flags": flags}
+        return {"cluster_ip": str(instance.address), **self._require_answer(resource, request)}
+
+    @query()
+    def diagnose(self, name: str) -> Plain:
+        """Return the problems in the configuration and those that the hosts report, each with a remedy."""
+        resource = self.resource(name) if self.config.resource_named(name) else self.nlb_cluster(name)[0]
+        instance, problems = self._read(resource)
+        findings = [f"{problem}." if not problem.endswith(".") else problem for problem in problems]
+        if instance is not None:
+            findings += config_mismatches(self.config, resource, instance)
+        live, detail = self._query_host(resource, {"ask": "status"})
+        findings += host_findings(live)
+        if detail and instance is not None and instance.host(self.node(None).name) is not None:
+            findings.append(detail)
+        if instance is not None:
+            for node, status in self._other_hosts(resource, instance).items():
+                findings += [f"{node}: {each}" for each in host_findings(status) if each not in findings]
+            findings += failed_hosts(self.config, resource)
+        return {"cluster": resource.name, "findings": findings}
+
+    def _other_hosts(self, resource: Resource, instance: NlbProperties) -> dict[str, Mapping[str, Any]]:
+        """Query the hosts on all other nodes that are up for their status. Earlier releases return none."""
+        here = self.node(None)
+        nodes = [
+            each.name for each in self.config.nodes.values() if each.up and each != here and instance.host(each.name)
+        ]
+        request = {"topic": "nlb", "resource": resource.id, "question": {"ask": "status"}}
+        answers = self.access.inquire(request, nodes) if nodes else {}
+        return {node: answer.get("status", {}) for node, answer in answers.items()}
+
+    @query()
+    def host_list(self) -> list[str]:
+        """Return the administration address (HOST:PORT) of every node."""
+        return [
+            f"{node.addresses[0]}:{node.admin_port}"
+            for node in self.config.nodes.values()
+            if node.admin_port and node.addresses
+        ]
+
+    # --- helpers ----------------------------------------------------------------------------------------------------
+
+    def all_nlb_clusters(self) -> list[tuple[Resource, NlbProperties]]:
+        """Return all NLB clusters whose properties can be parsed, in order of creation."""
+        found = []
+        for resource in self.config.resources.values():
+            if resource.type == TYPE_NAME and resource.instance_of is None:
+                instance, _ = self._read(resource)
+                if instance is not None:
+                    found.append((resource, instance))
+        return found
+
+    def nlb_cluster(self, name: str) -> tuple[Resource, NlbProperties]:
+        """Return the NLB cluster with that address, full name or resource name. Raises Refused."""
+        wanted = name.strip().casefold()
+        address = _address(wanted)
+        everything = self.all_nlb_clusters()
+        for resource, instance in everything:
+            names = {resource.name.casefold(), instance.cluster.name.casefold()}
+            if wanted in names or (address is not None and address in instance.cluster.all_vips):
+                return resource, instance
+        named = self.config.resource_named(name)
+        if named is not None and named.type == TYPE_NAME:
+            raise Refused(reports.not_configured(named.name, "; ".join(self._read(named)[1])))
+        listed = ", ".join(f"{instance.address} ({resource.name})" for resource, instance in everything) or "none"
+        raise Refused(_not_found(f"There is no load-balanced cluster {name!r}; the clusters are: {listed}."))
+
+    def _read(self, resource: Resource) -> tuple[NlbProperties | None, tuple[str, ...]]:
+        return read_properties(self._private(resource))
+
+    def _private(self, resource: Resource) -> Mapping[str, PropertyValue]:
+        private = with_profile(resource.private, self.config.timing.profile)
+        return complete_private(self.type_info(TYPE_NAME), private)
+
+    def _cluster(self, resource: Resource, instance: NlbProperties) -> Plain:
+        _, problems = self._read(resource)
+        here = self.node(None).name
+        return {
+            "name": resource.name,
+            "group": self.config.groups[resource.group].name,
+            "here": here,
+            "cluster_ip": str(instance.address),
+            "prefix": instance.cluster.address.prefix,
+            "vips": [str(vip) for vip in instance.cluster.all_vips],
+            "full_name": instance.cluster.name,
+            "mode": instance.cluster.mode.value,
+            "mac": mac_text(instance.cluster.link_address()),
+            "buckets": instance.cluster.bucket_count,
+            "rules": [rule_row(instance, rule, here) for rule in instance.cluster.rules],
+            "hosts": [host_row(instance, one) for one in instance.hosts],
+            "problems": list(problems),
+        }
+
+    def _command_results(
+        self, name: str, instance: NlbProperties, command: str, host: str, ports: str
+    ) -> list[tuple[HostParameters, AdminState, ControlStatus]]:
+        if command not in (*HOST_COMMANDS, *RULE_COMMANDS):
+            raise Refused(reports.bad_argument(f"{command!r} is not a control command."))
+        hosts = [self._find_host(instance, host, name)] if host else instance.hosts
+        if not hosts:
+            raise Refused(_not_found(f"{instance.address} has no hosts; 'nlb addhost' adds one."))
+        result = []
+        for one in hosts:
+            before = instance.desired_state_of(one.node)
+            if command in HOST_COMMANDS:
+                after, status = command_host(before, command)
+            else:
+                after, status = command_rules(before, command, instance.cluster.rules, _scope(ports))
+            result.append((one, after, status))
+        return result
+
+    def _find_host(self, instance: NlbProperties, wanted: str, name: str = "") -> HostParameters:
+        """Return the host with that number, dedicated address or node name; ``0`` is the current default host."""
+        if wanted == "0" and name:
+            resource, _ = self.nlb_cluster(name)
+            wanted = str(self._require_answer(resource, {"ask": "status"})["default_host"])
+        for one in instance.hosts:
+            if wanted.casefold() in (str(one.host), one.node.casefold(), dip_text(one).split("/")[0] or None):
+                return one
+        listed = ", ".join(f"{one.host} ({one.node})" for one in instance.hosts) or "none"
+        raise Refused(_not_found(f"{instance.address} has no host {wanted!r}; its hosts are: {listed}."))
+
+    def _status(self, resource: Resource, instance: NlbProperties) -> Plain:
+        live, detail = self._query_host(resource, {"ask": "status"})
+        live_hosts = {one["id"]: one for one in live.get("hosts", ())}
+        here = self.node(None).name
+        # A converged host receives heartbeats from every other active host, including those that are draining.
+        participates = any(one["state"] in ("default", "converged") for one in live_hosts.values())
+        hosts = []
+        for one in instance.hosts:
+            desired = instance.desired_state_of(one.node).host
+            state = {"state": "unknown", "members": [], "entered": 0, "because": ""} | live_hosts.get(int(one.host), {})
+            if state["state"] == "unknown":
+                state |= self._inferred_state(resource, one, desired, silent=participates)
+            hosts.append(
+                {**state, "id": int(one.host), "node": one.node, "dip": dip_text(one), "here": one.node == here}
+            )
+        return {
+            "cluster_ip": str(instance.address),
+            "name": resource.name,
+            "from": here,
+            "default_host": live.get("default_host", 0),
+            "hosts": hosts,
+            "detail": detail,
+        }
+
+    def _inferred_state(
+        self, resource: Resource, one: HostParameters, desired: HostAdminState, *, silent: bool
+    ) -> Plain:
+        """Infer the state of a host from which the local host receives no heartbeats.
+
+        ``silent`` is true if the local host would receive them if they were sent.
+        """
+        if desired is HostAdminState.SUSPENDED:
+            return {"state": "suspended"}
+        node = self.config.node_named(one.node)
+        state = self._state_on(resource, node.id) if node is not None and node.up else None
+        drained = silent and desired is HostAdminState.DRAINING
+        if drained or desired is HostAdminState.STOPPED or state in (None, ResourceState.OFFLINE, ResourceState.FAILED):
+            return {"state": "stopped"}
+        return {"because": "the local host is not active, or receives no heartbeats from that host"}
+
+    def _state_on(self, resource: Resource, node: int) -> ResourceState | None:
+        """Return the state of the resource, or of its instance, on a node."""
+        for each in self.config.resources.values():
+            if each.type == TYPE_NAME and (each.id == resource.id or each.instance_of == resource.id):
+                group = self.config.groups[each.group]
+                if group.owned == node:
+                    return each.state
+        return None
+
+    def _query_host(self, resource: Resource, question: Plain) -> tuple[Plain, str]:
+        """Return the local host's reply and an empty string, or an empty reply and the error."""
+        try:
+            return dict(self.access.ask_balancer(resource.id, question)), ""
+        except ClusterError as error:
+            return {}, f"{error.message}."
+
+    def _require_answer(self, resource: Resource, request: Plain) -> Plain:
+        answer, reason = self._query_host(resource, request)
+        if reason:
+            raise Refused(Report(code="host-not-running", status=ControlStatus.STOPPED.value, message=reason))
+        if "refused" in answer:
+            raise Refused(reports.bad_argument(str(answer["refused"])))
+        return answer
+
+
+def _scope(ports: str) -> RuleScope:
+    scope = parse_scope(ports)
+    if scope is None:
+        raise Refused(
+            reports.bad_argument(f"{ports!r} is not a port rule selector; use PORT, VIP:PORT, all:PORT or all.")
+        )
+    return scope
+
+
+def _address(text: str) -> object | None:
+    try:
+        return ip_address(text)
+    except ValueError:
+        return None
+
+
+def _not_found(message: str) -> Report:
+    return Report(code="nlb-not-found", status=ControlStatus.NOT_FOUND.value, message=message)

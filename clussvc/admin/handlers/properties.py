@@ -1,0 +1,55 @@
+"""Property listings and private property changes that several handlers share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any, TypeVar
+
+from clussvc.admin.handlers.base import Refused
+from clussvc.admin.values import Assigned, private_changes
+from clussvc.admin.views import dto
+from clussvc.admin.views.dto import Plain
+from clussvc.global_update.secret_values import Holder, shown_private
+from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Resource
+from clussvc.model.properties import common_values, kind_of
+from clussvc.model.reports import Report
+
+_Thing = TypeVar("_Thing", Group, Resource)
+
+
+def without_instances(items: Iterable[_Thing]) -> list[_Thing]:
+    """Return the groups or resources that administrators created, without the instances derived from them."""
+    return [item for item in items if item.instance_of is None]
+
+
+def common_rows(objects: Iterable[Node | Group | Resource | FenceDevice | Network]) -> list[Plain]:
+    """Return one row for each common property of these objects."""
+    return [
+        {**dto.property_of(definition, value), "object": one.name}
+        for one in objects
+        for definition, value in common_values(one)
+    ]
+
+
+def private_rows(config: Config, holder: Holder, owner: str = "") -> list[Plain]:
+    """Return one row for each private property, with secrets masked. ``owner`` is the object's name in the listing."""
+    return [
+        {**dto.private_of(name, holder.private[name]), "value": dto.value_of(shown), "object": owner}
+        for name, shown in shown_private(config, holder).items()
+    ]
+
+
+def private_changes_of(
+    owner: Config | Node | Group | Network, assigned: list[Assigned], reset: list[str]
+) -> dict[str, Any]:
+    """Convert assignments to private property changes. Raises Refused."""
+    marked = [] if isinstance(owner, Network) else [each.casefold() for each in owner.secret_properties]
+    label = f"{kind_of(owner)} {owner.name!r}"
+    return raise_if_refused(private_changes(label, owner.private, None, assigned, reset, marked))
+
+
+def raise_if_refused(changes: dict[str, Any] | Report) -> dict[str, Any]:
+    """Return the changes, or raise Refused if a report was given instead."""
+    if isinstance(changes, Report):
+        raise Refused(changes)
+    return changes

@@ -1,0 +1,44 @@
+"""Registry of the request handlers of the administration API."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from clussvc.admin.handlers.base import Handler
+from clussvc.admin.handlers.cluster import ClusterHandler
+from clussvc.admin.handlers.configuration import ConfigurationHandler
+from clussvc.admin.handlers.event_stream import EventStreamHandler
+from clussvc.admin.handlers.fence import FenceHandler
+from clussvc.admin.handlers.group import GroupHandler
+from clussvc.admin.handlers.insight import InsightHandler
+from clussvc.admin.handlers.maintenance import UpkeepHandler
+from clussvc.admin.handlers.network import NetInterfaceHandler, NetworkHandler
+from clussvc.admin.handlers.nlb import NlbHandler
+from clussvc.admin.handlers.node import NodeHandler
+from clussvc.admin.handlers.resource import ResourceHandler
+from clussvc.admin.handlers.resource_type import ResourceTypeHandler
+from clussvc.admin.roles import Caller
+from clussvc.ports import ClusterAccess
+
+HANDLERS: Final[Mapping[str, type[Handler]]] = {
+    "Cluster": ClusterHandler,
+    "Node": NodeHandler,
+    "Group": GroupHandler,
+    "Resource": ResourceHandler,
+    "ResourceType": ResourceTypeHandler,
+    "Fence": FenceHandler,
+    "Network": NetworkHandler,
+    "NetInterface": NetInterfaceHandler,
+    "Configuration": ConfigurationHandler,
+    "EventStream": EventStreamHandler,
+    "Insight": InsightHandler,
+    "Upkeep": UpkeepHandler,
+    "Nlb": NlbHandler,
+}
+"""The handler classes, by Pyro5 object name."""
+
+
+def make_handlers(access: ClusterAccess, caller: Caller) -> dict[str, Handler]:
+    """Create the handlers for one connection."""
+    return {name: kind(access, caller, HANDLERS) for name, kind in HANDLERS.items()}

@@ -1,0 +1,97 @@
+"""The API object ResourceType."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from clussvc.admin.handlers.base import Handler, Refused, change, query
+from clussvc.admin.handlers.properties import private_rows, raise_if_refused
+from clussvc.admin.roles import Role
+from clussvc.admin.values import Assigned, common_changes, private_changes
+from clussvc.admin.views import dto
+from clussvc.admin.views.dto import Plain
+from clussvc.global_update import updates
+from clussvc.global_update.updates import Update
+from clussvc.model.aliases import resolve_alias
+from clussvc.model.reports import bad_argument, type_refused
+from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.resources.known_types import known_types, type_names
+
+
+class ResourceTypeHandler(Handler):
+    """Resource types."""
+
+    @query()
+    def types(self, name: str | None = None) -> list[Plain]:
+        """Return one type or all."""
+        return [dto.type_of(self._documented(each)) for each in ([name] if name else type_names(self.config))]
+
+    def _documented(self, name: str) -> TypeDeclaration:
+        """Return a type's declaration. The table for level 0 has no property descriptions, so they are added."""
+        info = self.type_info(name)
+        if self.config.types:
+            return info
+        installed = (
+            known for each in self.access.installed_types() if each.name == info.name for known in each.private
+        )
+        docs = {known.name: known.doc for known in installed}
+        return replace(info, private=tuple(replace(each, doc=docs.get(each.name, "")) for each in info.private))
+
+    @query()
+    def private(self, name: str | None = None) -> list[Plain]:
+        """Return the private properties of one type or of all."""
+        known = known_types(self.config)
+        names = [self.type_info(name).name] if name else type_names(self.config)
+        return [line for each in names for line in private_rows(self.config, known[each.casefold()], each)]
+
+    @query()
+    def owners(self, name: str) -> list[str]:
+        """Return the nodes that have not reported the type as missing."""
+        folded = self.type_info(name).name.casefold()
+        return [node.name for node in self.config.nodes.values() if folded not in node.lacking]
+
+    @change(Role.ADMINISTRATOR)
+    def create(
+        self, name: str, looks_alive_ms: int | None = None, is_alive_ms: int | None = None, type: str = ""
+    ) -> Update:
+        """Register a type that a package has installed on this node. ``type``, if given, is its name in the package."""
+        installed = self.access.installed_types()
+        real_names = {each.name.casefold() for each in installed}
+        name, type = (resolve_alias("type", each, real_names) for each in (name, type))
+        wanted = (type or name).casefold()
+        found = next((each for each in installed if each.name.casefold() == wanted), None)
+        if found is None:
+            names = ", ".join(each.name for each in installed if each.package) or "none"
+            reason = (
+                f"no package on this node provides it (installed types: {names}); install its package on every node"
+            )
+            raise Refused(type_refused(type or name, reason))
+        if name.casefold() != found.name.casefold():
+            raise Refused(
+                bad_argument(f"The type is called {found.name!r} and cannot be registered under another name.")
+            )
+        register = updates.RegisterType(declaration=found)
+        intervals = {"LooksAlivePollInterval": looks_alive_ms, "IsAlivePollInterval": is_alive_ms}
+        common = {each: value for each, value in intervals.items() if value is not None}
+        if not common:
+            return register
+        return updates.Batch(updates=(register, updates.SetTypeProperties(type=found.name, common=common)))
+
+    @change(Role.ADMINISTRATOR)
+    def delete(self, name: str) -> Update:
+        """Unregister a type that no resource uses."""
+        return updates.DeleteType(type=self.type_info(name).name)
+
+    @change(Role.ADMINISTRATOR)
+    def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
+        """Set common properties. They apply to resources that do not override them."""
+        info = self.type_info(name)
+        return updates.SetTypeProperties(type=info.name, common=common_changes(info, assigned, reset))
+
+    @change(Role.ADMINISTRATOR)
+    def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
+        """Set private properties. The cluster stores them but does not use them."""
+        info = self.type_info(name)
+        present = known_types(self.config)[info.name.casefold()].private
+        changes = private_changes(f"resource type {info.name!r}", present, None, assigned, reset)
+        return updates.SetTypeProperties(type=info.name, private=raise_if_refused(changes))

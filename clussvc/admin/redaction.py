@@ -1,0 +1,131 @@
+"""Redaction of secrets in API answers, and safe previews of changes for lower roles."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final
+
+from clussvc.admin.views.dto import Plain
+from clussvc.global_update.secret_values import with_placeholder_secrets
+from clussvc.model.config import Config, FenceDevice
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.config_check import ConfigCheck
+from clussvc.model.security.redaction import Redactor, texts_of_secret
+from clussvc.model.security.secrets import SECRET_PROPERTIES, embedded_secrets, is_secret_parameter
+from clussvc.model.settings import PROPERTY_BYTES_MAX
+from clussvc.ports import AgentParameters, ClusterAccess
+
+MESSAGE_LENGTH_MAX: Final = 16_000
+"""Limit on the length of a message, which is cut before it is redacted.
+
+A refusal may quote megabytes of arguments, and searching all of it would hold the GIL and delay the core.
+"""
+
+
+def redact_answer(answer: Plain, known: Redactor, arguments: object, *, by_value: bool) -> Plain:
+    """Return the answer with secrets removed from its refusal and notes.
+
+    With ``by_value``, the text is also searched for the values of the secrets in the cluster and in the call's
+    ``arguments``. That is safe only for an administrator, because a masked text would confirm a guessed secret.
+    """
+    own = redactor_of_call(known, arguments if by_value else ())
+
+    def clean(text: str) -> str:
+        text = text if len(text) <= MESSAGE_LENGTH_MAX else f"{text[:MESSAGE_LENGTH_MAX]}..."
+        return own.redact(known.by_value(text) if by_value else text)
+
+    if "report" in answer:
+        return {**answer, "report": {**answer["report"], "message": clean(answer["report"]["message"])}}
+    return {**answer, "notes": [clean(each) for each in answer["notes"]]}
+
+
+def redactor_of_call(known: Redactor, arguments: object) -> Redactor:
+    """Return a redactor for the secrets in a call's arguments, which the cluster has not stored yet."""
+    given = [each for each in _assignments(arguments) if len(str(each[1])) <= PROPERTY_BYTES_MAX]
+    names = known.names.union(
+        mark.casefold() for name, value in given if name == SECRET_PROPERTIES for mark in _items(value)
+    )
+    values = {
+        text
+        for name, value in given
+        if name not in (SECRET_PROPERTIES, "SecretsLeftOut")
+        for text in (
+            texts_of_secret(value)
+            if name.casefold() in names or is_secret_parameter(name, value)
+            else embedded_secrets(value)
+        )
+    }
+    return Redactor(values, names)
+
+
+def _assignments(arguments: object) -> Iterator[tuple[str, PropertyValue]]:
+    """Yield the names and values in a call's arguments: assignments, documents and quorum URLs."""
+    pending = [arguments]
+    while pending:
+        one = pending.pop()
+        if isinstance(one, list | tuple):
+            pending += one
+        elif isinstance(one, str) and "://" in one:
+            yield from (each.partition("=")[::2] for each in one.partition("?")[2].split("&"))
+        elif isinstance(one, dict) and isinstance(one.get("name"), str) and isinstance(one.get("text"), str):
+            yield one["name"], one["text"]
+            yield one["name"], _items(one.get("parts"))
+        elif isinstance(one, dict):
+            pending += one.values()
+            yield from ((str(name), _items(value)) for name, value in one.items())
+
+
+def _items(value: object) -> tuple[str, ...]:
+    items = value if isinstance(value, list | tuple) else [value]
+    return tuple(str(each) for each in items if isinstance(each, str | int))
+
+
+_ALLOWED_METHODS: Final = ("view", "node_id", "installed_types", "certificate_ends", "history")
+
+
+class UnprivilegedAccess:
+    """Restricted cluster access, through which operators and read-only users compare files and preview changes.
+
+    Every stored secret is replaced by a random value. A secret in a file therefore always differs, and a comparison
+    cannot confirm a guess. No checker, script or fence agent is run with the caller's values, because they run as root.
+    """
+
+    def __init__(self, access: ClusterAccess) -> None:
+        self._access = access
+        self._config = with_placeholder_secrets(access.config(), secrets.token_hex(16))
+
+    def config(self) -> Config:
+        """Return the configuration without its secrets."""
+        return self._config
+
+    def redactor(self) -> Redactor:
+        """Return a redactor that knows no secret values."""
+        return Redactor(names=self._access.redactor().names)
+
+    def value_problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Report nothing: resource types validate values only for an administrator."""
+        return ()
+
+    def check_config(self, check: ConfigCheck, node: str) -> Sequence[str]:
+        """Report nothing: configuration checkers run only for an administrator."""
+        return ()
+
+    def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
+        """Do nothing: fence agents run only for an administrator."""
+
+    def fence_agent(self, agent: str) -> AgentParameters:
+        """Return the metadata of an agent, provided that an administrator has already configured it."""
+        if all(each.agent != agent for each in self._config.fence_devices.values()):
+            raise _needs_administrator(f"The fence agent {agent[:60]!r} is not in use yet, and trying it")
+        return self._access.fence_agent(agent)
+
+    def __getattr__(self, name: str) -> Any:
+        if name not in _ALLOWED_METHODS:
+            raise _needs_administrator("Previewing this change")
+        return getattr(self._access, name)
+
+
+def _needs_administrator(what: str) -> ClusterError:
+    return ClusterError("access-denied", f"{what} needs the role administrator.")

@@ -1,0 +1,317 @@
+"""Data transfer objects: the JSON-compatible mappings that the API returns.
+
+There is one function per kind of object. It builds a mapping with stable keys from the configuration and the node's
+live view. Reports and errors keep their code, status, severity and force code. Their messages pass through
+``plain_wording``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import asdict
+from typing import Any, Final
+
+from clussvc.global_update.object_values import alternatives_of
+from clussvc.global_update.secret_values import shown_quorum_path
+from clussvc.groups.reporting.status import GroupSummary, detail_of, single_group_summary
+from clussvc.model.aliases import aliases_of
+from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId
+from clussvc.model.maintenance_mode import describe_all_maintenance
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.properties import PropertyDef
+from clussvc.model.quorum import Quorum, QuorumKind
+from clussvc.model.records import HistoryEntry, ValueChange
+from clussvc.model.reports import Report
+from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
+from clussvc.model.security.secrets import masked_text
+from clussvc.model.settings import PROFILES, disk_timing
+from clussvc.model.states import NodePhase
+from clussvc.model.view import LiveView
+from clussvc.model.wording import plain_wording
+
+Plain = dict[str, Any]
+
+
+def report_of(report: Report) -> Plain:
+    """Convert a refusal."""
+    return {
+        "code": report.code,
+        "status": report.status,
+        "message": plain_wording(report.message),
+        "severity": report.severity.value,
+        "force_code": report.force_code,
+    }
+
+
+def error_of(error: ClusterError) -> Plain:
+    """Convert an external failure: status 1 (the function failed) with the error's own code."""
+    return {
+        "code": error.code,
+        "status": 1,
+        "message": plain_wording(error.message),
+        "severity": "error",
+        "force_code": None,
+        "retryable": error.retryable,
+        "remote": error.remote,
+    }
+
+
+def notes_of(view: LiveView, config: Config) -> list[str]:
+    """Return the notes that accompany the answer to every query.
+
+    An active member with quorum lists what is in maintenance mode. Any other node reports its own state, and without
+    quorum warns that the answer may be stale.
+    """
+    if view.phase is NodePhase.MEMBER and view.holds_quorum:
+        return describe_all_maintenance(config)[:10]
+    reason = f" ({masked_text(view.note)})" if view.note else ""
+    if view.holds_quorum:
+        return [f"Node {config.node_name(view.node)} is {view.phase.value}{reason}."]
+    return [
+        f"Node {config.node_name(view.node)} is not an active member of the cluster{reason}: it is {view.phase.value} "
+        f"and has {view.votes_held} of {view.votes_needed} required votes. This output may be out of date."
+    ]
+
+
+def cluster_of(config: Config, view: LiveView) -> Plain:
+    """Describe the cluster as this node sees it."""
+    return {
+        "name": config.name,
+        "id": config.cluster,
+        "description": config.description,
+        "timing_profile": config.timing.profile,
+        "node": config.node_name(view.node),
+        "phase": view.phase.value,
+        "note": masked_text(view.note),
+        "holds_quorum": view.holds_quorum,
+        "quorum_lease_ms": view.quorum_lease_ms,
+        "votes_held": view.votes_held,
+        "votes_needed": view.votes_needed,
+        "coordinator": config.node_name(view.coordinator) if view.coordinator is not None else None,
+        "index": view.index,
+        "nodes": len(config.nodes),
+        "groups": sum(group.instance_of is None for group in config.groups.values()),
+        "resources": sum(resource.instance_of is None for resource in config.resources.values()),
+    }
+
+
+_QUORUM_TYPES: Final = {
+    QuorumKind.MAJORITY: "Majority Node Set",
+    QuorumKind.DISK: "Physical Disk",
+    QuorumKind.LOCAL: "Local Quorum",
+}
+"""The MSCS resource type for each kind of quorum."""
+
+
+def _quorum_type(quorum: Quorum) -> str:
+    """Return the resource type of the quorum. A quorum disk may have a third-party type: ``TYPE://ARGUMENT``."""
+    scheme, found, _ = quorum.device.partition("://")
+    if quorum.on_disk and found and scheme.casefold() != "iscsi":
+        return scheme
+    return _QUORUM_TYPES[quorum.kind]
+
+
+def quorum_of(config: Config, view: LiveView) -> Plain:
+    """Describe the quorum configuration and the current votes."""
+    quorum = config.quorum
+    return {
+        "type": _quorum_type(quorum),
+        "device": shown_quorum_path(config),
+        "max_log_kb": quorum.max_log_kb,
+        "reservations": quorum.reservations,
+        "hold_ms": disk_timing(PROFILES[config.timing.profile], quorum.hold_ms).hold_ms if quorum.on_disk else 0,
+        "hold_is_set": bool(quorum.hold_ms),
+        "generation": quorum.generation,
+        "voters": [config.node_name(node) for node in sorted(config.voters)],
+        "voters_version": config.voters_version,
+        "without_vote": [node.name for node in config.nodes.values() if not node.voter],
+        "dynamic_votes": config.dynamic_votes,
+        "witness": config.witness.path,
+        "witness_open": config.witness_open,
+        "witness_trouble": view.witness_problem,
+        "asked_node": config.node_name(view.node),
+        "votes_needed": view.votes_needed,
+        "votes_held": view.votes_held,
+        "holds_quorum": view.holds_quorum,
+        "coordinator": config.node_name(view.coordinator) if view.coordinator is not None else None,
+    }
+
+
+def node_of(node: Node, view: LiveView) -> Plain:
+    """Describe a node."""
+    peer = view.peers.get(node.id)
+    return {
+        "name": node.name,
+        "id": node.id,
+        "state": node.state.value,
+        "state_number": node.state.number,
+        "voter": node.voter,
+        "stopping": node.stopping,
+        "drained": len(node.drained),
+        "incarnation": node.incarnation,
+        "down_because": node.down_because,
+        "addresses": list(node.addresses),
+        "port": node.port,
+        "admin_port": node.admin_port,
+        "silent_ms": 0 if node.id == view.node else (peer.silent_ms if peer else None),
+    }
+
+
+def node_problems(node: Node, view: LiveView) -> list[str]:
+    """Return the problem that keeps a node from acting or being reached, as the answering node sees it."""
+    peer = view.peers.get(node.id)
+    return [peer.problem] if peer is not None and peer.problem else []
+
+
+def group_of(config: Config, group: Group, resources: Iterable[Resource], status: GroupSummary | None = None) -> Plain:
+    """Describe a group with its derived state. For a parallel group, ``status`` is the summary of its instances."""
+    held = tuple(resources)
+    status = status or single_group_summary(config, group, held)
+    warnings = [text for resource in status.resources for text in resource.warning_messages]
+    move = group.move
+    return {
+        "name": group.name,
+        "id": group.id,
+        "state": status.state.value,
+        "state_number": status.state.number,
+        "node": status.node,
+        "node_id": group.owned,
+        "epoch": group.epoch,
+        "persistent": group.persistent_state,
+        "moving": status.moving,
+        "moving_to": config.node_name(move.to) if move and move.to is not None else None,
+        "halted": status.halted,
+        "because": status.because,
+        "wanted": status.wanted,
+        "online": status.online,
+        "failed": [resource.name for resource in status.failed],
+        "pending": len(status.pending),
+        **({"warnings": warnings} if warnings else {}),
+        "resources": len(held),
+        "type": group.group_type,
+        "instance_of": config.groups[group.instance_of].name if group.instance_of is not None else None,
+        "instances": [],
+    }
+
+
+def resource_of(config: Config, resource: Resource, view: LiveView) -> Plain:
+    """Describe a resource with the state that its owner reported."""
+    group = config.groups[resource.group]
+    local = view.resources.get(resource.id)
+    return {
+        "name": resource.name,
+        "id": resource.id,
+        "group": group.name,
+        "node": config.node_name(group.owned),
+        "type": resource.type,
+        "state": resource.state.value,
+        "state_number": resource.state.number,
+        "detail": detail_of(resource, view),
+        "persistent": resource.persistent_state,
+        "separate_monitor": resource.separate_monitor,
+        **({"alternatives": alternatives_of(config, resource)} if resource.alternatives else {}),
+        "maintenance": resource.maintenance,
+        **({"warnings": list(resource.active_warnings)} if resource.active_warnings else {}),
+        **({"reload_failure": resource.reload_failure.summary} if resource.reload_failure else {}),
+        "restarts_in_period": local.restarts_in_period if local else None,
+        "instance_of": config.resources[resource.instance_of].name if resource.instance_of is not None else None,
+        "instances": [],
+        "moving": group.move is not None or group.failover is not None or group.released,
+        **({"in_step": names_of(config, resource.in_step)} if resource.in_step else {}),
+        **({"copies": [asdict(each) for each in resource.standings]} if resource.standings else {}),
+        **({"position": asdict(at)} if resource.history and (at := resource.history.position) else {}),
+        **({"awaited": list(resource.history.awaited)} if resource.history and resource.history.awaited else {}),
+    }
+
+
+def type_of(info: TypeDeclaration) -> Plain:
+    """Describe a resource type."""
+    return {
+        "name": info.name,
+        "description": info.description,
+        "class": info.resource_class,
+        "looks_alive_interval_ms": info.looks_alive_interval_ms,
+        "is_alive_interval_ms": info.is_alive_interval_ms,
+        "required_dependencies": list(info.required_dependencies),
+        "extensible": info.extensible,
+        "quorum_capable": info.quorum_capable,
+        "version": info.version,
+        "package": info.package,
+        "private": [private_info_of(known) for known in info.private],
+        **({"aliases": aliases} if (aliases := aliases_of("type", info.name)) else {}),
+    }
+
+
+def private_info_of(info: PropertyInfo) -> Plain:
+    """Describe the declaration of a private property."""
+    return {
+        "name": info.name,
+        "kind": info.kind,
+        "required": info.required,
+        "default": value_of(info.default) if info.default is not None else None,
+        "secret": info.secret,
+        "doc": info.doc,
+    }
+
+
+def property_of(definition: PropertyDef, value: PropertyValue) -> Plain:
+    """Return one row of a listing of common properties."""
+    return {
+        "name": definition.name,
+        "kind": definition.kind,
+        "read_only": definition.read_only,
+        "value": value_of(value),
+    }
+
+
+def private_of(name: str, value: PropertyValue) -> Plain:
+    """Return one row of a listing of private properties. The type letter is derived from the value."""
+    kind = "D" if isinstance(value, int) else "S" if isinstance(value, str) else "M"
+    return {"name": name, "kind": kind, "read_only": False, "value": value_of(value)}
+
+
+def value_of(value: PropertyValue) -> int | str | list[str]:
+    """Convert a property value for JSON: tuples become lists."""
+    if isinstance(value, tuple):
+        return list(value)
+    return value
+
+
+def event_of(entry: HistoryEntry) -> Plain:
+    """Describe an event with its cursor."""
+    record = entry.record
+    return {
+        "cursor": entry.cursor,
+        "at_ms": entry.at_ms,
+        "event_id": record.event_id,
+        "severity": record.severity.value,
+        "name": record.name,
+        "kind": record.kind,
+        "object": record.object,
+        "node": record.node,
+        "message": record.message,
+        "because": record.because,
+        "who": record.author.who,
+        "place": record.author.place,
+        "reason": record.author.why,
+        "changes": [change_of(each) for each in record.changes],
+    }
+
+
+def change_of(one: ValueChange) -> Plain:
+    """Describe a changed value, with the old and the new value."""
+    return {
+        "kind": one.kind,
+        "object": one.object,
+        "name": one.name,
+        "old": None if one.old is None else value_of(one.old),
+        "new": None if one.new is None else value_of(one.new),
+        "partial": one.partial,
+    }
+
+
+def names_of(config: Config, nodes: Iterable[NodeId]) -> list[str]:
+    """Return the names of the nodes, in the given order."""
+    return [config.node_name(node) for node in nodes]

@@ -1,0 +1,1 @@
+"""The guard around PySyncObj, which corrects its protocol: elections, leader, follower and snapshot transfer."""

@@ -1,0 +1,283 @@
+"""Raft leader election: the election timer, pre-votes, votes and leader stickiness.
+
+PySyncObj has neither pre-votes nor stickiness, so the guard has its own timer. A node that has no leader asks the
+others whether they would vote for it, and the library campaigns only if a majority would. A node that has recently
+heard from a leader grants neither votes nor pre-votes (*stickiness*). Leader leases depend on that.
+
+The messages are Raft's RequestVote and PreVote. The election timeout is randomized, so that a split vote rarely
+repeats. There is no Raft leadership transfer.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable
+
+from clussvc.consensus.raft import wire
+from clussvc.consensus.raft.library import RaftPeer
+from clussvc.consensus.raft.protocol.leader import RaftLeader
+from clussvc.consensus.raft.protocol.link import CANDIDATE, LEADER, LibraryLink
+from clussvc.consensus.raft.protocol.vote_safety import VoteSafety
+
+FAST_ELECTION_FIRST = 0.03
+FAST_ELECTION_STEP = 0.1
+"""Delays, as fractions of the minimum election timeout, for nodes that know their leader is gone.
+
+The first node waits FAST_ELECTION_FIRST so that the others learn of it too. Each further node waits one step longer.
+"""
+
+TERM_S_MAX = 2**40
+"""A wall-clock time beyond this is ignored as implausible."""
+
+_ANOTHER_ROUND = "pre-vote of another round or a non-member"
+
+
+class Elections:
+    """The election state of one node."""
+
+    def __init__(
+        self,
+        link: LibraryLink,
+        votes: VoteSafety,
+        leadership: RaftLeader,
+        *,
+        rng: random.Random,
+        wall_s: Callable[[], float],
+        joining: bool,
+        time_out: Callable[[RaftPeer | None], None],
+    ) -> None:
+        """``time_out`` makes the library campaign immediately, as if the given leader had told it to."""
+        self._link = link
+        self._votes = votes
+        self._leadership = leadership
+        self._rng = rng
+        self._wall_s = wall_s
+        self._joining = joining
+        self._time_out = time_out
+        self._leader: int | None = None
+        self._leader_term = 0
+        # A restarted node does not know which leader it answered just before it went down. It acts as if it had just
+        # heard from a leader, because a leader's lease may still depend on it.
+        self._leader_seen_s = link.now_s()
+        self.deadline_s = 0.0
+        """When to start a pre-vote, unless a leader is heard from first."""
+        self._round = 0
+        self._supporters: set[int] = set()
+        self._voters: tuple[int, set[int]] = (0, set())
+        self.started = 0
+        self.reset_timer()
+
+    # --- The current leader -------------------------------------------------------------------------------------------
+
+    def leader(self) -> int | None:
+        """Return the leader that this node has recently heard from, or None."""
+        link = self._link
+        if link.role == LEADER:
+            return link.node_id
+        fresh = link.now_s() - self._leader_seen_s <= link.settings.election_timeout_s_max
+        return self._leader if fresh and self._leader_term == link.term else None
+
+    def leader_seen(self, leader: int, term: int) -> None:
+        """Record a message from the leader."""
+        self._leader_seen_s = self._link.now_s()
+        self._leader, self._leader_term = leader, term
+        self.cancel()
+        self.reset_timer()
+
+    def role_changed(self, old: int, new: int) -> None:
+        """Handle a change of the library's role."""
+        link = self._link
+        if new == LEADER:
+            self._leader, self._leader_term = link.node_id, link.term
+            link.campaigning = False
+            for peer in sorted(link.other_members & link.reachable):
+                link.open(peer)
+        elif old == LEADER:
+            self._leader = None
+            self.cancel()
+            self.reset_timer()
+
+    def peer_lost(self, node_id: int) -> None:
+        """Handle the loss of the connection to a node."""
+        if node_id == self._leader and self._link.role != LEADER:
+            # The leader's process has probably exited, so wait only until the other nodes' stickiness expires.
+            self._schedule_fast_election(self._leader_seen_s + self._link.settings.election_timeout_s)
+
+    def forget_leader(self, node_id: int) -> None:
+        """Handle the news that a node's process has definitely exited.
+
+        If that node was the leader, its lease is gone and leader stickiness ends.
+        """
+        if node_id == self._leader and self._link.role != LEADER:
+            self._leader_seen_s = float("-inf")
+            self._schedule_fast_election(self._link.now_s())
+
+    def _has_live_leader(self) -> bool:
+        """Return whether this node has a live leader. If so, it grants neither votes nor pre-votes."""
+        link = self._link
+        if link.role == LEADER:
+            return self._leadership.has_support()
+        return link.now_s() - self._leader_seen_s < link.settings.election_timeout_s and bool(link.other_members)
+
+    # --- The election timer -------------------------------------------------------------------------------------------
+
+    def reset_timer(self) -> None:
+        """Restart the election timer with a random timeout."""
+        shortest = self._link.settings.election_timeout_s
+        self.deadline_s = self._link.now_s() + self._rng.uniform(shortest, 2 * shortest)
+
+    def _schedule_fast_election(self, from_s: float) -> None:
+        """Schedule a pre-vote shortly after ``from_s``, staggered by node number.
+
+        All nodes learn of the loss at nearly the same time, and simultaneous candidates could split the vote.
+        """
+        link = self._link
+        turn = sum(1 for other in link.other_members - {self._leader} if other < link.node_id)
+        pause = min(FAST_ELECTION_FIRST + turn * FAST_ELECTION_STEP, 1.0)
+        soon = max(from_s, link.now_s()) + pause * link.settings.election_timeout_s
+        self.deadline_s = min(self.deadline_s, soon)
+
+    def start_pre_vote(self) -> None:
+        """Start a pre-vote because the election timer has expired."""
+        link = self._link
+        self.reset_timer()
+        others = link.other_members
+        if not link.all_others or (self._must_wait_for_the_log() and not self._votes.reverted):
+            return
+        self._round += 1
+        # A reverted node only announces its log position and does not collect votes.
+        self._supporters = set() if self._votes.reverted else {link.node_id}
+        request = wire.PreVote(self._round, link.term + 1, link.journal.last_term, link.journal.last_index)
+        for peer in sorted(others):
+            link.queue_message(peer, request)
+        if link.virtual_voters and self._leadership.is_majority(self._supporters):
+            self._campaign()
+
+    def _must_wait_for_the_log(self) -> bool:
+        """Return whether this is a joining node whose member list is unconfirmed, because its log does not
+        list it yet.
+        """
+        changes, me = self._link.journal.changes, self._link.node_id
+        if self._joining and any(change.adding and change.node_id == me for change in changes):
+            self._joining = False
+        return self._joining
+
+    def log_replaced(self, members: frozenset[int]) -> None:
+        """Handle the installation of a snapshot with these members."""
+        if self._link.node_id in members:
+            self._joining = False
+
+    # --- Pre-votes ----------------------------------------------------------------------------------------------------
+
+    def receive_pre_vote(self, sender: int, message: wire.PreVote) -> None:
+        """Answer a pre-vote request."""
+        link, journal = self._link, self._link.journal
+        position = message.last_term, message.last_index
+        if self._votes.reverted and sender in link.other_members:
+            self._votes.record_position(sender, position)
+            # Before it was reverted, this node may have voted in any term that a peer knows of.
+            if message.term - 1 > link.term:
+                self.adopt_term(sender, message.term - 1)
+            self._votes.recover_if_caught_up()
+        log_is_fresh = position >= (journal.last_term, journal.last_index)
+        granted = message.term > link.term and log_is_fresh and not self._has_live_leader()
+        granted = granted and self._votes.may_vote_for(*position)
+        link.queue_message(sender, wire.PreVoteReply(message.round, link.term, granted))
+
+    def receive_pre_vote_reply(self, sender: int, message: wire.PreVoteReply) -> None:
+        """Count a reply to this node's pre-vote request."""
+        link = self._link
+        if message.term > link.term:
+            self.adopt_term(sender, message.term)
+            return
+        if not message.granted:
+            return
+        others = link.other_members
+        mine = message.round == self._round and self._supporters and link.role != LEADER
+        if self._votes.reverted or not mine or sender not in others:
+            link.drops[_ANOTHER_ROUND] += 1
+            return
+        self._supporters.add(sender)
+        if self._leadership.is_majority(self._supporters):
+            self._campaign()
+
+    # --- Votes --------------------------------------------------------------------------------------------------------
+
+    def _campaign(self) -> None:
+        link = self._link
+        self.raise_term()
+        self._supporters = set()
+        link.campaigning = True
+        self.started += 1
+        for peer in sorted(link.other_members & link.reachable | link.virtual_voters):
+            link.open(peer)
+        # The library's own timer may not have expired. It accepts timeout_now only from the node it regards as the
+        # leader.
+        for leader in (None, self._leader):
+            self._time_out(link.peer(leader) if leader is not None else None)
+
+    def cancel(self) -> None:
+        """Cancel the election in progress."""
+        self._supporters = set()
+        self._link.close_all()
+
+    def raise_term(self) -> None:
+        """Raise the term to the wall-clock time, so that the next election uses a new term as long as clocks are
+        correct.
+
+        Terms normally only grow. But if a majority was reverted undetectably, a term could be used twice, and different
+        entries could be taken as identical.
+        """
+        now_s = int(self._wall_s())
+        if self._link.term + 1 < now_s < TERM_S_MAX:
+            self.adopt_term(self._link.node_id, now_s - 1)
+
+    def adopt_term(self, sender: int, term: int) -> None:
+        """Make the library step down to a newer term, by sending it a vote request that it can never grant."""
+        link = self._link
+        if term > link.term:
+            link.deliver(sender, {"type": "request_vote", "term": term, "last_log_term": -1, "last_log_index": -1})
+            self.cancel()
+        else:
+            link.drops["term that is known already"] += 1
+
+    def receive_vote_request(self, sender: int, message: wire.VoteRequest) -> None:
+        """Pass a vote request to the library if this node may vote."""
+        link, votes = self._link, self._votes
+        if message.term < link.term:
+            link.drops["message of an older term"] += 1
+            link.queue_message(sender, wire.NewerTerm(link.term))
+        elif self._has_live_leader():
+            link.drops["vote request while a leader is known"] += 1
+        elif not votes.may_vote_in(message.term) or not votes.may_vote_for(message.last_term, message.last_index):
+            link.drops["vote request to a reverted node"] += 1
+        else:
+            link.deliver(
+                sender,
+                {
+                    "type": "request_vote",
+                    "term": message.term,
+                    "last_log_term": message.last_term,
+                    "last_log_index": message.last_index,
+                },
+            )
+
+    def receive_vote(self, sender: int, message: wire.VoteReply) -> None:
+        """Pass a vote to the library. It counts votes rather than voters, so each voter is passed only once."""
+        link = self._link
+        wanted = link.role == CANDIDATE and message.term == link.term and not self._votes.reverted
+        if not wanted or sender not in link.other_members:
+            link.drops["vote of another term or a non-member"] += 1
+            return
+        if self._voters[0] != message.term:
+            self._voters = (message.term, set())
+        if sender in self._voters[1]:
+            link.drops["second vote of one voter"] += 1
+            return
+        self._voters[1].add(sender)
+        link.deliver(sender, {"type": "response_vote", "term": message.term})
+
+    @property
+    def voters(self) -> set[int]:
+        """The nodes that have voted for this node in the current term, including itself."""
+        return {self._link.node_id} | (self._voters[1] if self._voters[0] == self._link.term else set())

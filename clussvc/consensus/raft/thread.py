@@ -1,0 +1,279 @@
+"""Thread that runs one Raft node on the real clock.
+
+It sleeps until a frame, a proposal or the next deadline, then runs one step. All requests go through one bounded queue
+of calls. Every callback runs on this thread, so callbacks must be short and must never wait for the log.
+"""
+
+from __future__ import annotations
+
+import random
+import threading
+import time
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+from clussvc.consensus.raft.node import RaftNode, RaftStatistics
+from clussvc.consensus.raft.persistence.storage import FileStorage
+from clussvc.consensus.raft.values import (
+    NO_PRIOR_PROGRESS,
+    Done,
+    Outcome,
+    OutcomeKind,
+    PriorProgress,
+    RaftPosition,
+    RaftSettings,
+    StateMachine,
+)
+from clussvc.consensus.raft.wire import is_reply
+from clussvc.linux.syscalls import boottime_s
+from clussvc.quorum.virtual_voter import WitnessDecision
+
+CALLS_MAX = 16_384
+STOP_TIMEOUT_S = 30.0
+
+LeaderChanged = Callable[[int | None, bool], None]
+"""Called with the leader, and with whether this node is the leader and has a lease."""
+
+
+class RaftThread:
+    """A running member of the Raft log. Every method may be called from any thread."""
+
+    def __init__(
+        self,
+        *,
+        node_id: int,
+        cluster_id: str,
+        members: frozenset[int],
+        directory: Path,
+        first_boot: bool,
+        state_machine: StateMachine,
+        settings: RaftSettings,
+        send: Callable[[int, bytes], None],
+        on_fatal: Callable[[Exception], None],
+        on_leader_changed: LeaderChanged | None = None,
+        joining: bool = False,
+        initialized: bool = False,
+        storage: FileStorage | None = None,
+        prior: PriorProgress = NO_PRIOR_PROGRESS,
+        on_progress: Callable[[RaftPosition, bool], None] = lambda reached, has_forgotten: None,
+    ) -> None:
+        """See :class:`RaftNode`. The state is restored on the caller's thread, so that errors are raised immediately.
+
+        ``on_progress`` is called with the node's position and whether it is reverted, whenever either changes.
+        """
+        self._node = RaftNode(
+            node_id=node_id,
+            cluster_id=cluster_id,
+            members=members,
+            directory=directory,
+            first_boot=first_boot,
+            state_machine=state_machine,
+            settings=settings,
+            send=send,
+            now_s=boottime_s,
+            rng=random.Random(),  # noqa: S311 (election timing and request names, no secret)
+            on_fatal=on_fatal,
+            joining=joining,
+            initialized=initialized,
+            storage=storage,
+            prior=prior,
+            wall_s=time.time,
+        )
+        self._settings = settings
+        self._on_progress = on_progress
+        self._reported_progress: tuple[RaftPosition, bool] | None = None
+        self._on_leader_changed = on_leader_changed
+        self._reported_leader: tuple[int | None, bool] = (None, False)
+        self._wake = threading.Condition()
+        self._frames: deque[tuple[int, bytes]] = deque()
+        self._frame_bytes = 0
+        self._frames_dropped = 0
+        self._defer_replies = False
+        """Replies may wait for the next step, because waking the thread costs more than reading one."""
+        self._urgent_frames = False
+        """Frames have arrived that must not wait."""
+        self._calls: deque[Callable[[], None]] = deque()
+        self._stopping = False
+        self._view = _View(self._node)
+        self._thread = threading.Thread(target=self._run, name=f"raft-{node_id}", daemon=True)
+
+    def start(self) -> None:
+        """Start taking part in the log."""
+        self._thread.start()
+
+    def stop(self) -> None:
+        """Stop the thread, close the files and answer all pending proposals. Must not be called from a callback."""
+        with self._wake:
+            self._stopping = True
+            self._wake.notify()
+        if self._thread.ident is not None:
+            self._thread.join(STOP_TIMEOUT_S)
+            if self._thread.is_alive():
+                raise TimeoutError(f"the thread {self._thread.name} did not stop within {STOP_TIMEOUT_S:.0f} s")
+        self._node.close()
+        self._view = _View(self._node)
+        for call in self._calls:
+            call()
+        self._calls.clear()
+
+    def receive(self, sender: int, frame: bytes) -> None:
+        """Queue a frame from an authenticated node. It is dropped if the queue is full."""
+        settings = self._settings
+        with self._wake:
+            if (
+                len(self._frames) < settings.inbox_frames_max
+                and self._frame_bytes + len(frame) <= settings.inbox_bytes_max
+            ):
+                self._frames.append((sender, frame))
+                self._frame_bytes += len(frame)
+                if not (self._defer_replies and is_reply(frame)):
+                    self._urgent_frames = True
+                    self._wake.notify()
+            else:
+                self._frames_dropped += 1
+
+    def peer_connected(self, node_id: int) -> None:
+        """Handle a new transport connection to a node."""
+        self._enqueue(partial(self._node.peer_connected, node_id), most=2 * CALLS_MAX)
+
+    def peer_disconnected(self, node_id: int) -> None:
+        """Handle the loss of the transport connection to a node."""
+        self._enqueue(partial(self._node.peer_disconnected, node_id), most=2 * CALLS_MAX)
+
+    def set_timing(self, *, heartbeat_ms: int, election_timeout_ms: int) -> None:
+        """See :meth:`RaftNode.set_timing`."""
+        call = partial(self._node.set_timing, heartbeat_ms=heartbeat_ms, election_timeout_ms=election_timeout_ms)
+        self._enqueue(call, most=2 * CALLS_MAX)
+
+    def forget_leader(self, node_id: int) -> None:
+        """See :meth:`RaftNode.forget_leader`."""
+        self._enqueue(partial(self._node.forget_leader, node_id), most=2 * CALLS_MAX)
+
+    def use_decision(self, decision: WitnessDecision) -> None:
+        """See :meth:`RaftNode.use_decision`."""
+        self._enqueue(partial(self._node.use_decision, decision), most=2 * CALLS_MAX)
+
+    def remind(self, node_id: int, applied: int) -> None:
+        """See :meth:`RaftNode.remind`."""
+        self._enqueue(partial(self._node.remind, node_id, applied))
+
+    def mark_reverted(self) -> None:
+        """See :meth:`RaftNode.mark_reverted`. Call this only before :meth:`start`."""
+        self._node.mark_reverted()
+
+    @property
+    def reached(self) -> RaftPosition:
+        """See :attr:`RaftNode.reached`. Read this only before :meth:`start`."""
+        return self._node.reached
+
+    def propose(self, command: bytes, timeout_s: float, done: Done) -> None:
+        """See :meth:`RaftNode.propose`. ``done`` runs on the Raft thread."""
+        self._submit(partial(self._node.propose, command, timeout_s, done), done)
+
+    def add_member(self, node_id: int, done: Done) -> None:
+        """See :meth:`RaftNode.add_member`."""
+        self._submit(partial(self._node.add_member, node_id, done), done)
+
+    def remove_member(self, node_id: int, done: Done) -> None:
+        """See :meth:`RaftNode.remove_member`."""
+        self._submit(partial(self._node.remove_member, node_id, done), done)
+
+    @property
+    def members(self) -> frozenset[int]:
+        """The voting members as of the last step."""
+        return self._view.members
+
+    @property
+    def leader(self) -> int | None:
+        """The leader as of the last step."""
+        return self._view.statistics.leader
+
+    @property
+    def is_leader_with_lease(self) -> bool:
+        """Whether this node is certainly the leader at this moment."""
+        return boottime_s() < self._view.lease_until_s
+
+    @property
+    def applied_index(self) -> int:
+        """Number of commands applied, as of the last step."""
+        return self._view.statistics.applied_index
+
+    def statistics(self) -> RaftStatistics:
+        """Return the counters as of the last step."""
+        return self._view.statistics
+
+    def _submit(self, call: Callable[[], None], done: Done) -> None:
+        if not self._enqueue(call):
+            done(Outcome(kind=OutcomeKind.REFUSED, detail="this node's replicated log is overloaded or has stopped"))
+
+    def _enqueue(self, call: Callable[[], None], *, most: int = CALLS_MAX) -> bool:
+        with self._wake:
+            if self._stopping or len(self._calls) >= most:
+                return False
+            self._calls.append(call)
+            self._wake.notify()
+            return True
+
+    def _run(self) -> None:
+        try:
+            self._drive()
+        except Exception as error:  # noqa: BLE001 (a callback of ours failed: nothing is known any more)
+            self._node.fail(error)
+            self._view = _View(self._node)
+            with self._wake:
+                self._stopping = True
+                left, self._calls = self._calls, deque()
+            for call in left:
+                call()
+
+    def _drive(self) -> None:
+        while True:
+            with self._wake:
+                if not self._stopping and not self._urgent_frames and not self._calls:
+                    self._wake.wait(max(0.0, self._next_step_s() - boottime_s()))
+                if self._stopping:
+                    return
+                self._urgent_frames = False
+                frames, self._frames, self._frame_bytes = self._frames, deque(), 0
+                dropped, self._frames_dropped = self._frames_dropped, 0
+                calls, self._calls = self._calls, deque()
+            self._node.count_dropped_frames(dropped)
+            for call in calls:
+                call()
+            for sender, frame in frames:
+                self._node.receive(sender, frame)
+            self._node.step()
+            self._view = _View(self._node)
+            prior = self._node.reached, self._node.reverted
+            if prior != self._reported_progress:
+                self._reported_progress = prior
+                self._on_progress(*prior)
+            self._report_leader()
+
+    def _next_step_s(self) -> float:
+        """Return when the next step is due without a wake-up, and decide whether replies wake the thread."""
+        now_s, wake_s, replies_s = boottime_s(), self._node.next_wake_s(), self._node.replies_due_s()
+        self._defer_replies = replies_s is not None
+        if replies_s is None:
+            return now_s if self._frames else wake_s
+        return min(wake_s, replies_s) if replies_s > now_s else wake_s
+
+    def _report_leader(self) -> None:
+        now = (self._node.leader, self._node.is_leader_with_lease)
+        if now != self._reported_leader:
+            self._reported_leader = now
+            if self._on_leader_changed is not None:
+                self._on_leader_changed(*now)
+
+
+class _View:
+    """An immutable snapshot of the node's state after a step, for other threads to read."""
+
+    __slots__ = ("lease_until_s", "members", "statistics")
+
+    def __init__(self, node: RaftNode) -> None:
+        self.members = node.members
+        self.statistics = node.statistics()
+        self.lease_until_s = node.lease_until_s if node.is_leader_with_lease else float("-inf")

@@ -1,0 +1,1 @@
+"""The node core: turns events into actions, with no clock, thread, socket or file."""

@@ -1,0 +1,149 @@
+"""The coordinator role in the core: the log leader's regroup, group placement, fencing and log membership changes.
+
+The decisions are made in :mod:`clussvc.groups.planning.coordinator` and :mod:`clussvc.membership.fencing`.
+"""
+
+from __future__ import annotations
+
+from clussvc.core.actions import AddLogMember, FenceNode, ForgetLeader, RemoveLogMember
+from clussvc.core.context import NodeContext
+from clussvc.core.events import FenceFinished
+from clussvc.core.health import HealthSupervisor
+from clussvc.core.heartbeats import HeartbeatControl
+from clussvc.core.quorum import QuorumState
+from clussvc.global_update.updates import Batch, CreateCluster, FencingFailed, NodeFenced
+from clussvc.groups.planning.coordinator import Coordination, coordinate
+from clussvc.groups.planning.failback_delay import UptimeTracker
+from clussvc.groups.planning.maintenance_timers import MaintenanceTimers
+from clussvc.groups.planning.replanning import ReplanTrigger
+from clussvc.groups.planning.start_timeout import StartTimeouts
+from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down
+from clussvc.membership.rate_limit import RateLimiter
+from clussvc.model.config import Config
+from clussvc.model.ids import RequestId
+from clussvc.model.states import NodePhase
+from clussvc.quorum.virtual_voter import is_virtual_voter
+
+MEMBER_CHANGE_PAUSE_MS = 500
+"""Pause between attempts to add or remove a log member. A node that has just started may not be connected yet."""
+
+VIRTUAL_VOTER_PAUSE_MS = 50
+"""The same pause for a virtual voter, which needs no connection."""
+
+
+class CoordinatorRole:
+    """The coordinator's duties and timers. Every node keeps the timers running, since it may become the leader."""
+
+    def __init__(
+        self,
+        context: NodeContext,
+        quorum: QuorumState,
+        health: HealthSupervisor,
+        heartbeats: HeartbeatControl,
+        creation: tuple[RequestId, CreateCluster] | None,
+    ) -> None:
+        self._context, self._quorum, self._health, self._heartbeats = context, quorum, health, heartbeats
+        self._creation = creation
+        self.uptime = UptimeTracker()
+        self._maintenance = MaintenanceTimers()
+        self._start_timeouts = StartTimeouts()
+        self._replanning = ReplanTrigger()
+        self._fencing = FenceCoordinator()
+        self._rate_limit = RateLimiter()
+        if context.config is not None:
+            self.apply_config(context.config)
+
+    def apply_config(self, config: Config) -> None:
+        """Update the uptime and maintenance timers."""
+        self.uptime.update(config, self._context.now_ms)
+        self._maintenance.update(config, self._context.now_ms)
+
+    def replan(self) -> None:
+        """Run the planner at the next opportunity, even if its inputs are unchanged."""
+        self._replanning.reset()
+
+    def fence_finished(self, event: FenceFinished) -> None:
+        """Record the result of a fence order."""
+        self._fencing.record_result(event.ticket, off=event.off, detail=event.detail, now_ms=self._context.now_ms)
+
+    def step(self) -> None:
+        """Do the coordinator's work if this node is the leader. Other nodes only watch and may fence the leader."""
+        context, config = self._context, self._context.config
+        if config is None and context.leader.here and self._creation is not None:
+            request, update = self._creation
+            context.propose("found", update, request=request)
+        if config is None or self._quorum.until_ms() <= context.now_ms:
+            self._fencing.reset()
+            return
+        fenced = self._fence_nodes(config)
+        if not context.leader.here:
+            self._health.lag.reset()
+            self._start_timeouts.reset()
+            if (dead := context.leader.newly_dead(config, context.table)) is not None:
+                context.actions.append(ForgetLeader(node=dead))
+            return
+        self._health.lag.record(context.index, context.timing, context.now_ms)
+        if context.proposals.is_busy("coordination"):
+            return
+        decided = self._decide(config, fenced)
+        if decided.planned:
+            wait_ms = decided.next_wall_ms - context.wall_ms if decided.next_wall_ms is not None else None
+            self._replanning.planned(config, wait_ms=wait_ms, now_ms=context.now_ms)
+        if decided.updates:
+            context.propose("coordination", Batch(updates=decided.updates))
+        self._change_log_members(decided)
+
+    def _decide(self, config: Config, fenced: list[NodeFenced | FencingFailed]) -> Coordination:
+        context, quorum, now_ms = self._context, self._quorum, self._context.now_ms
+        blocked = self._fencing.blocked_nodes(config, context.table, now_ms)
+        unavailable = {**self._health.unhealthy_nodes(config), **blocked}
+        request = context.admission.open_request
+        return coordinate(
+            config,
+            context.table,
+            node=context.node,
+            own_request=(context.boot, request) if context.phase is NodePhase.ASKING and request else None,
+            log_members=context.leader.members if quorum.disk is None else frozenset(config.nodes),
+            failure_quorum=quorum.failure_quorum(),
+            reported_version=self._heartbeats.announced_version if context.phase is NodePhase.MEMBER else 0,
+            decision=quorum.witness.decision,
+            now_ms=now_ms,
+            wall_ms=context.wall_ms,
+            plan_due=self._replanning.due(config, unavailable, now_ms),
+            fenced=(*fenced, *declare_waiting_down(config, blocked)),
+            unfit=unavailable,
+            unstarted=self._start_timeouts.overdue(config, now_ms),
+            uptime=self.uptime,
+            holds_elapsed=self._maintenance.elapsed(now_ms),
+        )
+
+    def _change_log_members(self, decided: Coordination) -> None:
+        """Request each change of the log's members, and repeat the request after a pause until the log shows the
+        change.
+        """
+        changes: list[AddLogMember | RemoveLogMember] = [AddLogMember(node=each) for each in decided.add_log_members]
+        changes += [RemoveLogMember(node=each) for each in decided.remove_log_members]
+        for change in changes:
+            pause_ms = VIRTUAL_VOTER_PAUSE_MS if is_virtual_voter(change.node) else MEMBER_CHANGE_PAUSE_MS
+            if self._rate_limit.allow(change, self._context.now_ms, pause_ms=pause_ms):
+                self._context.actions.append(change)
+
+    def _fence_nodes(self, config: Config) -> list[NodeFenced | FencingFailed]:
+        """Start the fence orders that are due, and return the updates that record the results of earlier ones."""
+        context = self._context
+        if not config.fence_devices or not (context.leader.here or context.phase is NodePhase.MEMBER):
+            self._fencing.reset()
+            return []
+        orders = self._fencing.step(
+            config,
+            context.table,
+            node=context.node,
+            coordinator=context.coordinator,
+            failure_quorum=self._quorum.failure_quorum(),
+            now_ms=context.now_ms,
+        )
+        context.actions += [FenceNode(order=order) for order in orders]
+        updates = self._fencing.updates(config, context.table, context.now_ms)
+        if updates and not context.leader.here:
+            context.propose("fencing", Batch(updates=tuple(updates)))
+        return updates

@@ -1,0 +1,136 @@
+"""Node health in the core: withdraws a faulty node, and reports problems with nodes and links.
+
+The rules are in :mod:`clussvc.membership.node_health` and :mod:`clussvc.membership.link_diagnosis`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from clussvc.core.context import NodeContext
+from clussvc.core.peers import PeerNetwork
+from clussvc.core.quorum import QuorumState
+from clussvc.global_update.format_versions import allowed_at_level
+from clussvc.global_update.updates import NodeDown, ReportNodeFault
+from clussvc.membership.link_diagnosis import LinkDiagnosis, LogLag, NodeLabel, diagnose_self, unhealthy_nodes
+from clussvc.membership.node_health import LogContact, NodeHealth, NodeProbeResult, SurvivorQuorum
+from clussvc.model.config import Config
+from clussvc.model.ids import NodeId
+from clussvc.model.reports import Severity
+from clussvc.model.states import HealthFault, NodePhase
+
+
+class HealthSupervisor:
+    """Tracks the health of this node and its view of the other nodes' health."""
+
+    def __init__(
+        self, context: NodeContext, quorum: QuorumState, network: PeerNetwork, probe: NodeProbeResult | None
+    ) -> None:
+        self._context, self._quorum, self._network = context, quorum, network
+        self.own = NodeHealth(context.node, probe)
+        self.diagnosis = LinkDiagnosis()
+        self.lag = LogLag()
+        self._contact = LogContact(leader=None, is_leader=False, index=context.index)
+
+    # --- this node --------------------------------------------------------------------------------------------------
+
+    @property
+    def fault(self) -> HealthFault:
+        """The fault that this node reports to the others."""
+        return self.own.fault(self._context.timing, self._context.now_ms)
+
+    @property
+    def healthy(self) -> bool:
+        """Whether other nodes may rely on this one to continue without them."""
+        return self.own.is_healthy(self._contact)
+
+    @property
+    def may_request_admission(self) -> bool:
+        """Whether this node is healthy and up to date enough to request admission."""
+        return self.own.may_request_admission(self._contact, self._context.timing, self._context.now_ms)
+
+    @property
+    def suppresses_heartbeats(self) -> bool:
+        """Whether this node must send no heartbeats now, so that it is declared down."""
+        context, quorum = self._context, self._quorum.settings
+        if context.phase is not NodePhase.ASKING:
+            return False
+        stuck = quorum.replicated and self.own.probe.stuck
+        if context.leader.here and not stuck:
+            return False
+        return self.own.suppresses_heartbeats(quorum, context.timing, context.now_ms)
+
+    def evaluate(self) -> str:
+        """Update this node's health. Return the reason if it must release its resources, otherwise an empty string."""
+        context, own, contact = self._context, self.own, self._contact
+        leader, is_leader = context.coordinator, context.leader.here
+        if (contact.leader, contact.is_leader, contact.index) != (leader, is_leader, context.index):
+            contact = self._contact = LogContact(leader=leader, is_leader=is_leader, index=context.index)
+        own.evaluate(contact, context.table, self._survivor_quorum, context.timing, context.now_ms)
+        if own.withdrawn or not own.must_withdraw(context.timing, context.now_ms):
+            return ""
+        if context.phase is NodePhase.MEMBER:
+            own.mark_withdrawn(context.now_ms)
+            return f"it is unhealthy, and other nodes can take over: {self.diagnosis.summary()}"
+        member = context.member
+        recorded_up = member is not None and member.up
+        if context.phase is NodePhase.ASKING and (context.admission.has_requested or recorded_up):
+            # The log may already have admitted this node and assigned it groups, in entries that it has not read yet.
+            own.mark_withdrawn(context.now_ms)
+            context.admission.cancel_request()
+        return ""
+
+    def _survivor_quorum(self) -> SurvivorQuorum:
+        config = self._context.config
+        # Until a joining node has a configuration, it knows only the peers that it was started with.
+        voter_sets = self._quorum.voter_sets if config is not None else (frozenset(self._network.peers),)
+        return SurvivorQuorum(
+            voter_sets=voter_sets,
+            half_suffices=config is not None and config.witness_open,
+            owner_suffices=self._quorum.settings.on_disk,
+        )
+
+    def propose_withdrawal(self) -> None:
+        """Declare this withdrawn node down if it can reach the leader, so that its groups can move."""
+        context, config = self._context, self._context.config
+        if context.phase is not NodePhase.ASKING or not self.own.withdrawn or config is None:
+            return
+        member, leader = context.member, context.leader.node
+        if member is not None and member.up and leader is not None and leader not in self.own.probe.unreachable:
+            down = NodeDown(
+                node=context.node,
+                incarnation=member.incarnation,
+                voters_version=config.voters_version,
+                because=f"it has stopped all its resources because it is unhealthy: {self.diagnosis.summary()}",
+            )
+            context.propose("gone", down)
+
+    # --- all nodes --------------------------------------------------------------------------------------------------
+
+    def unhealthy_nodes(self, config: Config) -> Mapping[NodeId, str]:
+        """Return the nodes that must not be given groups, each with the reason."""
+        context = self._context
+        return unhealthy_nodes(
+            config, context.node, context.table, self.own.probe, self.lag, self.fault, context.now_ms
+        )
+
+    def diagnose(self) -> None:
+        """Re-evaluate all links, and report each lasting problem once.
+
+        The coordinator reports to the event history where it can. A node that is not a member uses its service log.
+        """
+        context, config, probe = self._context, self._context.config, self.own.probe
+        labels = {peer: NodeLabel(name=each.name, port=each.port) for peer, each in self._network.peers.items()}
+        me = context.member
+        port = me.port if me else next((each.port for each in labels.values()), 0)
+        labels[context.node] = NodeLabel(name=context.name, port=port)
+        own = diagnose_self(labels[context.node], self.fault, probe, context.leader.node)
+        self.diagnosis.evaluate(labels, context.node, own, context.table, probe, context.timing, context.now_ms)
+        if not context.leader.here and context.phase is NodePhase.MEMBER:
+            return
+        for node, text in self.diagnosis.take_unreported(context.now_ms).items():
+            update = ReportNodeFault(node=node, because=text)
+            if context.leader.here and config is not None and node in config.nodes and allowed_at_level(config, update):
+                context.propose(f"trouble {node}", update)
+            else:
+                context.log("node.trouble", f"{text}.", 0, Severity.WARNING)

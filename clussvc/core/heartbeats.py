@@ -1,0 +1,94 @@
+"""Outgoing heartbeats in the core: builds their payload, and handles changes of the timing profile safely."""
+
+from __future__ import annotations
+
+from clussvc.core.actions import UseTiming
+from clussvc.core.context import NodeContext
+from clussvc.core.health import HealthSupervisor
+from clussvc.core.quorum import QuorumState
+from clussvc.global_update.format_versions import allowed_at_level
+from clussvc.global_update.updates import Batch, ReportNodeFault, SetClusterProperties
+from clussvc.membership.heartbeat_sender import HeartbeatPayload, HeartbeatSender
+from clussvc.membership.timing_trial import TimingTrial
+from clussvc.model.ids import NodeId
+from clussvc.model.reports import Severity
+from clussvc.model.settings import Timing
+from clussvc.model.states import NodePhase
+
+
+class HeartbeatControl:
+    """Decides what this node announces in its heartbeats, and how often."""
+
+    def __init__(self, context: NodeContext, quorum: QuorumState, health: HealthSupervisor) -> None:
+        self._context, self._quorum, self._health = context, quorum, health
+        self.sender = HeartbeatSender(context.now_ms)
+        self._trial = TimingTrial()
+
+    @property
+    def announced_version(self) -> int:
+        """The version of the voters and timing that this node announces."""
+        context = self._context
+        settled = self._quorum.lease.settled(context.now_ms)
+        return self.sender.version(context.config, settled=settled, now_ms=context.now_ms)
+
+    def send(self) -> None:
+        """Renew the heartbeat payload if that is due; see :mod:`clussvc.membership.heartbeat_sender`."""
+        context, health, disk = self._context, self._health, self._quorum.disk
+        grants_until_ms = disk.grants_until_ms if disk is not None else 0
+        payload = HeartbeatPayload(
+            phase=context.phase,
+            attempt=context.admission.open_request,
+            incarnation=context.admission.incarnation,
+            voters_version=self.announced_version,
+            grants=grants_until_ms > 0,
+            healthy=health.healthy,
+            fault=health.fault,
+            suppressed=health.suppresses_heartbeats,
+        )
+        watched: tuple[NodeId, ...] = ()
+        if context.leader.here and context.config is not None and payload.phase is NodePhase.MEMBER:
+            watched = tuple(node.id for node in context.config.nodes.values() if node.up and node.id != context.node)
+        action = self.sender.next_action(
+            payload,
+            index=context.index,
+            grants_until_ms=grants_until_ms,
+            lease_until_ms=self._quorum.until_ms(),
+            watched=watched,
+            table=context.table,
+            timing=context.timing,
+            now_ms=context.now_ms,
+        )
+        if action is not None:
+            context.actions.append(action)
+
+    def timing_changes(self, old: Timing, new: Timing, announced_version: int) -> None:
+        """Keep the leases of the old timing profile safe during a change of profile.
+
+        ``announced_version`` is the version that this node announced before the change.
+        """
+        now_ms = self._context.now_ms
+        if new.faster_than(old):
+            # Leases and deadman timers of the slower timing are still running, so do not announce the faster one yet.
+            bridge_ms = self._quorum.lease.bridge_until_ms + old.silence_ms() - old.lease_ms
+            self.sender.pin_version(announced_version, max(now_ms + old.silence_ms(), bridge_ms))
+        elif new.heartbeat_interval_ms > old.heartbeat_interval_ms:
+            # Short leases, here and on nodes that read the change later, would expire before a slow heartbeat.
+            self.sender.pin_interval(old.heartbeat_interval_ms, now_ms + new.lease_ms)
+        self._trial.timing_changed(old, new, now_ms)
+
+    def check_timing_trial(self) -> None:
+        """Revert a timing profile that cannot sustain a lease; see :mod:`clussvc.membership.timing_trial`."""
+        context, trial = self._context, self._trial
+        if not trial.running:
+            return
+        reason = f"{context.name} cannot keep its lease with timing profile {context.timing.profile}, so it is reverted"
+        if trial.observe(context.timing, self._quorum.until_ms(), context.now_ms):
+            context.log("timing.reverting", f"{reason}.", 0, Severity.WARNING)
+            context.actions.append(UseTiming(timing=trial.log_timing(context.timing)))
+        if profile := trial.profile_to_propose(context.now_ms):
+            updates = (
+                ReportNodeFault(node=context.node, because=reason),
+                SetClusterProperties(common={"TimingProfile": profile}),
+            )
+            allowed = tuple(each for each in updates if allowed_at_level(context.config, each))
+            context.propose("timing", Batch(updates=allowed))

@@ -1,0 +1,576 @@
+"""NodeCore: all decisions of one node, as a state machine that turns events into actions.
+
+``handle(event, now_ms, wall_ms) -> actions`` drives it. The core has no clock, thread, socket or file. The service
+performs the actions in order and feeds the results back as events, and the simulator runs the same code.
+
+This module dispatches events, starts and ends incarnations, and fixes the order in which the parts run:
+
+================  ======================================================================
+``context``       shared state and the queue of actions
+``quorum``        the quorum lease, the quorum disk and the witness
+``peers``         peer addresses, networks and interface reports
+``resources``     resource monitors, their reports and the owned groups
+``health``        node health and link diagnosis
+``heartbeats``    the heartbeat payload and changes of the timing profile
+``coordination``  the log leader's regroup, placement and fencing
+``commands``      checks of administrators' commands against live state
+``shutdown``      the graceful stop
+================  ======================================================================
+
+The phases of a node are defined in :mod:`clussvc.membership.admission`. Invariants:
+
+* Resources are started only in MEMBER, under an assignment read from the log, and while the lease is valid. The lease
+  is checked against the current time before every event.
+* A NodeUp counts only if the lease has had no gap since this node requested it. The node then cannot have been declared
+  down in between, so what it reads from the log afterwards is not superseded by a NodeDown that it has yet to read.
+* The node requests admission only after every monitor has confirmed that nothing from an earlier incarnation is left.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import assert_never
+
+from clussvc.core.actions import Action, FenceSelf, PeerAddress, PrepareLastWill, Propose, Reply, SwitchLog, UseTiming
+from clussvc.core.commands import CommandChecks
+from clussvc.core.context import NodeContext
+from clussvc.core.coordination import CoordinatorRole
+from clussvc.core.events import (
+    CommandArrived,
+    Committed,
+    ConfigInstalled,
+    Event,
+    FenceFinished,
+    FromLog,
+    HealthProbed,
+    HeartbeatsReceived,
+    InterfacesChanged,
+    LeadershipChanged,
+    MonitorReported,
+    PeerMoved,
+    PeerOnOldLog,
+    ProposalFailed,
+    ProposalFailure,
+    QuorumChangeReceived,
+    ResourcesReported,
+    StopRequested,
+    Tick,
+    WitnessChecked,
+)
+from clussvc.core.health import HealthSupervisor
+from clussvc.core.heartbeats import HeartbeatControl
+from clussvc.core.peers import PeerNetwork
+from clussvc.core.quorum import QuorumState
+from clussvc.core.resources import STATE_REPORT, LocalResources
+from clussvc.core.shutdown import StopSequence
+from clussvc.global_update.format_versions import author_at_level
+from clussvc.global_update.proposals import Decided, Dropped, ProposalResult
+from clussvc.global_update.updates import CreateCluster
+from clussvc.groups.owner.restart_state import LEASE_LEFT_MS, RestartState, unsupported_reason
+from clussvc.membership.heartbeat_sender import short_lease_ms
+from clussvc.membership.log_leader import LogLeader
+from clussvc.membership.node_health import NodeProbeResult
+from clussvc.membership.peer_addresses import Endpoint
+from clussvc.model import reports
+from clussvc.model.config import Config
+from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.quorum import Quorum
+from clussvc.model.reports import Severity
+from clussvc.model.settings import Timing
+from clussvc.model.states import NodePhase
+from clussvc.model.view import LiveView, PeerView
+from clussvc.quorum.disk.messages import DiskChecked, DiskLeaseRenewed, DiskLost, DiskRewritten, YieldDisk
+from clussvc.quorum.switch import log_switch_blocker
+from clussvc.quorum.witness import WitnessAnswered
+from clussvc.resources.monitor_pool import DEFAULT_MONITOR
+
+
+class NodeCore:
+    """The decisions of one node.
+
+    * ``boot`` increases with every start of the service on this machine.
+    * ``quorum`` is the quorum whose replicated log this node uses. None means a majority.
+    * ``found`` is the first update of a new cluster, proposed while the log is empty. Its request id becomes the
+      cluster id.
+    * ``leftovers`` names the monitors of a previous service process that may have left resources running.
+    * ``probe`` is the initial result of probing the node's disk.
+    * ``endpoint`` is this node's endpoint from its configuration file, which the core records in the log.
+    """
+
+    def __init__(
+        self,
+        *,
+        node: NodeId,
+        boot: int,
+        timing: Timing,
+        peers: Mapping[NodeId, PeerAddress],
+        index: int,
+        config: Config | None,
+        now_ms: int,
+        quorum: Quorum | None = None,
+        found: tuple[RequestId, CreateCluster] | None = None,
+        leftovers: Collection[str] = (DEFAULT_MONITOR,),
+        probe: NodeProbeResult | None = None,
+        endpoint: Endpoint | None = None,
+    ) -> None:
+        context = self._context = NodeContext(
+            node=node, boot=boot, timing=timing, index=index, config=config, leftovers=bool(leftovers), now_ms=now_ms
+        )
+        self._quorum = QuorumState(context, quorum or Quorum())
+        self._network = PeerNetwork(context, peers, endpoint)
+        self._resources = LocalResources(context, leftovers)
+        self._health = HealthSupervisor(context, self._quorum, self._network, probe)
+        self._heartbeats = HeartbeatControl(context, self._quorum, self._health)
+        self._coordinator = CoordinatorRole(context, self._quorum, self._health, self._heartbeats, found)
+        self._checks = CommandChecks(context, self._health, self._heartbeats)
+        self._stop = StopSequence(context, self._quorum, self._resources)
+
+    # --- the interface ----------------------------------------------------------------------------------------------
+
+    def handle(self, event: Event, *, now_ms: int, wall_ms: int) -> tuple[Action, ...]:
+        """Handle one event and return the actions to perform.
+
+        ``now_ms`` is the node's boot-time clock and must never decrease. ``wall_ms`` is only for display and histories.
+        """
+        context = self._context
+        assert now_ms >= context.now_ms, (now_ms, context.now_ms)
+        paused_ms = now_ms - context.now_ms
+        context.now_ms, context.wall_ms = now_ms, wall_ms
+        if paused_ms > context.timing.release_budget_ms:
+            # The process was paused, and the monitors' replies may be queued behind this event. They have their own
+            # deadman timers, so it is safe to handle those replies before self-fencing.
+            context.admission.paused(now_ms + context.timing.release_budget_ms)
+        if context.phase is NodePhase.STOPPED:
+            return ()
+        if isinstance(event, HeartbeatsReceived):
+            self._receive_heartbeats(event)
+        self._check_lease(now_ms)
+        self._check_deadmen()
+        self._dispatch(event)
+        if self._quorum.lease.try_settle(context.table, context.timing, now_ms, active=context.admission.active):
+            # The node has just stopped relying on the leases of the former majority, so it may have no quorum left.
+            self._check_lease(now_ms)
+        self._resources.update_monitors()
+        if reason := self._health.evaluate():
+            self._release(reason)
+        self._check_membership()
+        self._advance()
+        actions, context.actions = context.actions, []
+        return tuple(actions)
+
+    @property
+    def deadline_ms(self) -> int:
+        """The latest time for the next Tick."""
+        context, phase, sender = self._context, self.phase, self._heartbeats.sender
+        earliest_ms = sender.next_ms
+        if phase in (NodePhase.ASKING, NodePhase.MEMBER, NodePhase.STOPPING):
+            until_ms = self._quorum.until_ms()
+            if until_ms > context.now_ms:
+                # The tick must come after the lease has expired, not in its last millisecond.
+                short_ms = until_ms - short_lease_ms(context.timing)
+                earliest_ms = min(earliest_ms, short_ms if short_ms > context.now_ms else until_ms + 1)
+        times = (
+            context.admission.until_ms,
+            # Ignore the retry deadline outside MEMBER: nothing would clear it, and the loop would spin.
+            self._resources.groups.next_ms if phase is NodePhase.MEMBER else None,
+            self._quorum.seek_at_ms,
+            self._stop.deadline_ms,
+            sender.next_probe_ms,
+            self._quorum.witness.next_ms,
+            context.proposals.next_ms,
+        )
+        for at_ms in times:
+            if at_ms is not None and at_ms < earliest_ms:
+                earliest_ms = at_ms
+        return earliest_ms
+
+    @property
+    def config(self) -> Config | None:
+        """The newest configuration read from the replicated log."""
+        return self._context.config
+
+    @property
+    def index(self) -> int:
+        """The log index of the configuration."""
+        return self._context.index
+
+    @property
+    def holds_nothing(self) -> bool:
+        """Whether every monitor has confirmed that no resource is left on this node."""
+        return self._resources.holds_nothing
+
+    @property
+    def phase(self) -> NodePhase:
+        """This node's phase as it sees itself."""
+        return self._context.admission.phase
+
+    def view(self, now_ms: int) -> LiveView:
+        """Return this node's live state, which is not part of the configuration."""
+        context, quorum, config = self._context, self._quorum, self._context.config
+        until_ms = quorum.until_ms(now_ms)
+        return LiveView(
+            node=context.node,
+            phase=context.phase,
+            incarnation=context.admission.incarnation,
+            holds_quorum=until_ms > now_ms,
+            quorum_lease_ms=max(0, until_ms - now_ms),
+            votes_held=quorum.votes_held(now_ms),
+            votes_needed=quorum.votes_needed,
+            coordinator=context.leader.node,
+            index=context.index,
+            peers={
+                peer: PeerView(
+                    silent_ms=context.table.silent_ms(peer, now_ms),
+                    lease_ms=max(0, quorum.lease_from_ms(peer) - now_ms),
+                    problem=self._health.diagnosis.problems.get(peer, ""),
+                )
+                for peer in self._network.peers
+            },
+            resources=self._resources.groups.views(now_ms),
+            witness_problem=quorum.witness_problem,
+            disk_problem=quorum.access.disk_problem,
+            trials=self._coordinator.uptime.uptimes(config, now_ms) if config is not None else {},
+            note=self._describe_phase(),
+        )
+
+    def _describe_phase(self) -> str:
+        """Describe why the node is in its phase and what it is waiting for."""
+        context, access = self._context, self._quorum.access
+        missing = "a majority" if self._quorum.disk is None else "the quorum disk or its owner"
+        missing = missing if context.config is not None else "the configuration of the cluster"
+        problems = self._health.diagnosis.summary() if context.phase is not NodePhase.MEMBER else ""
+        if context.phase is NodePhase.ASKING and access.disk_problem:
+            problems = "; ".join(filter(None, (problems, access.disk_advice(context.name))))
+        return context.admission.describe(self._resources.monitors.unready(context.config), missing, problems)
+
+    # --- in-place restart (docs/decisions/restart-in-place.md) ------------------------------------------------------
+
+    def restart_state(self, now_ms: int) -> RestartState | str:
+        """Return the state from which a new core can replace this one, or the reason why that is not possible now.
+
+        Once it has returned a state, this core must get no more events. Repeated calls extend the leases to their
+        maximum.
+        """
+        context, config, resources = self._context, self._context.config, self._resources
+        groups, monitors = resources.groups.export_state(), resources.monitors.save()
+        if config is None or context.phase is not NodePhase.MEMBER or context.admission.stop_wanted:
+            return "it is not a member, or is stopping"
+        version = self._heartbeats.announced_version
+        unsettled = log_switch_blocker(
+            config, context.table, node=context.node, announced_version=version, to_majority=False, now_ms=now_ms
+        )
+        if reason := unsupported_reason(config) or unsettled or self._health.diagnosis.summary():
+            return reason
+        # Whatever resources report is proposed while handling the same event, so these conditions cover it too.
+        if groups is None or not resources.monitors.clean or not context.proposals.idle or resources.report_due:
+            return "it has operations in progress"
+        until_ms = min(self._quorum.until_ms(), *(each.fed_until_ms for each in monitors.states))
+        if not self._heartbeats.sender.refresh_leases(context.timing, now_ms) or until_ms < now_ms + LEASE_LEFT_MS:
+            return "its lease is too short"
+        return RestartState(
+            index=context.index,
+            incarnation=context.admission.incarnation,
+            questions=context.admission.request_count,
+            proposals=context.proposals.counter,
+            leases_until_ms={peer: context.table.lease_until_ms(peer) for peer in self._network.peers},
+            monitors=monitors,
+            resources=groups,
+        )
+
+    def resume(self, state: RestartState) -> None:
+        """Continue from the state of the previous core of the same boot. Call this before the first event."""
+        context = self._context
+        assert state.index == context.index, (state.index, context.index)
+        context.table.resume(state.leases_until_ms)
+        self._resources.monitors.resume(state.monitors)
+        context.admission.request_count, context.proposals.counter = state.questions, state.proposals
+        context.admission.cleaned()
+        self._enter_membership(state.incarnation)
+        self._resources.groups.import_state(state.resources)
+
+    # --- events -----------------------------------------------------------------------------------------------------
+
+    def _dispatch(self, event: Event) -> None:
+        match event:
+            case Tick() | HeartbeatsReceived():
+                pass
+            case Committed():
+                self._committed(event)
+            case ConfigInstalled() | QuorumChangeReceived():
+                self._installed(event)
+            case PeerOnOldLog():
+                self._network.send_quorum_change(event.node, self._quorum.settings.generation)
+            case FromLog():
+                if event.generation == self._quorum.settings.generation:
+                    self._dispatch(event.event)
+            case LeadershipChanged():
+                leader = self._context.leader
+                leader.node, leader.here, leader.members = event.leader, event.is_leader, event.members
+                self._coordinator.replan()
+            case ProposalFailed():
+                self._proposal_failed(event)
+            case MonitorReported():
+                if reason := self._resources.handle_report(event):
+                    self._release(reason)
+            case ResourcesReported():
+                self._resources.handle_resource_reports(event)
+            case CommandArrived():
+                self._command_arrived(event)
+            case FenceFinished():
+                self._coordinator.fence_finished(event)
+            case InterfacesChanged():
+                self._network.interfaces_changed(event)
+            case HealthProbed():
+                self._health.own.probe = event.probe
+            case PeerMoved():
+                self._network.peer_moved(event)
+            case WitnessAnswered():
+                self._quorum.witness_answered(event)
+            case WitnessChecked():
+                self._quorum.witness_checked(event.problem)
+            case StopRequested():
+                if reason := self._stop.request():
+                    self._release(reason)
+            case DiskLeaseRenewed() | DiskLost() | YieldDisk():
+                self._disk_ownership_changed(event)
+            case DiskChecked() | DiskRewritten():
+                self._quorum.disk_checked(event)
+            case _:
+                assert_never(event)
+
+    def _receive_heartbeats(self, event: HeartbeatsReceived) -> None:
+        """Apply each heartbeat as of its arrival time, since it may have been queued."""
+        context, disk = self._context, self._quorum.disk
+        for received in event.heartbeats:
+            assert received.received_ms <= context.now_ms, (received, context.now_ms)
+            self._check_lease(received.received_ms)
+            silent_ms = context.table.silent_ms(received.heartbeat.sender, received.received_ms)
+            if disk is not None:
+                disk.record_heartbeat(received)
+            alive = context.table.record(received) and received.heartbeat.phase is not NodePhase.STOPPED
+            if alive and silent_ms is not None and silent_ms > context.timing.lease_ms:
+                self._resources.network_healed = True
+
+    def _disk_ownership_changed(self, event: DiskLeaseRenewed | DiskLost | YieldDisk) -> None:
+        if self._quorum.disk is None:
+            return
+        if self._quorum.ownership_changed(event):
+            self._coordinator.replan()
+        # An owner that yields or has lost the disk has no quorum from this moment on.
+        self._check_lease(self._context.now_ms)
+
+    # --- the replicated log -----------------------------------------------------------------------------------------
+
+    def _committed(self, event: Committed) -> None:
+        context = self._context
+        if event.index > context.index:
+            context.index = event.index
+            self._apply_config(event.config)
+        self._conclude(context.proposals.answered(event.proposal.request, event.refusal, context.now_ms))
+
+    def _installed(self, event: ConfigInstalled | QuorumChangeReceived) -> None:
+        context, config, generation = self._context, event.config, self._quorum.settings.generation
+        if event.index <= context.index:
+            return
+        if isinstance(event, QuorumChangeReceived) and config.quorum.generation <= generation:
+            # The leader may have joined after this node last read the log, so only its address is missing.
+            same_log = config.quorum.generation == generation
+            if same_log and context.phase is NodePhase.ASKING and context.leader.node is None:
+                self._network.update_peers(config)
+            return
+        context.index = event.index
+        self._apply_config(config, event.initial_snapshot if isinstance(event, QuorumChangeReceived) else b"")
+        if generation != self._quorum.settings.generation:
+            context.proposals.log_replaced_unread()
+        for request in (*context.proposals.commands, *self._resources.open_requests):
+            if request in config.recent:
+                self._conclude(context.proposals.answered(request, config.recent[request], context.now_ms))
+        context.proposals.clear_own()
+
+    def _apply_config(self, config: Config, initial_snapshot: bytes = b"") -> None:
+        context = self._context
+        before, announced_version = context.config, self._heartbeats.announced_version
+        if config.quorum.generation > self._quorum.settings.generation:
+            self._switch_log(config, initial_snapshot)
+        context.config, context.voters = config, config.voters
+        if config.timing != context.timing:
+            self._heartbeats.timing_changes(context.timing, config.timing, announced_version)
+            context.timing = config.timing
+            context.table.set_timing(config.timing)
+            self._quorum.timing_changed()
+            context.actions.append(UseTiming(timing=config.timing))
+        self._quorum.apply_settings(config.quorum)
+        self._network.apply_config(before, config)
+        self._coordinator.apply_config(config)
+        if context.admission.active:
+            self._resources.apply_config(config)
+
+    def _switch_log(self, config: Config, initial_snapshot: bytes) -> None:
+        """Leave the current log for that of the new quorum (docs/decisions/change-of-quorum.md)."""
+        context = self._context
+        self._quorum.switch(config)
+        # An admission request made under the old quorum must not be granted under the new one.
+        context.admission.cancel_request()
+        context.leader = LogLeader()
+        self._coordinator.replan()
+        context.actions.append(
+            SwitchLog(quorum=config.quorum, index=context.index, config=config, initial_snapshot=initial_snapshot)
+        )
+        context.proposals.log_replaced(context.now_ms)
+        self._resources.report_due = True
+
+    def _proposal_failed(self, event: ProposalFailed) -> None:
+        context, proposals = self._context, self._context.proposals
+        if event.fate is ProposalFailure.UNENCODABLE:
+            self._conclude(proposals.unencodable(event.request, event.detail, context.now_ms))
+            return
+        certain = event.fate is ProposalFailure.NOT_APPLIED
+        self._conclude(
+            proposals.failed(event.request, event.detail, certain=certain, node=context.name, now_ms=context.now_ms)
+        )
+
+    def _conclude(self, results: Iterable[ProposalResult]) -> None:
+        """Pass the results of proposals and commands to the parts that are waiting for them."""
+        context = self._context
+        for result in results:
+            match result:
+                case Decided():
+                    self._resources.request_decided(result.request, result.refusal)
+                    if result.purpose == "addresses" and result.refusal is not None and context.config is not None:
+                        self._network.addresses_refused(context.config, result.refusal)
+                    self._resources.report_due |= result.purpose == STATE_REPORT
+                case Dropped():
+                    self._coordinator.replan()
+                    self._resources.report_due |= result.purpose == STATE_REPORT
+                case Reply() | Propose():
+                    context.actions.append(result)
+                case _:
+                    assert_never(result)
+
+    def _command_arrived(self, event: CommandArrived) -> None:
+        context = self._context
+        refusal = self._checks.refusal(event.update)
+        if refusal is None and not context.admission.active:
+            refusal = reports.no_quorum(context.name, f"{self._describe_phase()}; {self._inactive_reason()}")
+        if refusal is not None:
+            context.actions.append(Reply(request=event.request, refusal=refusal))
+            return
+        author = author_at_level(context.config, event.author)
+        context.actions.append(
+            context.proposals.command(
+                event.request, event.update, author=author, now_ms=context.now_ms, wall_ms=context.wall_ms
+            )
+        )
+
+    def _inactive_reason(self) -> str:
+        held, needed = self._quorum.votes_held(self._context.now_ms), self._quorum.votes_needed
+        if held >= needed:
+            return "it has not been admitted yet"
+        if self._quorum.disk is not None:
+            return "it neither owns the quorum disk nor reaches its owner"
+        return f"it has {held} of {needed} votes needed"
+
+    # --- incarnations (rules R2 and R4 in docs/safety.md) -------------------------------------------------------------
+
+    def _check_lease(self, at_ms: int) -> None:
+        """Handle quorum loss: release all resources if the lease known so far had expired by ``at_ms``."""
+        if self._quorum.until_ms(at_ms) > at_ms:
+            return
+        if self._context.admission.active:
+            self._release(self._quorum.loss_reason())
+        else:
+            # An admission request made before the gap must not be granted after it.
+            self._context.admission.cancel_request()
+
+    def _check_deadmen(self) -> None:
+        if self._context.admission.active and (reason := self._resources.deadman_expiry_reason()):
+            self._release(reason)
+
+    def _check_membership(self) -> None:
+        """Start or end an incarnation according to this node's entry in the configuration."""
+        context, member = self._context, self._context.member
+        if context.config is None:
+            return
+        if reason := context.admission.membership_end_reason(member):
+            self._release(reason)
+        elif (
+            member is not None and self._resources.monitors.clean and context.admission.is_granted(member, context.boot)
+        ):
+            self._enter_membership(member.incarnation)
+
+    def _enter_membership(self, incarnation: int) -> None:
+        context = self._context
+        assert context.config is not None
+        assert self._resources.monitors.clean
+        context.admission.admitted(incarnation)
+        self._health.own.admitted()
+        self._resources.begin_incarnation(context.config)
+        self._network.admitted()
+        context.actions.append(PrepareLastWill(incarnation=incarnation))
+        context.log("node.admitted", f"{context.name} is a member of the cluster as incarnation {incarnation}.", 1062)
+
+    def _release(self, reason: str) -> None:
+        """End this incarnation and terminate all resources. The node then requests admission again, or stops."""
+        context = self._context
+        context.log(
+            "node.releasing", f"{context.name} is terminating all its resources: {reason}.", 1177, Severity.WARNING
+        )
+        context.admission.released(reason, context.now_ms + context.timing.release_budget_ms)
+        self._resources.end_incarnation(reason)
+        self._conclude(context.proposals.released(reason))
+        self._resources.drop_sync_set_requests()
+
+    def _advance_phase(self) -> None:
+        """Finish or time out the clean-up after an incarnation, and request admission when the node is ready."""
+        context, admission, monitors = self._context, self._context.admission, self._resources.monitors
+        clean = monitors.clean
+        if not clean and (overdue := admission.overdue(context.now_ms)) and monitors.may_run:
+            # A monitor that is still starting runs nothing, however long that takes, so it is no reason to self-fence.
+            context.actions.append(FenceSelf(reason=overdue))
+        if clean and admission.cleaning_up:
+            if admission.stop_wanted:
+                self._stop.finish("all resources are terminated")
+                return
+            admission.cleaned()
+            if self._health.own.withdrawn:
+                # Heartbeats can state that this node runs nothing only from now on, so restart the delay before they
+                # are suppressed.
+                self._health.own.mark_withdrawn(context.now_ms)
+        elif not clean and admission.phase is NodePhase.ASKING:
+            admission.unclean()
+        if admission.phase is NodePhase.ASKING and not admission.open_request:
+            ready = context.member is not None and self._health.may_request_admission
+            if ready and self._quorum.until_ms() > context.now_ms:
+                admission.request_admission()
+
+    # --- work after every event -------------------------------------------------------------------------------------
+
+    def _advance(self) -> None:
+        """Let every part act on the current state. This order is the order of the resulting actions."""
+        context, quorum, network, resources = self._context, self._quorum, self._network, self._resources
+        network.publish_peers()
+        resources.start_monitors()
+        self._conclude(context.proposals.overdue(context.now_ms))
+        self._advance_phase()
+        self._stop.step()
+        if context.phase is NodePhase.STOPPED:
+            return
+        if quorum.disk is not None:
+            quorum.manage_disk(holds_nothing=resources.holds_nothing, client_networks=network.client_networks_working)
+        quorum.manage_witness()
+        self._heartbeats.check_timing_trial()
+        if self._health.diagnosis.due(context.now_ms):
+            network.send_member_lists()
+            self._health.diagnose()
+        self._health.propose_withdrawal()
+        if context.admission.active:
+            resources.extend_leases(quorum.until_ms())
+        resources.notify_network_healed()
+        if context.phase is NodePhase.MEMBER:
+            assert context.config is not None
+            resources.step(context.config)
+            network.report_addresses(context.config)
+            network.report_interfaces(context.config)
+            quorum.report_access(context.config)
+        self._coordinator.step()
+        self._heartbeats.send()

@@ -1,0 +1,251 @@
+"""Quorum in the core: whether this node has quorum or has lost it, and its use of the quorum disk and the witness.
+
+After a loss of quorum, the node stops all its resources.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from clussvc.core.actions import ReleaseQuorumDisk, SeekQuorumDisk, UseQuorum, UseWitnessDecision, WatchWitness
+from clussvc.core.context import NodeContext
+from clussvc.global_update.format_versions import allowed_at_level
+from clussvc.global_update.updates import ReportNodeFault
+from clussvc.membership.failure_quorum import FailureQuorum
+from clussvc.model.config import Config
+from clussvc.model.ids import NodeId
+from clussvc.model.quorum import Quorum
+from clussvc.model.reports import Severity
+from clussvc.model.settings import PROFILES, Timing, disk_timing
+from clussvc.model.states import NodePhase
+from clussvc.model.witness import Witness
+from clussvc.quorum.device_access import QuorumAccess
+from clussvc.quorum.disk.messages import DiskChecked, DiskLeaseRenewed, DiskLost, DiskRewritten, YieldDisk
+from clussvc.quorum.disk_ownership import DiskOwnership
+from clussvc.quorum.lease import QuorumLease
+from clussvc.quorum.majority import votes_needed
+from clussvc.quorum.witness import WitnessAnswered, WitnessClient
+
+_NOT_SEEKING = SeekQuorumDisk(wanted=False, client_networks=1)
+"""The request that a newly opened quorum disk log assumes: do not acquire the disk."""
+
+
+class QuorumState:
+    """This node's quorum lease, and the quorum disk or witness that it may depend on."""
+
+    def __init__(self, context: NodeContext, settings: Quorum) -> None:
+        self._context = context
+        self.settings = settings
+        """The quorum settings of the replicated log that this node currently uses."""
+        self.lease = QuorumLease(
+            context.node,
+            settings,
+            suspect_ms=self._suspect_ms(context.timing),
+            drift_ppm=context.timing.drift_ppm,
+            now_ms=context.now_ms,
+        )
+        self._seeking = _NOT_SEEKING
+        """The last SeekQuorumDisk action given to the quorum disk log."""
+        self.access = QuorumAccess(context.node)
+        self.witness = WitnessClient(context.node, context.now_ms)
+        self._watched_witness: Witness | None = None
+        self.witness_problem: str | None = None
+        """Why this node cannot use the witness; empty if it can; None if that has not been checked."""
+
+    # --- the quorum lease (rule R2 in docs/safety.md) -----------------------------------------------------------------
+
+    def until_ms(self, now_ms: int | None = None) -> int:
+        """Return until when this node has quorum without further heartbeats, as of ``now_ms`` (default: now)."""
+        context = self._context
+        at_ms = context.now_ms if now_ms is None else now_ms
+        return max(self.lease.until_ms(context.table, each, at_ms) for each in self.voter_sets)
+
+    @property
+    def voter_sets(self) -> tuple[frozenset[NodeId], ...]:
+        """The sets of which any majority gives quorum. All such majorities overlap (docs/decisions/tie-breakers.md)."""
+        return self.witness.voter_sets(self._context.config, self._context.voters)
+
+    def votes_held(self, now_ms: int) -> int:
+        """Return the number of votes that this node has. A quorum disk counts as the only vote."""
+        if self.disk is not None:
+            return int(self.until_ms(now_ms) > now_ms)
+        return self._context.table.votes_held(self.voter_sets[-1], now_ms)
+
+    @property
+    def votes_needed(self) -> int:
+        """The number of votes required for quorum."""
+        return 1 if self.disk is not None else votes_needed(len(self.voter_sets[-1]))
+
+    def lease_from_ms(self, peer: NodeId) -> int:
+        """Return the expiry of the lease from one peer: its vote under a majority, or its grant under a quorum disk."""
+        table = self._context.table
+        return table.lease_until_ms(peer) if self.disk is None or self.lease.by_majority else table.granted_by_ms(peer)
+
+    def failure_quorum(self) -> FailureQuorum:
+        """Return the nodes that decide whether a silent node is down."""
+        voters, remaining = self._context.voters, self.voter_sets[-1]
+        quorum = self.lease.failure_quorum(voters)
+        return quorum if self.disk is not None or remaining == voters else replace(quorum, reduced_voters=remaining)
+
+    def loss_reason(self) -> str:
+        """Return the reason for quorum loss."""
+        disk, config = self.disk, self._context.config
+        if disk is None:
+            return "quorum was lost: no majority of the voters has acknowledged this node's recent heartbeats"
+        if disk.yields_to is not None:
+            other = config.node_name(disk.yields_to) if config else "another node"
+            if disk.has_rival:
+                return f"{other} owns the quorum disk too, so the two nodes use different copies of it"
+            return f"it yields the quorum disk to {other}, which reaches clients while this node does not"
+        if disk.lost_because:
+            return f"the quorum disk was lost: {disk.lost_because}"
+        return "quorum was lost: the owner of the quorum disk has not acknowledged this node's recent heartbeats"
+
+    # --- changes of the configuration -------------------------------------------------------------------------------
+
+    def switch(self, config: Config) -> None:
+        """Switch to quorum settings that use a different replicated log.
+
+        Call this before the timing and the leader in the context are updated, because it needs the old ones.
+        """
+        context = self._context
+        self.settings = config.quorum
+        self.lease.change(
+            config.quorum,
+            context.table,
+            active=context.admission.active,
+            former=context.timing,
+            suspect_ms=self._suspect_ms(config.timing),
+            now_ms=context.now_ms,
+            first=context.leader.here,
+        )
+        self._seeking = _NOT_SEEKING
+        self.access.disk_problem = None
+
+    def apply_settings(self, quorum: Quorum) -> None:
+        """Adopt changed settings of the current quorum."""
+        if quorum != self.settings and quorum.generation == self.settings.generation:
+            self.settings = quorum
+            self._context.actions.append(UseQuorum(quorum=quorum))
+
+    def timing_changed(self) -> None:
+        """Adopt the context's new timing."""
+        if self.disk is not None:
+            self.disk.suspect_ms = self._suspect_ms(self._context.timing)
+
+    def _suspect_ms(self, timing: Timing) -> int:
+        return disk_timing(PROFILES[timing.profile], self.settings.hold_ms).suspect_ms
+
+    # --- the quorum disk --------------------------------------------------------------------------------------------
+
+    @property
+    def disk(self) -> DiskOwnership | None:
+        """The ownership state of the quorum disk; None if the quorum is not a disk."""
+        return self.lease.disk
+
+    @property
+    def seek_at_ms(self) -> int | None:
+        """When this node will start seeking the quorum disk unless a grant arrives; None if no such time is ahead."""
+        disk = self.disk
+        if disk is None or disk.owns or self._seeking.wanted:
+            return None
+        at_ms = disk.suspects_at_ms(self._context.table)
+        return at_ms if at_ms > self._context.now_ms else None
+
+    def ownership_changed(self, event: DiskLeaseRenewed | DiskLost | YieldDisk) -> bool:
+        """Apply an event from the quorum disk log. Return whether this node has just become the owner."""
+        context, disk = self._context, self.disk
+        assert disk is not None
+        acquired = isinstance(event, DiskLeaseRenewed) and not disk.owns
+        disk.handle(event, context.table, context.now_ms)
+        if acquired:
+            context.log("quorum.owned", f"{context.name} owns the quorum disk.", 1560)
+        elif isinstance(event, DiskLost):
+            severity = Severity.WARNING if context.phase is NodePhase.MEMBER else Severity.INFORMATION
+            context.log(
+                "quorum.lost", f"{context.name} no longer owns the quorum disk: {event.because}.", 1038, severity
+            )
+        return acquired
+
+    def disk_checked(self, event: DiskChecked | DiskRewritten) -> None:
+        """Log the result of a disk check, or that a replaced disk was rewritten."""
+        context = self._context
+        if isinstance(event, DiskChecked):
+            if change := self.access.record_disk_check(event.problem, context.name):
+                context.log(*change)
+            return
+        text = f"The quorum disk was replaced or restored while {context.name} owned it, and has been rewritten"
+        context.log("quorum.disk-rewritten", f"{text}.", 0, Severity.WARNING)
+        if allowed_at_level(context.config, update := ReportNodeFault(node=context.node, because=text)):
+            context.propose("disk rewritten", update)
+
+    def manage_disk(self, *, holds_nothing: bool, client_networks: int) -> None:
+        """Seek or release the quorum disk; see :mod:`clussvc.quorum.disk_ownership`."""
+        context, config, disk = self._context, self._context.config, self.disk
+        assert disk is not None
+        # A node that was evicted while it was down can win the disk before it learns of its eviction. It would then
+        # admit no other node.
+        evicted = disk.owns and config is not None and context.node in config.evicted
+        if (disk.yields_to is not None or evicted) and holds_nothing:
+            self.release_disk()
+        wanted = (
+            context.phase in (NodePhase.ASKING, NodePhase.MEMBER)
+            and not disk.owns
+            and (config is None or context.node in config.nodes)
+            and context.now_ms >= disk.suspects_at_ms(context.table)
+        )
+        if (wanted, client_networks) != (self._seeking.wanted, self._seeking.client_networks):
+            self._seeking = SeekQuorumDisk(wanted=wanted, client_networks=client_networks)
+            context.actions.append(self._seeking)
+
+    def release_disk(self) -> None:
+        """Release the quorum disk. No resources may be running."""
+        assert self.disk is not None
+        self.disk.released(self._context.now_ms)
+        self._context.actions.append(ReleaseQuorumDisk())
+
+    # --- the witness ------------------------------------------------------------------------------------------------
+
+    def manage_witness(self) -> None:
+        """Watch the configured witness, and query it when there is a tie; see :mod:`clussvc.quorum.witness`."""
+        context, config, watched = self._context, self._context.config, self._watched_witness
+        in_use = config is not None and config.witness.configured and context.node in config.nodes
+        witness = config.witness if config is not None and in_use else None
+        if (witness and (witness.path, witness.token)) != (watched and (watched.path, watched.token)):
+            self._watched_witness, self.witness_problem = witness, None
+            context.actions.append(WatchWitness(witness=witness))
+        query = self.witness.next_query(
+            config if witness is not None else None,
+            context.table,
+            leader=context.coordinator,
+            until_ms=self.until_ms(),
+            now_ms=context.now_ms,
+        )
+        if query is not None:
+            context.actions.append(query)
+
+    def witness_answered(self, event: WitnessAnswered) -> None:
+        """Record the result of a query, and pass a new decision to the Raft log."""
+        decision = self.witness.record_answer(event, self._context.now_ms)
+        if decision is not None:
+            self._context.actions.append(UseWitnessDecision(decision=decision))
+
+    def witness_checked(self, problem: str) -> None:
+        """Log that the witness has become unreachable or reachable again."""
+        if problem == self.witness_problem or self._watched_witness is None:
+            return
+        context, path = self._context, self._watched_witness.path
+        before, self.witness_problem = self.witness_problem, problem
+        if problem:
+            message = f"{context.name} cannot use the witness {path}: {problem}."
+            context.log("witness.lost", message, 1562, Severity.WARNING)
+        elif before is not None:
+            context.log("witness.reached", f"The witness {path} is reachable from {context.name} again.", 1561)
+
+    def report_access(self, config: Config) -> None:
+        """Propose a change in this node's access to the quorum disk or the witness."""
+        context = self._context
+        if not context.proposals.is_busy("quorum access"):
+            update = self.access.to_report(config, self.witness_problem, context.now_ms)
+            if update is not None:
+                context.propose("quorum access", update)

@@ -1,0 +1,336 @@
+"""Local resources in the core: handles monitor reports, drives the owned groups and reports their state to the log."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import assert_never
+
+from clussvc.core.actions import FenceSelf, LogRecord
+from clussvc.core.context import NodeContext
+from clussvc.core.events import MonitorReported, ResourcesReported
+from clussvc.global_update.format_versions import allowed_at_level
+from clussvc.global_update.notice_queue import NoticeQueue
+from clussvc.global_update.updates import RequestFailover, SaveCheckpoint, SetResourceProperties, Update
+from clussvc.groups.owner.failure_queue import FailureQueue
+from clussvc.groups.owner.owned_groups import OwnedGroups
+from clussvc.model.config import Config
+from clussvc.model.ids import RequestId
+from clussvc.model.monitor_messages import (
+    BringOnline,
+    CrashCleanupFinished,
+    DeadmanFired,
+    EventReported,
+    EverythingTerminated,
+    MonitorCommandRefused,
+    MonitorDied,
+    MonitorStarted,
+    PropertyChanged,
+    ReloadFailed,
+    ReplicaStatusReported,
+    ResourceLogged,
+    ResourceReported,
+    SyncSetRequested,
+    WarningChanged,
+)
+from clussvc.model.reports import Report, Severity
+from clussvc.model.states import NodePhase
+from clussvc.resources.checkpoints import is_checkpoint
+from clussvc.resources.monitor_session import MonitorSession, log_record_of
+from clussvc.resources.property_changes import PropertyChanges
+from clussvc.resources.replicas.sync_set_proposals import SyncSetProposals
+
+STATE_REPORT = "report"
+"""The key (``purpose``) under which the proposal tracker follows reports of resource states."""
+
+
+class LocalResources:
+    """This node's resource monitors and owned groups, and the updates that its resources have queued for the log."""
+
+    def __init__(self, context: NodeContext, leftovers: Collection[str]) -> None:
+        self._context = context
+        self.monitors = MonitorSession(leftovers, context.now_ms)
+        self._failures = FailureQueue()
+        self.groups = self._no_groups()
+        self._properties = PropertyChanges()
+        self._sync_sets = SyncSetProposals(context.node)
+        self._notices = NoticeQueue(context.node)
+        self.report_due = False
+        """Whether resource states may have changed since they were last proposed."""
+        self.network_healed = False
+        """Whether a peer has become reachable again, and the monitors have yet to be notified."""
+        self.update_monitors()
+
+    def _no_groups(self) -> OwnedGroups:
+        return OwnedGroups(self._context.node, self._failures, self.monitors.isolated)
+
+    @property
+    def holds_nothing(self) -> bool:
+        """Whether every monitor has confirmed that no resource is left on this node."""
+        return self.monitors.clean and not self.monitors.may_run
+
+    # --- incarnations -----------------------------------------------------------------------------------------------
+
+    def begin_incarnation(self, config: Config) -> None:
+        """Start afresh from the assignments in ``config``."""
+        self.groups = self._no_groups()
+        self.apply_config(config)
+
+    def apply_config(self, config: Config) -> None:
+        """Follow the assignments of a new configuration. The node must be active."""
+        self.groups.update_config(config)
+        self.report_due = True
+
+    def end_incarnation(self, reason: str) -> None:
+        """Drop all groups and have the monitors terminate everything."""
+        self.groups = self._no_groups()
+        self._context.actions += self.monitors.terminate_everything(reason)
+
+    def drop_sync_set_requests(self) -> None:
+        """Discard the synchronous set requests of an incarnation that has ended."""
+        self._sync_sets.clear()
+
+    # --- monitors ---------------------------------------------------------------------------------------------------
+
+    def update_monitors(self) -> None:
+        """Keep exactly the monitors that the configured resources need."""
+        context = self._context
+        if context.config is not None and context.phase is not NodePhase.STOPPING:
+            self.monitors.update_config(context.config, context.now_ms)
+            context.actions += self.monitors.stop_idle(self.groups)
+
+    def start_monitors(self) -> None:
+        """Start missing monitors, and retry failed terminations."""
+        context = self._context
+        context.actions += self.monitors.start(context.now_ms)
+        context.actions += self.monitors.retry_terminate(context.now_ms)
+
+    def extend_leases(self, until_ms: int) -> None:
+        """Pass the expiry of the quorum lease on to the monitors' deadman timers."""
+        context = self._context
+        stopping = context.phase is NodePhase.STOPPING
+        context.actions += self.monitors.extend_leases(until_ms, context.timing, context.now_ms, stopping=stopping)
+
+    def notify_network_healed(self) -> None:
+        """Have a member's resources announce themselves if a peer has become reachable again."""
+        if self.network_healed:
+            self.network_healed = False
+            if self._context.phase is NodePhase.MEMBER:
+                self._context.actions += self.monitors.notify_network_healed()
+
+    def deadman_expiry_reason(self) -> str:
+        """Return why the node must stop its resources if a monitor's deadman timer has expired, else an empty string.
+
+        That monitor has terminated everything. Its report may still be queued, so the core must not wait for it.
+        """
+        monitor = self.monitors.expired_monitor(self._context.now_ms)
+        return "" if monitor is None else self.monitors.expiry_reason(monitor, self._context.config)
+
+    # --- monitor reports --------------------------------------------------------------------------------------------
+
+    def handle_resource_reports(self, event: ResourcesReported) -> None:
+        """Record a batch of resource states."""
+        for report in event.reports:
+            self.groups.handle_report(report, self._context.now_ms)
+        self.report_due = True
+
+    def handle_report(self, event: MonitorReported) -> str:
+        """Handle one monitor report. Return the reason if it ends the incarnation, otherwise an empty string."""
+        context, name, report = self._context, event.monitor, event.report
+        match report:
+            case MonitorStarted():
+                member = context.phase is NodePhase.MEMBER
+                context.actions.append(self.monitors.handle_started(name, context.now_ms, member=member))
+            case EverythingTerminated():
+                self._everything_terminated(name, report)
+            case CrashCleanupFinished():
+                self._cleanup_finished(name, report)
+            case MonitorDied():
+                self._monitor_died(name, report)
+            case DeadmanFired():
+                return self._deadman_fired(name)
+            case MonitorCommandRefused(ending=True) if context.admission.active:
+                # The deadman's own report follows only after everything is terminated.
+                return self._deadman_fired(name)
+            case ResourceReported():
+                self.groups.handle_report(report, context.now_ms)
+                self.report_due = True
+            case MonitorCommandRefused():
+                self.groups.handle_refusal(report, context.now_ms)
+                self.report_due = True
+            case PropertyChanged():
+                self._property_changed(report)
+            case SyncSetRequested():
+                self._sync_sets.add_request(name, report)
+            case ReplicaStatusReported():
+                self._sync_sets.add_status(report)
+            case WarningChanged() | EventReported() | ReloadFailed():
+                if context.config is not None:
+                    self._notices.add(report, context.config)
+            case ResourceLogged():
+                if (record := log_record_of(report, context.config, context.name)) is not None:
+                    context.actions.append(LogRecord(record=record))
+            case _:
+                assert_never(report)
+        return ""
+
+    def _deadman_fired(self, name: str) -> str:
+        """Handle a monitor that terminated everything on its own. It starts nothing until the core acknowledges."""
+        if self._context.admission.active:
+            return "a resource monitor's deadman timer expired"
+        self._context.actions += self.monitors.terminate_everything("its deadman timer expired", only=name)
+        return ""
+
+    def _everything_terminated(self, name: str, report: EverythingTerminated) -> None:
+        context = self._context
+        if not self.monitors.handle_terminated(name, report, context.now_ms):
+            return
+        if report.left:
+            left = ", ".join(map(str, report.left))
+            context.actions.append(FenceSelf(reason=f"these resources could not be terminated: {left}"))
+            # Termination is retried. Until it succeeds, none of this monitor's resources counts as stopped (rule R1).
+            return
+        if self.monitors.take_crash_flag(name) and context.admission.active:
+            self.groups.monitor_cleaned(name, report.undoing, context.now_ms)
+            self.report_due = True
+        self.groups.mark_all_dirty()
+
+    def _cleanup_finished(self, name: str, report: CrashCleanupFinished) -> None:
+        if self.monitors.handle_cleaned_up(name, report) and self._context.admission.active:
+            self.groups.cleanup_finished(report.resource, report.trouble, self._context.now_ms)
+            self.report_due = True
+
+    def _monitor_died(self, name: str, report: MonitorDied) -> None:
+        context = self._context
+        death = self.monitors.handle_died(name, report, context.config, context.now_ms)
+        if death is None:
+            return
+        if context.admission.active:
+            self.groups.monitor_died(name, death.reason, context.now_ms)
+            self.report_due = True
+        message = f"{death.reason[0].upper()}{death.reason[1:]}; starting a new one."
+        context.log("monitor.died", message, 1146, Severity.ERROR)
+        harm = (
+            "blocked all other resources in the default one"
+            if report.held
+            else "was active each time the default one died"
+        )
+        for resource in death.isolated:
+            message = (
+                f"Resource {resource.name!r} gets a separate resource monitor on {context.name} because it {harm}."
+            )
+            context.log("monitor.isolated", message, 0, Severity.WARNING)
+
+    def _property_changed(self, report: PropertyChanged) -> None:
+        config = self._context.config
+        if config is None or report.resource not in config.resources:
+            return
+        if not self._properties.add(report):
+            owner = config.resources[report.resource].name
+            message = f"Property {report.name} of resource {owner} was not stored: too many changes are pending."
+            self._context.log("property.lost", message, 0, Severity.ERROR)
+
+    # --- a member's work after each event ---------------------------------------------------------------------------
+
+    def step(self, config: Config) -> None:
+        """Drive the owned groups towards their desired state, and propose what the resources have reported."""
+        self._step_groups(config)
+        self._propose_states()
+        self._propose_properties(config)
+        self._propose_sync_sets(config)
+        if (notice := self._notices.first) is not None:
+            self._notices.request = self._context.propose("notice", notice, request=self._notices.request)
+
+    def _step_groups(self, config: Config) -> None:
+        context, groups, monitors, now_ms = self._context, self.groups, self.monitors, self._context.now_ms
+        wanted = groups.step(now_ms, ready=lambda resource: monitors.ready(resource, groups, now_ms))
+        if monitors.start_needed:
+            context.actions += monitors.start(now_ms)
+        if wanted.migrating:
+            context.actions += monitors.announce_migrations(wanted.migrating, groups, now_ms)
+        if wanted.commands or wanted.respecified:
+            context.actions += monitors.dispatch(wanted.commands, wanted.respecified, groups, now_ms)
+        if wanted.commands:
+            self.report_due = True
+            started = (each.resource for each in wanted.commands if isinstance(each, BringOnline))
+            self._notices.starting(started, config)
+        if wanted.stable:
+            self._notices.report_stable(wanted.stable)
+        for failover in wanted.failovers:
+            context.propose(
+                f"failover {failover.group} {failover.epoch} {failover.resource}",
+                RequestFailover(
+                    group=failover.group,
+                    epoch=failover.epoch,
+                    resource=failover.resource,
+                    because=failover.because,
+                    at_ms=context.wall_ms,
+                ),
+            )
+        unsaved = {config.resources[each].group for each in self._properties.resources() if each in config.resources}
+        for release in wanted.releases:
+            # The next owner needs the properties that the group's resources have set.
+            if release.group not in unsaved:
+                context.propose(f"release {release.group} {release.epoch}", release)
+
+    def _propose_states(self) -> None:
+        context = self._context
+        if not self.report_due or context.proposals.is_busy(STATE_REPORT):
+            return
+        self.report_due = False
+        report = self.groups.report(context.admission.incarnation, context.now_ms)
+        if report is None:
+            return
+        request = context.propose(STATE_REPORT, report, request=self._failures.request if report.failures else None)
+        if report.failures:
+            self._failures.proposed(request)
+
+    def _propose_properties(self, config: Config) -> None:
+        """Propose the properties and checkpoints that resources have set, until each is committed or refused."""
+        context = self._context
+        for resource in self._properties.resources():
+            purpose = f"properties {resource}"
+            if resource not in config.resources:
+                self._properties.forget(resource)
+            elif not context.proposals.is_busy(purpose):
+                change = self._properties.next(resource)
+                update: Update
+                if config.level and is_checkpoint(change.name, resource):
+                    update = SaveCheckpoint(checkpoint=change.name, node=context.node, content=str(change.value))
+                else:
+                    because = f"the resource itself set it on {context.name}"
+                    private = {change.name: change.value}
+                    update = SetResourceProperties(resource=resource, private=private, because=because)
+                self._properties.proposed(change, context.propose(purpose, update, request=change.request))
+
+    def _propose_sync_sets(self, config: Config) -> None:
+        """Propose the synchronous sets and replica statuses that primaries have reported, until the log answers."""
+        context = self._context
+        for resource, update, request in self._sync_sets.pending_updates(config):
+            purpose = f"copies {resource}"
+            if not context.proposals.is_busy(purpose) and allowed_at_level(config, update):
+                self._sync_sets.proposed(resource, context.propose(purpose, update, request=request))
+        for status in self._sync_sets.status_updates(config):
+            if allowed_at_level(config, status):
+                context.propose(f"standings {status.resource}", status)
+
+    # --- answers from the log ---------------------------------------------------------------------------------------
+
+    @property
+    def open_requests(self) -> tuple[RequestId, ...]:
+        """The request ids that are reused for retries until the log answers them."""
+        requests = self._failures.request, *self._properties.requests, *self._sync_sets.requests, self._notices.request
+        return tuple(each for each in requests if each is not None)
+
+    def request_decided(self, request: RequestId, refusal: Report | None) -> None:
+        """Complete whatever was proposed under ``request``."""
+        context, config = self._context, self._context.config
+        self._failures.settled(request, recorded=refusal is None)
+        change = self._properties.settled(request)
+        if change is not None and refusal is not None:
+            message = f"A property set by a resource was not stored: {refusal.message}"
+            context.log("property.lost", message, 0, Severity.ERROR)
+            if config is not None and is_checkpoint(change.name, change.resource):
+                self._notices.add(EventReported(resource=change.resource, text=refusal.message, error=True), config)
+        self._notices.settled(request)
+        if config is not None:
+            context.actions += self._sync_sets.settled(request, refusal, config)

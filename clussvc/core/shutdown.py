@@ -1,0 +1,107 @@
+"""Graceful shutdown of the service: hand over the groups, terminate what is left, leave the cluster, exit."""
+
+from __future__ import annotations
+
+from clussvc.core.actions import FenceSelf, StopService
+from clussvc.core.context import NodeContext
+from clussvc.core.quorum import QuorumState
+from clussvc.core.resources import LocalResources
+from clussvc.global_update.updates import NodeDown, StopNode
+from clussvc.model.config import Config, Node
+from clussvc.model.states import NodePhase
+from clussvc.quorum.virtual_voter import voter_sets
+
+TERMINATE_TIMEOUT_MS = 10_000
+"""Time for terminating the remaining resources while the service stops."""
+
+LEAVE_TIMEOUT_MS = 3_000
+"""How long a stopping node waits for the log to record it as down. Otherwise the others notice its silence."""
+
+
+class StopSequence:
+    """Takes a node from MEMBER through STOPPING to STOPPED."""
+
+    def __init__(self, context: NodeContext, quorum: QuorumState, resources: LocalResources) -> None:
+        self._context, self._quorum, self._resources = context, quorum, resources
+        self._leave_by_ms: int | None = None
+
+    @property
+    def deadline_ms(self) -> int | None:
+        """Until when a node with no resources left waits to be recorded as down; None if it is not waiting."""
+        return self._leave_by_ms if self._context.phase is NodePhase.STOPPING else None
+
+    def request(self) -> str:
+        """Begin to stop. Return the reason if the node must terminate its resources right away, else an empty
+        string.
+        """
+        admission = self._context.admission
+        if admission.stop_wanted:
+            return ""
+        admission.stop_wanted = True
+        if admission.phase is NodePhase.MEMBER:
+            admission.leave(self._context.now_ms)
+        # In the remaining phases, everything is already being terminated under an existing deadline.
+        return "the service was asked to stop" if admission.phase is NodePhase.ASKING else ""
+
+    def step(self) -> None:
+        """Advance a stop that was requested locally or through the log."""
+        context, admission, monitors = self._context, self._context.admission, self._resources.monitors
+        member = context.member
+        if admission.phase is NodePhase.MEMBER and member is not None and (admission.stop_wanted or member.stopping):
+            self._hand_over(member)
+        if admission.phase is not NodePhase.STOPPING:
+            return
+        if monitors.clean:
+            self._leave_cluster()
+        elif context.now_ms >= (admission.until_ms or 0):
+            if monitors.may_run:
+                context.actions.append(FenceSelf(reason="resources were not terminated while the service stopped"))
+            self.finish("some resources could not be terminated")
+
+    def finish(self, reason: str) -> None:
+        """Exit the service, releasing the quorum disk first if no resources are left."""
+        self._context.admission.ended()
+        disk = self._quorum.disk
+        if disk is not None and disk.owns and self._resources.holds_nothing:
+            self._quorum.release_disk()
+        self._context.actions.append(StopService(reason=reason))
+
+    def _hand_over(self, member: Node) -> None:
+        context = self._context
+        overdue = context.admission.leave(context.now_ms)
+        if not member.stopping:
+            context.propose("stop", StopNode(node=context.node))
+        assert context.config is not None
+        if overdue or (member.stopping and not context.config.groups_owned_by(context.node)):
+            context.admission.handed_over(context.now_ms + TERMINATE_TIMEOUT_MS)
+            context.actions += self._resources.monitors.terminate_everything("the service is stopping")
+
+    def _leave_cluster(self) -> None:
+        context, config, member = self._context, self._context.config, self._context.member
+        assert config is not None
+        if self._leave_by_ms is None:
+            self._leave_by_ms = context.now_ms + LEAVE_TIMEOUT_MS
+        if member is None or not member.up or context.now_ms >= self._leave_by_ms:
+            self.finish("its groups were handed over")
+        elif not self._vote_still_needed(config):
+            down = NodeDown(
+                node=context.node,
+                incarnation=context.admission.incarnation,
+                voters_version=config.voters_version,
+                because="it handed its groups over",
+                stopped=True,
+            )
+            context.propose("farewell", down)
+
+    def _vote_still_needed(self, config: Config) -> bool:
+        """Return whether this stopping node must stay until dynamic votes give the others a majority without it."""
+        me, leader = self._context.node, self._context.leader
+        if not config.dynamic_votes or self._quorum.disk is not None:
+            return False
+        if not any(each.up and not each.stopping for each in config.nodes.values() if each.id != me):
+            return False
+        if config.nodes[me].voter and len(config.voters) <= 2:
+            return True
+        # The leader must not leave the Raft log without a majority.
+        sets = voter_sets(leader.members | {me}, None)
+        return leader.here and not any(2 * len(each - {me}) > len(each) for each in sets)

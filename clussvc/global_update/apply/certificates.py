@@ -1,0 +1,76 @@
+"""Handlers for administrators' certificates (issue, revocation), key rotation and audit events.
+
+A certificate is identified by its key, which is kept on renewal. Certificates issued by earlier releases or without
+quorum were never recorded, so all certificates of a name can also be revoked at once. After that, only certificates
+recorded later are valid for the name.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from clussvc.global_update.result import Accepted, Result, event_records
+from clussvc.global_update.updates import RecordAudit, RecordCertificate, RevokeCertificate, RotateKeys
+from clussvc.model.config import Certificate, Config
+from clussvc.model.reports import Severity, bad_argument, limit_reached
+
+CERTIFICATES_MAX: Final = 2_000
+"""The maximum number of certificates. The same number of revoked names may be stored in addition."""
+
+
+def is_revoked(config: Config, name: str, key: str) -> bool:
+    """Return whether the certificate with that name and key is revoked."""
+    own = {each.key: each.revoked for each in config.certificates if each.name.casefold() == name.casefold()}
+    return own.get(key, "" in own or config.key_exchanges > 0)
+
+
+def record_certificate(config: Config, update: RecordCertificate) -> Result:
+    """Record a certificate, unless its key is already recorded."""
+    if not update.key or any(each.key == update.key for each in config.certificates):
+        return Accepted(config=config)
+    if len(config.certificates) >= CERTIFICATES_MAX:
+        return limit_reached("certificates", CERTIFICATES_MAX)
+    new = Certificate(name=update.name, key=update.key, role=update.role)
+    return _accepted(
+        config, (*config.certificates, new), f"Certificate {new.key} was issued to {new.name} ({new.role})."
+    )
+
+
+def revoke_certificate(config: Config, update: RevokeCertificate) -> Result:
+    """Permanently revoke one certificate of a name, or all of them."""
+    own = [each for each in config.certificates if each.name.casefold() == update.name.casefold()]
+    selected = {each for each in own if update.key in ("", each.key)}
+    if update.key and not selected:
+        return bad_argument(f"{update.name} has no certificate {update.key[:40]}; 'cluster admincert /list' shows all.")
+    after = tuple(replace(each, revoked=True) if each in selected else each for each in config.certificates)
+    if not update.key and all(each.key for each in own):
+        after += (Certificate(name=update.name, key="", revoked=True),)
+    if len(after) > 2 * CERTIFICATES_MAX:
+        return limit_reached("certificates", 2 * CERTIFICATES_MAX)
+    what = f"Certificate {update.key}" if update.key else "Every certificate"
+    return _accepted(config, after, f"{what} of {update.name} is revoked.")
+
+
+def rotate_keys(config: Config, update: RotateKeys) -> Result:
+    """Record the start of a key rotation, once for each number."""
+    if update.number <= config.key_exchanges:
+        return Accepted(config=config)
+    message = f"The keys of the cluster are being rotated (rotation {update.number})."
+    return _accepted(replace(config, key_exchanges=update.number), config.certificates, message)
+
+
+def record_audit(config: Config, update: RecordAudit) -> Result:
+    """Add the event to the history."""
+    severity = Severity.WARNING if update.warning else Severity.INFORMATION
+    node = config.node_name(update.node)
+    name = f"audit.{update.action}"
+    events = event_records(
+        name, update.message, kind="cluster", subject=config.name, because="", severity=severity, node=node
+    )
+    return Accepted(config=config, records=events)
+
+
+def _accepted(config: Config, after: tuple[Certificate, ...], message: str) -> Accepted:
+    events = event_records("cluster.certificate", message, kind="cluster", subject=config.name)
+    return Accepted(config=replace(config, certificates=after), records=events)

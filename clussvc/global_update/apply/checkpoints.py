@@ -1,0 +1,105 @@
+"""Handlers for checkpoints: files and directories that move with a resource.
+
+Their content is part of the replicated configuration, so every majority has it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from clussvc.global_update.result import Accepted, Result, event_records, find_resource
+from clussvc.global_update.updates import SaveCheckpoint, SetCheckpoints
+from clussvc.model.config import Checkpoint, Config
+from clussvc.model.ids import ResourceId
+from clussvc.model.reports import Report, bad_argument, limit_reached
+from clussvc.model.settings import (
+    CHECKPOINT_BYTES_MAX,
+    CHECKPOINT_BYTES_SUM_MAX,
+    CHECKPOINTS_MAX,
+    RESOURCE_CHECKPOINT_BYTES_MAX,
+)
+from clussvc.resources.checkpoints import checkpoint_id, counted_size, path_problem
+
+_STATUS_NOT_FOUND = 5032
+"""ERROR_CLUSTER_CHECKPOINT_NOT_FOUND."""
+
+
+def set_checkpoints(config: Config, update: SetCheckpoints) -> Result:
+    """Add and remove checkpoints atomically. A path that is already a checkpoint keeps its saved content."""
+    resource = find_resource(config, update.resource)
+    if isinstance(resource, Report):
+        return resource
+    if not config.level:
+        return bad_argument("Files follow resources from functional level 1 on; run 'cluster /upgrade' first.")
+    if resource.instance_of is not None or config.groups[resource.group].parallel:
+        return bad_argument(
+            f"Resource {resource.name!r} runs on several nodes at once; nobody could say whose files are right."
+        )
+    checkpoints = dict(config.checkpoints)
+    for path in update.remove:
+        if checkpoints.pop(checkpoint_id(resource.id, path), None) is None:
+            return _not_found(resource.name, path)
+    for path in update.add:
+        if reason := path_problem(path):
+            return bad_argument(f"'{path[:200]}' {reason}. Nothing was changed.")
+        known = checkpoint_id(resource.id, path)
+        old = checkpoints.get(known)
+        if old is not None and config.level >= 2:
+            # Monitors can restore both encrypted and plain content, so it is kept until the owner replaces it.
+            checkpoints[known] = replace(old, secret=update.secret)
+        elif old is None or old.secret != update.secret:
+            checkpoints[known] = Checkpoint(id=known, resource=resource.id, path=path, secret=update.secret)
+    if len(checkpoints) > CHECKPOINTS_MAX:
+        return limit_reached("files and folders that follow resources", CHECKPOINTS_MAX)
+    if checkpoints == config.checkpoints:
+        return Accepted(config=config)
+    changes = [
+        f"{', '.join(paths)} {what}" for paths, what in ((update.add, "added"), (update.remove, "removed")) if paths
+    ]
+    message = f"Checkpoints of resource {resource.name} were changed: {'; '.join(changes)}."
+    return Accepted(
+        config=replace(config, checkpoints=checkpoints),
+        records=event_records("resource.checkpoints", message[:1_000], kind="resource", subject=resource.name),
+    )
+
+
+def save_checkpoint(config: Config, update: SaveCheckpoint) -> Result:
+    """Store new content for a checkpoint. A late report from a node that is no longer the owner is ignored."""
+    old = config.checkpoints.get(update.checkpoint)
+    resource = config.resources[old.resource] if old is not None else None
+    if old is None or resource is None or config.groups[resource.group].owned != update.node:
+        return Accepted(config=config)
+    others = [each for each in config.checkpoints.values() if each.id != old.id]
+    limits = (
+        (0, CHECKPOINT_BYTES_MAX, "this path"),
+        (_size(config, others, old.resource), RESOURCE_CHECKPOINT_BYTES_MAX, "this resource"),
+        (_size(config, others), CHECKPOINT_BYTES_SUM_MAX, "all resources together"),
+    )
+    size = counted_size(config, update.content)
+    for used, limit, scope in limits:
+        if used + size > limit:
+            return bad_argument(
+                f"{old.path} does not follow resource {resource.name!r} as it is now: compressed it takes"
+                f" {size} bytes, and {scope} may have {limit}. Put it on a disk of the group."
+            )
+    saved = replace(old, node=update.node, version=old.version + 1, content=update.content)
+    return Accepted(config=replace(config, checkpoints={**config.checkpoints, old.id: saved}))
+
+
+def without_checkpoints(config: Config, resource: ResourceId) -> Config:
+    """Return the configuration without the checkpoints of a deleted resource."""
+    left = {each.id: each for each in config.checkpoints.values() if each.resource != resource}
+    return config if len(left) == len(config.checkpoints) else replace(config, checkpoints=left)
+
+
+def _size(config: Config, checkpoints: list[Checkpoint], resource: ResourceId | None = None) -> int:
+    return sum(counted_size(config, each.content) for each in checkpoints if resource in (None, each.resource))
+
+
+def _not_found(resource: str, path: str) -> Report:
+    return Report(
+        code="checkpoint-not-found",
+        status=_STATUS_NOT_FOUND,
+        message=f"{path[:200]!r} does not follow resource {resource!r}; 'cluster res \"{resource}\" /checkpoints' lists"
+        " what does.",
+    )

@@ -1,0 +1,170 @@
+"""The ``apply`` function, the only code that changes the replicated configuration.
+
+Every node applies every entry of the replicated log in the same order, so all nodes have the same configuration at the
+same index. ``apply`` reads no clock or file, never raises for a well-typed update, and never modifies its arguments.
+The other modules of this package handle the individual updates. This module implements the common rules:
+
+* An update whose request id was applied recently has no second effect and gets the same result (rule R1).
+* A refused update changes nothing except the list of recent requests.
+* The updates of a batch are applied in order and accepted or refused individually. The result of the batch is its first
+  refusal. An atomic batch (``whole``) changes nothing if any update is refused.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from clussvc.global_update.apply import cluster, networks
+from clussvc.global_update.apply.handlers import handle
+from clussvc.global_update.audit_trail import number_changes, with_audit_details
+from clussvc.global_update.instances import with_instances
+from clussvc.global_update.refusals import batch_too_long, nested_batch, no_cluster, quorum_in_batch
+from clussvc.global_update.result import Accepted, Result
+from clussvc.global_update.updates import (
+    Batch,
+    CreateCluster,
+    Proposal,
+    ReportStates,
+    SetQuorum,
+    SetResourceProperties,
+    Update,
+)
+from clussvc.model.config import Config
+from clussvc.model.ids import ClusterId, RequestId
+from clussvc.model.records import NOBODY, RECORDS_PER_ENTRY_MAX, Record
+from clussvc.model.reports import Report, object_exists
+from clussvc.model.settings import RECENT_REQUESTS_MAX
+from clussvc.model.wording import plain_wording
+
+BATCH_UPDATES_MAX = 2_000
+"""The maximum number of updates in a batch. A longer batch is refused entirely."""
+
+_EMPTY_CONFIG = Config(cluster=ClusterId(""), name="")
+"""The state before the first log entry. It accepts only CreateCluster."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Applied:
+    """The result of applying a proposal.
+
+    ``config`` is the same object as before if nothing changed. ``records`` are the events for the history, in order.
+    """
+
+    config: Config
+    refusal: Report | None
+    records: tuple[Record, ...] = ()
+
+
+def cluster_exists(config: Config | None) -> bool:
+    """Return whether a CreateCluster update has been accepted."""
+    return config is not None and config.cluster != ""
+
+
+def apply(config: Config | None, proposal: Proposal) -> Applied:
+    """Apply one entry of the replicated log. If ``config`` is None, only CreateCluster is accepted.
+
+    If that is refused too, the result holds a configuration without a cluster (see :func:`cluster_exists`) that records
+    the request id.
+    """
+    before = config if config is not None else _EMPTY_CONFIG
+    if proposal.request in before.recent:
+        return Applied(config=before, refusal=_for_users(before.recent[proposal.request]))
+    after, refusal, records = _apply_all(before, proposal)
+    changes = number_changes(records, before.changes)
+    return Applied(
+        config=replace(after, recent=_remember(before, proposal.request, refusal), changes=changes),
+        refusal=_for_users(refusal),
+        records=_bounded(records),
+    )
+
+
+def _for_users(refusal: Report | None) -> Report | None:
+    """Return the refusal in plain wording. ``Config.recent`` keeps the stored wording, which is part of the digest."""
+    return None if refusal is None else replace(refusal, message=plain_wording(refusal.message))
+
+
+def _apply_all(config: Config, proposal: Proposal) -> tuple[Config, Report | None, list[Record]]:
+    update = proposal.update
+    if not isinstance(update, Batch):
+        updates: tuple[Update, ...] = (update,)
+    elif len(update.updates) > BATCH_UPDATES_MAX:
+        return config, batch_too_long(len(update.updates), BATCH_UPDATES_MAX), []
+    else:
+        updates = update.updates
+    refusal: Report | None = None
+    records: list[Record] = []
+    before = config
+    for each in updates:
+        if len(updates) > 1 and isinstance(each, SetQuorum) and each.quorum is not None:
+            # Refuse a quorum change inside a batch: the old quorum would have decided the updates that follow it.
+            result: Result = quorum_in_batch()
+        else:
+            result = _apply_one(config, each, proposal)
+        if isinstance(result, Accepted):
+            if config.level >= 1 and (proposal.author != NOBODY or isinstance(each, SetResourceProperties)):
+                records += with_audit_details(config, result.config, result.records, proposal.author)
+            else:
+                records += result.records
+            config = result.config
+        elif refusal is None:
+            refusal = result
+    if refusal is not None and isinstance(update, Batch) and update.whole:
+        return before, refusal, []
+    return config, refusal, records
+
+
+def _remember(config: Config, request: RequestId, refusal: Report | None) -> dict[RequestId, Report | None]:
+    recent = dict(config.recent)
+    while len(recent) >= RECENT_REQUESTS_MAX:
+        del recent[next(iter(recent))]
+    recent[request] = refusal
+    return recent
+
+
+def _bounded(records: list[Record]) -> tuple[Record, ...]:
+    """Limit the records to RECORDS_PER_ENTRY_MAX. The last record gives the number omitted."""
+    if len(records) <= RECORDS_PER_ENTRY_MAX:
+        return tuple(records)
+    kept = records[: RECORDS_PER_ENTRY_MAX - 1]
+    count = len(records) - len(kept)
+    return (
+        *kept,
+        Record(
+            name="cluster.more",
+            message=f"{count} more events occurred in the same update.",
+            kind="cluster",
+            object="",
+            because=f"one update records at most {RECORDS_PER_ENTRY_MAX} events",
+        ),
+    )
+
+
+def _apply_one(config: Config, update: Update, proposal: Proposal) -> Result:
+    """Apply one update that is not a batch."""
+    if isinstance(update, Batch):
+        return nested_batch()
+    if isinstance(update, CreateCluster):
+        if cluster_exists(config):
+            return object_exists("cluster", config.name)
+        return cluster.create_cluster(proposal.request, update)
+    if not cluster_exists(config):
+        return no_cluster()
+    result = handle(config, update, proposal.at_ms)
+    if not isinstance(result, Accepted):
+        return result
+    after = result.config
+    if _may_change_instances(config, after, update):
+        after, instance_records = with_instances(after, config)
+        result = Accepted(config=after, records=(*result.records, *instance_records))
+    if after.nodes is not config.nodes or after.networks is not config.networks:
+        result = replace(result, records=(*result.records, *networks.network_events(config, after)))
+    return result
+
+
+def _may_change_instances(before: Config, after: Config, update: Update) -> bool:
+    """Return whether instances must be reconciled. The frequent state reports never affect them."""
+    if isinstance(update, ReportStates):
+        return False
+    return (
+        after.groups is not before.groups or after.resources is not before.resources or after.nodes is not before.nodes
+    )

@@ -1,0 +1,125 @@
+"""Handlers for fence devices (STONITH). Only a node can check that an agent exists and accepts its parameters."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+from clussvc.global_update.checks.names import check_new_name
+from clussvc.global_update.result import Accepted, Result, event_records, find_node
+from clussvc.global_update.updates import CreateFenceDevice, DeleteFenceDevice, RecordFencing, SetFenceDeviceProperties
+from clussvc.model.config import Config, FenceDevice
+from clussvc.model.ids import FenceDeviceId
+from clussvc.model.properties import common_changes, private_changes
+from clussvc.model.reports import Report, Severity, bad_property, fence_device_not_found, limit_reached, object_exists
+from clussvc.model.settings import FENCE_DEVICES_MAX
+
+_AGENT = re.compile(r"(/[A-Za-z0-9_.+-]+)*/?[A-Za-z0-9_.+-]+", re.ASCII)
+_AGENT_LENGTH_MAX = 255
+RESERVED = ("action",)
+"""Agent parameters that the cluster sets itself."""
+
+
+def create_fence_device(config: Config, update: CreateFenceDevice) -> Result:
+    """Create a fence device for a member node."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if update.device in config.fence_devices:
+        return object_exists("fence device", update.name)
+    bad = check_new_name(config, "fence device", update.name)
+    if bad is not None:
+        return bad
+    if len(config.fence_devices) >= FENCE_DEVICES_MAX:
+        return limit_reached("fence devices", FENCE_DEVICES_MAX)
+    if len(update.agent) > _AGENT_LENGTH_MAX or not _AGENT.fullmatch(update.agent):
+        reason = f"{update.agent[:80]!r} is neither the name of a program nor a whole path"
+        return bad_property(f"fence device {update.name!r}", "Agent", reason)
+    blank = FenceDevice(id=update.device, name=update.name, node=node.id, agent=update.agent)
+    device = _changed(blank, update, level=config.level)
+    if isinstance(device, Report):
+        return device
+    message = f"Fence device {device.name} was created: {device.agent} can power off node {node.name}."
+    return Accepted(
+        config=_with_device(config, device),
+        records=event_records("fence.created", message, kind="fence", subject=device.name, node=node.name),
+    )
+
+
+def delete_fence_device(config: Config, update: DeleteFenceDevice) -> Result:
+    """Delete a fence device. A fencing operation that is in progress continues."""
+    device = config.fence_devices.get(update.device)
+    if device is None:
+        return fence_device_not_found(update.device)
+    left = {known: other for known, other in config.fence_devices.items() if known != device.id}
+    message = f"Fence device {device.name} of node {config.node_name(device.node)} was deleted."
+    return Accepted(
+        config=replace(config, fence_devices=left),
+        records=event_records(
+            "fence.deleted", message, kind="fence", subject=device.name, node=config.node_name(device.node)
+        ),
+    )
+
+
+def set_fence_device_properties(config: Config, update: SetFenceDeviceProperties) -> Result:
+    """Set properties of a fence device atomically."""
+    device = config.fence_devices.get(update.device)
+    if device is None:
+        return fence_device_not_found(update.device)
+    changed = _changed(device, update, level=config.level)
+    if isinstance(changed, Report):
+        return changed
+    names = ", ".join((*update.common, *update.private)) or "nothing"
+    message = f"Properties of fence device {device.name} were set: {names}."
+    return Accepted(
+        config=_with_device(config, changed),
+        records=event_records(
+            "fence.properties", message, kind="fence", subject=device.name, node=config.node_name(device.node)
+        ),
+    )
+
+
+def record_fencing(config: Config, update: RecordFencing) -> Result:
+    """Add a fencing event to the history, even if the node or the device no longer exists."""
+    node = config.node_name(update.node)
+    name, severity, what = {
+        "requested": ("fence.requested", Severity.WARNING, "is about to switch off"),
+        "off": ("fence.switched-off", Severity.WARNING, "switched off"),
+        "off-failed": ("fence.switch-failed", Severity.ERROR, "did not confirm that it switched off"),
+        "on": ("fence.switched-on", Severity.INFORMATION, "switched on"),
+        "on-failed": ("fence.switch-failed", Severity.ERROR, "failed to switch on"),
+    }[update.step]
+    message = f"Fence device {update.device} {what} node {node}: {update.because}."
+    return Accepted(
+        config=config,
+        records=event_records(
+            name, message, kind="node", subject=node, because=update.because, severity=severity, node=node
+        ),
+    )
+
+
+def _changed(
+    device: FenceDevice, update: CreateFenceDevice | SetFenceDeviceProperties, *, level: int
+) -> FenceDevice | Report:
+    owner = f"fence device {device.name!r}"
+    common = common_changes("fence", owner, update.common, level=level)
+    if isinstance(common, Report):
+        return common
+    for name, value in update.private.items():
+        if name.casefold() in RESERVED:
+            return bad_property(owner, name, "the cluster itself gives this parameter")
+        if "=" in name or _has_line_break(name) or _has_line_break(value):
+            return bad_property(owner, name[:255], "a parameter of an agent is one line, and its name has no '='")
+    private = private_changes(owner, device.private, update.private)
+    if isinstance(private, Report):
+        return private
+    return replace(device, private=private, **common)  # type: ignore[arg-type]  # the table pairs fields and types
+
+
+def _has_line_break(value: object) -> bool:
+    """Return whether the value would break the agent's input format of one parameter per line."""
+    return isinstance(value, tuple) or any(mark in str(value) for mark in ("\n", "\r", "\0"))
+
+
+def _with_device(config: Config, device: FenceDevice) -> Config:
+    return replace(config, fence_devices={**config.fence_devices, FenceDeviceId(device.id): device})

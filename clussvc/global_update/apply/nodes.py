@@ -1,0 +1,386 @@
+"""Handlers for node states: up, down, fenced, paused and stopping (rules R2 and R3).
+
+A node's groups are released in the same step in which it is readmitted or declared down. The only other way to release
+a group is a report from its owner.
+
+A node that fails too often is quarantined for a while (off by default), because its groups would otherwise flap with
+it. Every end of an incarnation other than a clean stop counts as a failure (a *loss*). A first admission does not.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from clussvc.global_update.result import Accepted, Result, all_offline, event_records, find_node, with_groups, with_node
+from clussvc.global_update.stored_reasons import NODE_REJOINED, REJOINS_TOO_OFTEN
+from clussvc.global_update.updates import (
+    ClearQuarantine,
+    ConfirmNodeDown,
+    FencingFailed,
+    NodeDown,
+    NodeFenced,
+    NodeSettled,
+    NodeUp,
+    PauseNode,
+    ReportNodeFault,
+    ResumeNode,
+    SetNodeProperties,
+    StopNode,
+)
+from clussvc.model.config import Config, Group, Move, Node
+from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.properties import common_changes, private_changes
+from clussvc.model.records import Record
+from clussvc.model.reports import (
+    Report,
+    Severity,
+    node_in_quarantine,
+    node_is_down,
+    node_not_paused,
+    node_not_quarantined,
+    stale,
+    voters_changed,
+)
+from clussvc.model.settings import QUARANTINE_THRESHOLD_MAX
+from clussvc.model.states import MoveCause
+
+
+def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
+    """Admit a new incarnation and release the node's groups. A node requests this only after terminating all
+    resources.
+    """
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if update.incarnation != node.incarnation:
+        return stale(f"{node.name} was admitted meanwhile (incarnation {node.incarnation})")
+    if (update.boot, update.attempt) <= (node.boot, node.attempt):
+        return stale(f"this request of {node.name} was granted already")
+    if config.quarantined(node, at_ms):
+        return node_in_quarantine(node.name)
+    because = update.because or f"{node.name} asked to be admitted"
+    if node.up:
+        # The previous incarnation has ended without being declared down.
+        lost, _ = _count_loss(config, node, at_ms)
+        if config.quarantined(lost, at_ms):
+            because = REJOINS_TOO_OFTEN.at_level(config.level, because)
+            return _declare_down(config, node, at_ms, because=because, stopped=False)
+        node = lost
+    admitted = replace(
+        node,
+        losses=() if node.quarantined_until_ms else node.losses,
+        quarantined_until_ms=0,
+        fence_failure="",
+        up=True,
+        joining=False,
+        stopping=False,
+        # Eviction applies to a node that is down. A node that returns first stays until it is evicted again.
+        evicting=False,
+        incarnation=node.incarnation + 1,
+        boot=update.boot,
+        attempt=update.attempt,
+        down_because="",
+        # The interface report of the previous incarnation no longer applies.
+        interfaces=(),
+        # A new incarnation has only ever used the current quorum.
+        unsettled=False,
+    )
+    released = _release_all(
+        with_node(config, admitted), admitted, MoveCause.NODE_DOWN, NODE_REJOINED.at_level(config.level, node.name)
+    )
+    released = _mark_for_failback(released, admitted)
+    message = f"Node {node.name} is up (incarnation {admitted.incarnation})."
+    return Accepted(
+        config=released,
+        records=event_records(
+            "node.up", message, kind="node", subject=node.name, because=because, event_id=1062, node=node.name
+        ),
+    )
+
+
+def _mark_for_failback(config: Config, node: Node) -> Config:
+    """Mark the groups that prefer this node to their owner. Their failback policy decides whether they move."""
+    marked = []
+    for group in config.groups.values():
+        preferred = group.preferred_owners
+        if node.id not in preferred or group.owner == node.id or group.parallel:
+            continue
+        if group.owner in preferred and preferred.index(node.id) > preferred.index(group.owner):
+            continue
+        if group.instance_of is None or group is _worst_placed(config, group.instance_of, node.id):
+            marked.append(replace(group, homecoming=True))
+    return with_groups(config, marked) if marked else config
+
+
+def _worst_placed(config: Config, parent: GroupId, node: NodeId) -> Group | None:
+    """Return the instance that should fail back to the node: the one on the least preferred node.
+
+    A node runs only one instance. Returns None if it has one already, or if an unowned instance will be placed there
+    anyway.
+    """
+    instances = config.instances_of(parent)
+    if any(each.owned in (None, node) for each in instances):
+        return None
+
+    def rank(each: Group) -> tuple[int, int]:
+        preferred = each.preferred_owners
+        position = preferred.index(each.owned) if each.owned in preferred else len(preferred)
+        return position, each.instance
+
+    return max(instances, key=rank, default=None)
+
+
+def _count_loss(config: Config, node: Node, at_ms: int) -> tuple[Node, tuple[Record, ...]]:
+    """Count a node failure, and start a quarantine if there were too many within the period."""
+    if not config.quarantine_threshold:
+        return node, ()
+    since_ms = at_ms - config.quarantine_period_s * 1_000
+    losses = (*(each for each in node.losses if each > since_ms), at_ms)[-QUARANTINE_THRESHOLD_MAX:]
+    if len(losses) < config.quarantine_threshold:
+        return replace(node, losses=losses), ()
+    until_ms = at_ms + config.quarantine_duration_s * 1_000
+    message = f"Node {node.name} is quarantined for {config.quarantine_duration_s} s."
+    record = event_records(
+        "node.quarantined",
+        message,
+        kind="node",
+        subject=node.name,
+        because=f"it failed {len(losses)} times within {config.quarantine_period_s} s",
+        event_id=1672,
+        severity=Severity.ERROR,
+        node=node.name,
+    )
+    return replace(node, losses=losses, quarantined_until_ms=until_ms), record
+
+
+def clear_quarantine(config: Config, update: ClearQuarantine) -> Result:
+    """End the quarantine immediately and reset the node's failure count."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if not node.quarantined_until_ms:
+        return node_not_quarantined(node.name)
+    return Accepted(
+        config=with_node(config, replace(node, quarantined_until_ms=0, losses=())),
+        records=event_records(
+            "node.quarantine-cleared",
+            f"The quarantine of node {node.name} was cleared.",
+            kind="node",
+            subject=node.name,
+            node=node.name,
+        ),
+    )
+
+
+def node_down(config: Config, update: NodeDown, at_ms: int) -> Result:
+    """Declare a node down, because a majority missed its heartbeats or because it reported a clean stop."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if not node.up or update.incarnation != node.incarnation:
+        return stale(f"incarnation {update.incarnation} of {node.name} is not up any more")
+    if update.voters_version != config.voters_version and not update.stopped:
+        # The majority was counted with other voters, or the timeout with another timing.
+        return voters_changed()
+    return _declare_down(config, node, at_ms, because=update.because, stopped=update.stopped)
+
+
+def node_fenced(config: Config, update: NodeFenced, at_ms: int) -> Result:
+    """Declare a node down because this incarnation was fenced. Does nothing if the incarnation has already ended.
+
+    The coordinator and an administrator may both fence the same node, and both must succeed.
+    """
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if not node.up or update.incarnation != node.incarnation:
+        return Accepted(config=config)
+    return _declare_down(config, node, at_ms, because=update.because, stopped=False)
+
+
+def node_settled(config: Config, update: NodeSettled) -> Result:
+    """Record that the node relies on the quorum disk alone. From now on only the disk owner decides whether
+    it is down.
+    """
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if not node.up or update.incarnation != node.incarnation or update.settling_version != config.settling_version:
+        return stale(f"{node.name} has changed since it said that it acts by the quorum disk alone")
+    if not node.unsettled:
+        return Accepted(config=config)
+    return Accepted(config=with_node(config, replace(node, unsettled=False)))
+
+
+def fencing_failed(config: Config, update: FencingFailed) -> Result:
+    """Store why fencing failed, and add one event for each new reason."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if not node.up or update.incarnation != node.incarnation:
+        return stale(f"incarnation {update.incarnation} of {node.name} is not up any more")
+    if node.fence_failure == update.because:
+        return Accepted(config=config)
+    message = f"Node {node.name} could not be fenced: {update.because}."
+    return Accepted(
+        config=with_node(config, replace(node, fence_failure=update.because)),
+        records=event_records(
+            "node.fencing-failed",
+            message,
+            kind="node",
+            subject=node.name,
+            because=update.because,
+            severity=Severity.ERROR,
+            node=node.name,
+        ),
+    )
+
+
+def report_node_fault(config: Config, update: ReportNodeFault) -> Result:
+    """Add an event about a node fault, and change nothing else.
+
+    The coordinator assigns no groups to such a node, and the node releases its groups by itself.
+    """
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    return Accepted(
+        config=config,
+        records=event_records(
+            "node.trouble",
+            f"{update.because}.",
+            kind="node",
+            subject=node.name,
+            because=update.because,
+            severity=Severity.WARNING,
+            node=node.name,
+        ),
+    )
+
+
+def confirm_node_down(config: Config, update: ConfirmNodeDown, at_ms: int) -> Result:
+    """Declare a node down because an administrator confirms it (manual fencing). Does nothing if it is already down.
+
+    DANGER: this cannot be verified. If the node is still running, its groups run twice (split brain) until its lease
+    expires. The administrator must power it off first.
+    """
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if not node.up:
+        return Accepted(config=config)
+    because = "an administrator confirmed that it does not run"
+    return _declare_down(config, node, at_ms, because=because, stopped=False)
+
+
+def _declare_down(config: Config, node: Node, at_ms: int, *, because: str, stopped: bool) -> Accepted:
+    lost, quarantine_events = (node, ()) if stopped else _count_loss(config, node, at_ms)
+    down = replace(lost, up=False, stopping=False, down_because=because, fence_failure="", unsettled=False)
+    cause = MoveCause.NODE_STOPPING if stopped else MoveCause.NODE_DOWN
+    verb = "was stopped" if stopped else "went down"
+    released = _release_all(with_node(config, down), down, cause, f"{node.name} {verb}: {because}")
+    return Accepted(
+        config=released,
+        records=event_records(
+            "node.stopped" if stopped else "node.down",
+            f"Node {node.name} {verb}: {because}.",
+            kind="node",
+            subject=node.name,
+            because=because,
+            event_id=1063 if stopped else 1135,
+            severity=Severity.INFORMATION if stopped else Severity.ERROR,
+            node=node.name,
+        )
+        + quarantine_events,
+    )
+
+
+def _release_all(config: Config, node: Node, cause: MoveCause, because: str) -> Config:
+    """Release all groups of the node. A pending move to another named node is kept; other pending actions are
+    dropped.
+    """
+    released = [
+        replace(
+            group,
+            released=True,
+            released_because=because,
+            released_cause=cause,
+            failover=None,
+            move=group.move if group.move is not None and group.move.to not in (None, node.id) else None,
+        )
+        for group in config.groups_owned_by(node.id)
+    ]
+    return all_offline(with_groups(config, released), [group.id for group in released])
+
+
+def stop_node(config: Config, update: StopNode) -> Result:
+    """Ask the node to hand over its groups and stop. Does nothing if it is already stopping."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if not node.up:
+        return node_is_down(node.name, node.down_because)
+    if node.stopping:
+        return Accepted(config=config)
+    leaving = [_leaving(group, node) for group in config.groups_owned_by(node.id) if group.move is None]
+    stopping = with_groups(with_node(config, replace(node, stopping=True)), leaving)
+    message = f"Node {node.name} is stopping and handing over its groups."
+    return Accepted(
+        config=stopping, records=event_records("node.stopping", message, kind="node", subject=node.name, node=node.name)
+    )
+
+
+def _leaving(group: Group, node: Node) -> Group:
+    move = Move(to=None, cause=MoveCause.NODE_STOPPING, because=f"{node.name} is being stopped")
+    return replace(group, move=move, failover=None)
+
+
+def pause_node(config: Config, update: PauseNode) -> Result:
+    """Pause a node, which may be down. It keeps its groups and accepts no new ones. Pausing it again is harmless."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    drained = tuple(dict.fromkeys((*node.drained, *update.drained)))
+    if node.paused:
+        return Accepted(config=with_node(config, replace(node, drained=drained)) if drained != node.drained else config)
+    message = f"Node {node.name} is paused: it keeps its groups and accepts no new ones."
+    return Accepted(
+        config=with_node(config, replace(node, paused=True, drained=drained)),
+        records=event_records("node.paused", message, kind="node", subject=node.name, node=node.name),
+    )
+
+
+def resume_node(config: Config, update: ResumeNode) -> Result:
+    """Resume a paused node."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if not node.paused:
+        return node_not_paused(node.name)
+    message = f"Node {node.name} was resumed and accepts groups again."
+    resumed = replace(node, paused=False, drained=())
+    return Accepted(
+        config=_mark_for_failback(with_node(config, resumed), resumed),
+        records=event_records("node.resumed", message, kind="node", subject=node.name, node=node.name),
+    )
+
+
+def set_node_properties(config: Config, update: SetNodeProperties) -> Result:
+    """Set node properties atomically."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    owner = f"node {node.name}"
+    common = common_changes("node", owner, update.common, level=config.level)
+    if isinstance(common, Report):
+        return common
+    private = private_changes(owner, node.private, update.private)
+    if isinstance(private, Report):
+        return private
+    changed = replace(node, private=private, **common)  # type: ignore[arg-type]  # the table pairs fields and types
+    names = ", ".join((*update.common, *update.private)) or "nothing"
+    message = f"Properties of node {node.name} were set: {names}."
+    return Accepted(
+        config=with_node(config, changed),
+        records=event_records("node.properties", message, kind="node", subject=node.name, node=node.name),
+    )

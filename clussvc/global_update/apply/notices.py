@@ -1,0 +1,93 @@
+"""Handlers for notices from running resources: warnings, events, failed reloads, and stable runs with new values."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from clussvc.global_update.instances import resource_instances
+from clussvc.global_update.result import Accepted, Result, event_records, find_resource, with_resources
+from clussvc.global_update.updates import ReportReloadFailure, ReportResourceEvent, ResourcesStable, SetResourceWarning
+from clussvc.model.config import Config, ReloadFailure, Resource
+from clussvc.model.monitor_messages import WARNINGS_MAX
+from clussvc.model.records import Record
+from clussvc.model.reports import Report, Severity
+from clussvc.model.resources.resource_type import complete_private
+from clussvc.resources.known_types import find_type
+
+
+def set_resource_warning(config: Config, update: SetResourceWarning) -> Result:
+    """Raise, reword or clear a warning. A warning from a node that no longer owns the group only adds an event."""
+    resource = find_resource(config, update.resource)
+    if isinstance(resource, Report):
+        return resource
+    node = config.node_name(update.node)
+    records: tuple[Record, ...] = ()
+    if update.text and update.key not in resource.warnings:
+        records = _record("resource.warning", resource, node, f"on {node}", update.text, Severity.WARNING)
+    if config.groups[resource.group].owned != update.node:
+        return Accepted(config=config, records=records)
+    warnings = {key: text for key, text in resource.warnings.items() if update.key and key != update.key}
+    if update.text and len(warnings) < WARNINGS_MAX:
+        warnings[update.key] = update.text
+    elif not update.text and update.key in resource.warnings:
+        former = resource.warnings[update.key]
+        records = _record("resource.warning_cleared", resource, node, "no longer reports", former, Severity.INFORMATION)
+    changed = [replace(resource, warnings=warnings)] if warnings != resource.warnings else []
+    return Accepted(config=with_resources(config, changed), records=records)
+
+
+def report_resource_event(config: Config, update: ReportResourceEvent) -> Result:
+    """Add an event to the history."""
+    resource = find_resource(config, update.resource)
+    if isinstance(resource, Report):
+        return resource
+    node, severity = config.node_name(update.node), Severity.ERROR if update.error else Severity.WARNING
+    return Accepted(
+        config=config, records=_record("resource.event", resource, node, f"on {node}", update.text, severity)
+    )
+
+
+def report_reload_failure(config: Config, update: ReportReloadFailure) -> Result:
+    """Keep the last good values in effect, unless the rejected ones have been replaced in the meantime."""
+    resource = find_resource(config, update.resource)
+    if isinstance(resource, Report):
+        return resource
+    node, info = config.node_name(update.node), find_type(config, resource.type)
+    what = f"could not reload {', '.join(update.rejected)} on {node} and keeps the previous values"
+    records = _record("resource.reload_failed", resource, node, what, update.reason, Severity.ERROR)
+    current = complete_private(info, resource.private) if info is not None else resource.private
+    if any(current.get(name) != value for name, value in update.rejected.items()):
+        return Accepted(config=config, records=records)
+    failure = ReloadFailure(node=node, reason=update.reason, last_good=update.last_good)
+    return Accepted(config=with_resources(config, [replace(resource, reload_failure=failure)]), records=records)
+
+
+def without_reload_failures(config: Config, resource: Resource) -> Config:
+    """Clear failed reloads, so that a resource and its instances try the configured values again."""
+    failed = [each for each in (resource, *resource_instances(config, resource)) if each.reload_failure is not None]
+    return with_resources(config, [replace(each, reload_failure=None) for each in failed])
+
+
+def as_unproven(config: Config, resources: Iterable[Resource]) -> list[Resource]:
+    """Mark these resources as not having run with their current values (``unproven``), from functional level 2 on."""
+    return [replace(each, unproven=config.changes + 1) if config.level >= 2 else each for each in resources]
+
+
+def resources_stable(config: Config, update: ResourcesStable) -> Result:
+    """Clear ``unproven`` on the reported resources, except those that were changed again in the meantime."""
+    known = (config.resources[each] for each in update.changes if each in config.resources)
+    stable = [replace(each, unproven=0) for each in known if 0 != each.unproven == update.changes[each.id]]
+    return Accepted(config=with_resources(config, stable))
+
+
+def _record(name: str, resource: Resource, node: str, what: str, text: str, severity: Severity) -> tuple[Record, ...]:
+    return event_records(
+        name,
+        f"Resource {resource.name} {what}: {text.rstrip('.')}.",
+        kind="resource",
+        subject=resource.name,
+        because=text,
+        severity=severity,
+        node=node,
+    )

@@ -1,0 +1,228 @@
+"""Handlers for group ownership: moves, releases, assignments and failovers (rule R1).
+
+A group is assigned only when it is released, and every assignment increments its epoch. So at most one node owns it at
+any index of the replicated log. Each of these updates that was decided elsewhere carries the epoch it was based on.
+
+An administrator's manual move is also called a switchover or manual failover.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from clussvc.global_update.checks.eligibility import check_can_own
+from clussvc.global_update.refusals import instance_required
+from clussvc.global_update.result import (
+    Accepted,
+    Result,
+    all_offline,
+    event_records,
+    find_group,
+    find_resource,
+    with_groups,
+)
+from clussvc.global_update.updates import AssignGroup, DenyFailover, GroupReleased, MoveGroup, RequestFailover
+from clussvc.model.config import Config, FailoverRequest, Group, Move, failovers_in_period
+from clussvc.model.ids import NodeId
+from clussvc.model.reports import Report, Severity, group_is_moving, stale
+from clussvc.model.settings import FAILOVER_HISTORY_MAX
+from clussvc.model.states import MoveCause
+
+
+def with_pending_move(
+    group: Group, to: NodeId | None, cause: MoveCause, because: str, *, bring_online: bool = False
+) -> Group:
+    """Return the group with a pending move. Its owner will release it; without an owner, the move guides the next
+    assignment.
+    """
+    return replace(
+        group,
+        move=Move(to=to, cause=cause, because=because, bring_online=bring_online),
+        failover=None,
+        moved_by_hand=cause is MoveCause.ADMIN,
+    )
+
+
+def move_group(config: Config, update: MoveGroup, at_ms: int) -> Result:
+    """Start a move. The owner then stops all resources and releases the group."""
+    group = find_group(config, update.group)
+    if isinstance(group, Report):
+        return group
+    if update.epoch is not None and update.epoch != group.epoch:
+        return stale(f"group {group.name!r} has epoch {group.epoch}, not {update.epoch}")
+    if group.parallel:
+        return instance_required("group", group.name, _instance_locations(config, group))
+    if update.to is not None:
+        bad = check_can_own(config, group, update.to, allow_paused=update.to == group.owned)
+        if bad is not None:
+            return bad
+    if group.owned is None and update.cause is not MoveCause.ADMIN:
+        return stale(f"group {group.name!r} has no owner, so it is assigned, not moved")
+    if group.owned is not None and group.move is not None and not _names_target(config, group.move, update):
+        return group_is_moving(group.name, f" to {config.node_name(group.move.to)}" if group.move.to else "")
+    if update.to is not None and update.to == group.owned:
+        return Accepted(config=config)
+    moving = with_pending_move(group, update.to, update.cause, update.because)
+    if update.cause is MoveCause.NETWORK_FAILURE and config.level >= 1:
+        noted = (*moving.network_failovers, update.at_ms or at_ms)[-FAILOVER_HISTORY_MAX:]
+        moving = replace(moving, network_failovers=noted)
+    elif update.cause in (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE):
+        moving = _count_failover(moving, update.at_ms or at_ms)
+    target = config.node_name(update.to) if update.to is not None else "the best possible node"
+    message = f"Group {group.name} is moving from {config.node_name(group.owned)} to {target}: {update.because}."
+    return Accepted(
+        config=with_groups(config, [moving]),
+        records=event_records(
+            "group.moving",
+            message,
+            kind="group",
+            subject=group.name,
+            because=update.because,
+            node=config.node_name(group.owned) if group.owned is not None else "",
+        ),
+    )
+
+
+def _names_target(config: Config, move: Move, update: MoveGroup) -> bool:
+    """Return whether the update is the coordinator choosing the target of a pending move that has none."""
+    return config.level >= 1 and move.to is None and update.cause is move.cause and update.epoch is not None
+
+
+def _instance_locations(config: Config, group: Group) -> list[str]:
+    return [f"{each.name} on {config.node_name(each.owned)}" for each in config.instances_of(group.id)]
+
+
+def _count_failover(group: Group, at_ms: int) -> Group:
+    return replace(group, failovers=(*group.failovers, at_ms)[-FAILOVER_HISTORY_MAX:])
+
+
+def without_failures(group: Group) -> Group:
+    """Return the group with its fail counts, failover request and halted flag cleared."""
+    return replace(group, failovers=(), network_failovers=(), failover=None, halted=False)
+
+
+def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
+    """Assign a released group to an eligible node under the next epoch."""
+    group = find_group(config, update.group)
+    if isinstance(group, Report):
+        return group
+    if not group.released:
+        return stale(f"group {group.name!r} is owned by {config.node_name(group.owner)}")
+    if update.epoch != group.epoch:
+        return stale(f"group {group.name!r} has epoch {group.epoch}, not {update.epoch}")
+    if group.parallel or config.instances_of(group.id):
+        return stale(f"group {group.name!r} runs in instances, and nobody owns it itself")
+    bad = check_can_own(config, group, update.to, allow_paused=update.to == group.owner)
+    if bad is not None:
+        return bad
+    by_hand = group.move is not None and group.move.cause is MoveCause.ADMIN
+    assigned = replace(
+        group,
+        owner=update.to,
+        epoch=group.epoch + 1,
+        released=False,
+        released_because="",
+        move=None,
+        failover=None,
+        placed_because=update.because,
+        homecoming=False,
+        moved_by_hand=group.moved_by_hand and (by_hand or update.to == group.owner),
+    )
+    if update.counts_as_failover:
+        assigned = _count_failover(assigned, update.at_ms or at_ms)
+    new = config.node_name(update.to)
+    if group.owner is None or group.owner == update.to:
+        name, event_id = "group.placed", 0
+        message = f"Group {group.name} is now on {new}: {update.because}."
+    else:
+        name, event_id = "group.moved", 1641
+        message = f"Group {group.name} moved from {config.node_name(group.owner)} to {new}: {update.because}."
+    return Accepted(
+        config=all_offline(with_groups(config, [assigned]), [group.id]),
+        records=event_records(
+            name, message, kind="group", subject=group.name, because=update.because, event_id=event_id, node=new
+        ),
+    )
+
+
+def group_released(config: Config, update: GroupReleased) -> Result:
+    """Record the owner's report that nothing of the group runs. A pending move is kept for the next assignment."""
+    group = find_group(config, update.group)
+    if isinstance(group, Report):
+        return group
+    if group.owned != update.node or group.epoch != update.epoch:
+        return stale(f"{config.node_name(update.node)} does not own group {group.name!r} under epoch {update.epoch}")
+    stopping = config.nodes[update.node].stopping
+    unplanned = MoveCause.NODE_STOPPING if stopping else MoveCause.OWNERS_CHANGED
+    released = replace(
+        group,
+        released=True,
+        released_because=update.because,
+        released_cause=group.move.cause if group.move is not None else unplanned,
+        failover=None,
+    )
+    name = config.node_name(update.node)
+    return Accepted(
+        config=all_offline(with_groups(config, [released]), [group.id]),
+        records=event_records(
+            "group.released",
+            f"{name} released group {group.name}: {update.because}.",
+            kind="group",
+            subject=group.name,
+            because=update.because,
+            node=name,
+        ),
+    )
+
+
+def request_failover(config: Config, update: RequestFailover, at_ms: int) -> Result:
+    """Store the owner's failover request until the coordinator answers it with a move or a denial."""
+    group = find_group(config, update.group)
+    if isinstance(group, Report):
+        return group
+    resource = find_resource(config, update.resource)
+    if isinstance(resource, Report):
+        return resource
+    if group.released or group.epoch != update.epoch or resource.group != group.id:
+        return stale(f"group {group.name!r} is not owned under epoch {update.epoch} any more")
+    if group.move is not None:
+        return stale(f"group {group.name!r} is moving already")
+    request = FailoverRequest(resource=resource.id, because=update.because, at_ms=update.at_ms or at_ms)
+    owner = config.node_name(group.owner)
+    return Accepted(
+        config=with_groups(config, [replace(group, failover=request)]),
+        records=event_records(
+            "group.failover_wanted",
+            f"Group {group.name} requests a failover from {owner}: resource {resource.name}: {update.because}.",
+            kind="group",
+            subject=group.name,
+            because=update.because,
+            severity=Severity.WARNING,
+            node=owner,
+        ),
+    )
+
+
+def deny_failover(config: Config, update: DenyFailover, at_ms: int) -> Result:
+    """Deny a failover request. ``halt`` also keeps the group offline until it is brought online."""
+    group = find_group(config, update.group)
+    if isinstance(group, Report):
+        return group
+    if group.released or group.epoch != update.epoch or group.failover is None:
+        return stale(f"nobody waits for a failover of group {group.name!r} under epoch {update.epoch}")
+    owner = config.node_name(group.owner)
+    suffix = " and is kept offline" if update.halt else ""
+    used_up = len(failovers_in_period(group, at_ms)) >= group.failover_threshold
+    return Accepted(
+        config=with_groups(config, [replace(group, failover=None, halted=group.halted or update.halt)]),
+        records=event_records(
+            "group.failover_denied",
+            f"Group {group.name} stays on {owner}{suffix}: {update.because}.",
+            kind="group",
+            subject=group.name,
+            because=update.because,
+            event_id=1254 if update.halt or used_up else 0,
+            severity=Severity.ERROR,
+            node=owner,
+        ),
+    )

@@ -1,0 +1,1 @@
+"""Handlers for the quorum: changing it, forcing it, the witness and access reports."""

@@ -1,0 +1,105 @@
+"""Handlers for the file share witness (docs/decisions/tie-breakers.md).
+
+Administrators choose the witness, and the coordinator opens and closes it. While it is *open*, it may drop one vote of
+the current ``voters_version``. Every change of that version closes it. So the voter sets of any two acting nodes are at
+most one step apart, and their majorities overlap.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+from clussvc.global_update.apply.quorum.change import unsettled_nodes
+from clussvc.global_update.refusals import quorum_change_unfinished
+from clussvc.global_update.result import Accepted, Result, event_records, find_node, with_node
+from clussvc.global_update.updates import CloseWitness, DropVote, OpenWitness, SetWitness
+from clussvc.model.config import Config
+from clussvc.model.quorum import QuorumKind
+from clussvc.model.reports import Report, Severity, bad_argument, last_node, stale, voters_changed, witness_refused
+from clussvc.model.witness import WITNESS_PATH_LENGTH_MAX, Witness
+
+_TOKEN = re.compile(r"[0-9a-f]{16}", re.ASCII)
+
+
+def set_witness(config: Config, update: SetWitness) -> Result:
+    """Set or remove the witness. Decisions of the previous witness become void."""
+    if update.path and config.quorum.kind is not QuorumKind.MAJORITY:
+        return witness_refused(f"the quorum is a {config.quorum.kind.value}, and only a majority node set counts votes")
+    if len(update.path) > WITNESS_PATH_LENGTH_MAX or (update.path and not update.path.startswith("/")):
+        return bad_argument(f"The path of a witness is absolute and has at most {WITNESS_PATH_LENGTH_MAX} characters.")
+    if update.path and not _TOKEN.fullmatch(update.token):
+        return bad_argument("A witness needs the token of the folder that was prepared for it.")
+    if not update.path and not config.witness.configured:
+        return Accepted(config=config)
+    if unsettled := unsettled_nodes(config):
+        return quorum_change_unfinished(unsettled)
+    witness = Witness(path=update.path, token=update.token) if update.path else Witness()
+    message = (
+        f"The witness of cluster {config.name} is now the file share {update.path}."
+        if update.path
+        else f"Cluster {config.name} no longer has a witness."
+    )
+    return Accepted(
+        config=replace(config, witness=witness, voters_version=config.voters_version + 1),
+        records=event_records("cluster.witness", message, kind="cluster", subject=config.name),
+    )
+
+
+def open_witness(config: Config, update: OpenWitness) -> Result:
+    """Open the witness. The coordinator has verified that every up node uses this ``voters_version``."""
+    if update.voters_version != config.voters_version:
+        return voters_changed()
+    if not config.witness.configured or len(config.voters) % 2:
+        return stale("there is no witness, or the votes are an odd number")
+    if config.witness_open:
+        return Accepted(config=config)
+    message = f"With {len(config.voters)} votes, the witness may now break a tie."
+    return Accepted(
+        config=replace(config, witness=replace(config.witness, opened=config.voters_version)),
+        records=event_records("cluster.witness-open", message, kind="cluster", subject=config.name),
+    )
+
+
+def close_witness(config: Config, update: CloseWitness) -> Result:
+    """Close the witness before the voters or the log change, by giving the same voters a new version."""
+    if update.voters_version != config.voters_version:
+        return voters_changed()
+    if not config.witness_open:
+        return stale("the witness is closed")
+    message = "The witness cannot break a tie for now, because the voters are about to change."
+    return Accepted(
+        config=replace(config, voters_version=config.voters_version + 1),
+        records=event_records("cluster.witness-closed", message, kind="cluster", subject=config.name),
+    )
+
+
+def drop_vote(config: Config, update: DropVote) -> Result:
+    """Remove the vote that the witness has dropped. The proposer has read that decision, which is the same for all
+    nodes.
+    """
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if update.voters_version != config.voters_version:
+        return voters_changed()
+    if not config.witness_open or not node.voter:
+        return stale(f"the witness cannot have dropped the vote of {node.name}")
+    if len(config.voters) == 1:
+        return last_node(node.name)
+    changed = replace(with_node(config, replace(node, voter=False)), voters_version=config.voters_version + 1)
+    message = f"Node {node.name} no longer has a vote; the number of votes is {len(changed.voters)}."
+    because = "half of the voters were unreachable, and the witness decided for the other half"
+    return Accepted(
+        config=changed,
+        records=event_records(
+            "node.voter",
+            message,
+            kind="node",
+            subject=node.name,
+            because=because,
+            event_id=1564,
+            severity=Severity.WARNING,
+            node=node.name,
+        ),
+    )

@@ -1,0 +1,1 @@
+"""Handlers for replicated services: the synchronous set, forced promotion and the WAL history."""

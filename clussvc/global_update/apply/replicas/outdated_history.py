@@ -1,0 +1,74 @@
+"""The WAL history of a replicated database after forced quorum, which may have continued from an old configuration.
+
+The synchronous set and the WAL position may then be outdated. Before a replica is promoted without /forceleader, every
+node that can have a replica must therefore report the end of its WAL. The recorded position advances to the newest
+report.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
+from clussvc.global_update.instances import possible_nodes, replicas_of
+from clussvc.global_update.result import with_resources
+from clussvc.model.config import Config, Resource
+from clussvc.model.ids import NodeId
+from clussvc.model.resources.replicas import WalHistory, WalPosition
+
+TIMELINE_LEAP: Final = 16
+"""Timeline numbers that a forced primary skips, because nodes that did not report may have used them."""
+
+
+def await_positions(config: Config) -> Config:
+    """Mark the WAL history of every replicated database as possibly outdated. It exists from functional level 2 on."""
+    marked = []
+    for primary in config.resources.values():
+        if config.level < 2 or primary.history is None or uses_scores(config, primary):
+            continue
+        nodes = _replica_nodes(config, primary)
+        history = replace(primary.history, awaited=nodes if len(nodes) > 1 else (), forced_start=primary.term + 1)
+        marked.append(replace(primary, history=history))
+    return with_resources(config, marked) if marked else config
+
+
+def prefer_missing_nodes(config: Config, listed: frozenset[NodeId]) -> Config:
+    """Keep only the unlisted nodes in the synchronous set, if the primary was not on a listed node.
+
+    ``listed`` are the nodes named when quorum was forced. This is used below functional level 2.
+    """
+    marked = []
+    for primary in config.resources.values():
+        missing = tuple(node for node in primary.in_step if node not in listed)
+        if missing and config.groups[primary.group].owned not in listed:
+            marked.append(replace(primary, in_step=missing))
+    return with_resources(config, marked) if marked else config
+
+
+def _replica_nodes(config: Config, primary: Resource) -> tuple[str, ...]:
+    replica = next(iter(replicas_of(config, primary)), None)
+    if replica is None or replica.instance_of is None:
+        return tuple(sorted(node.name for node in config.nodes.values()))
+    return tuple(sorted(map(config.node_name, possible_nodes(config, config.resources[replica.instance_of].group))))
+
+
+def with_report(history: WalHistory | None, node: str, end: WalPosition | None) -> WalHistory | None:
+    """Return the history after the replica on ``node`` has reported the end of its WAL."""
+    if history is None or end is None or node not in history.awaited:
+        return history
+    history = replace(history, awaited=tuple(each for each in history.awaited if each != node))
+    old = history.position
+    if old is not None and (old.system != end.system or (end.timeline, end.offset) <= (old.timeline, old.offset)):
+        return history
+    return replace(
+        history, position=end, allotted=max(history.allotted, end.timeline), started=max(history.started, end.timeline)
+    )
+
+
+def without_waiting(history: WalHistory | None) -> WalHistory | None:
+    """Return the history after an administrator has chosen the primary."""
+    if history is None:
+        return None
+    leap = TIMELINE_LEAP if history.awaited else 0
+    return replace(history, awaited=(), forced_start=0, allotted=history.allotted + leap)

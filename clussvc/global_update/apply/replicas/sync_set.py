@@ -1,0 +1,167 @@
+"""Handlers for the synchronous set: the replicas that may be promoted (docs/decisions/copies-with-one-leader.md).
+
+An update from the primary is accepted only while it owns the group, and only in its current *term*. An update from an
+earlier term may arrive late, when it is no longer true.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from clussvc.global_update.apply.ownership import with_pending_move
+from clussvc.global_update.apply.replicas.forced_promotion import force_promotion, uses_scores
+from clussvc.global_update.apply.replicas.outdated_history import with_report, without_waiting
+from clussvc.global_update.instances import primary_resource_of
+from clussvc.global_update.result import (
+    BY_ADMINISTRATOR,
+    Accepted,
+    Result,
+    event_records,
+    find_node,
+    find_resource,
+    with_groups,
+    with_resources,
+)
+from clussvc.global_update.stored_reasons import NOT_CAUGHT_UP
+from clussvc.global_update.updates import ForcePrimary, ReportReplicaStatus, SetSyncSet
+from clussvc.model.config import Config, Resource
+from clussvc.model.ids import NodeId
+from clussvc.model.reports import Report, Severity, bad_argument, stale
+from clussvc.model.resources.replicas import WalHistory
+from clussvc.model.states import MoveCause, ResourceState
+
+
+def set_sync_set(config: Config, update: SetSyncSet) -> Result:
+    """Start a new term of the primary, or record which replicas are in sync with it."""
+    resource = find_resource(config, update.resource)
+    if isinstance(resource, Report):
+        return resource
+    group = config.groups[resource.group]
+    if group.owned != update.node or group.epoch != update.epoch:
+        return stale(f"{config.node_name(update.node)} does not own group {group.name!r} under epoch {update.epoch}")
+    if update.nodes is None:
+        text = NOT_CAUGHT_UP.at_level(config.level)
+        outdated = tuple(replace(each, words=text) if each.words else each for each in resource.standings)
+        return Accepted(config=with_resources(config, [replace(resource, term=resource.term + 1, standings=outdated)]))
+    if update.term != resource.term:
+        return stale(f"term {update.term} of {resource.name!r} is over")
+    if not update.nodes and config.level >= 2 and uses_scores(config, resource):
+        return Accepted(
+            config=with_resources(config, [replace(resource, in_step=())])
+        )  # The forced promotion has been used.
+    nodes = tuple(sorted(set(update.nodes) & config.nodes.keys()))
+    if update.node not in nodes:
+        return bad_argument(f"Who leads {resource.name!r} is in step with itself.")
+    if update.timeline and config.level >= 2:
+        history = resource.history or WalHistory()
+        resource = replace(resource, history=replace(history, allotted=max(history.allotted, update.timeline)))
+        config = with_resources(config, [resource])
+    if nodes == resource.in_step:
+        return Accepted(config=config)
+    lost = [config.node_name(node) for node in resource.in_step if node not in nodes]
+    message = f"In sync with {resource.name} and eligible for promotion: {_names(config, nodes)}."
+    return Accepted(
+        config=with_resources(config, [replace(resource, in_step=nodes)]),
+        records=event_records(
+            "copies.in-step",
+            message,
+            kind="resource",
+            subject=resource.name,
+            because=f"commits no longer wait for {', '.join(lost)}" if lost else "its replica has caught up",
+            severity=Severity.WARNING if lost else Severity.INFORMATION,
+            node=config.node_name(update.node),
+        ),
+    )
+
+
+def report_replica_status(config: Config, update: ReportReplicaStatus) -> Result:
+    """Store the replica status on the primary resource, so that it remains known for nodes that are down."""
+    reporter = find_resource(config, update.resource)
+    if isinstance(reporter, Report):
+        return reporter
+    leader = reporter if reporter.instance_of is None else primary_resource_of(config, reporter)
+    if leader is None or config.groups[reporter.group].owned != update.node:
+        return stale(f"{config.node_name(update.node)} cannot speak for the copies of {reporter.name!r}")
+    known = {each.node: each for each in (*leader.standings, *update.standings)}
+    statuses = tuple(known[node.name] for node in config.nodes.values() if node.name in known)
+    if reporter is leader:
+        history = _advanced(leader, update) if config.level >= 2 else leader.history
+    else:
+        history = with_report(leader.history, config.node_name(update.node), update.position)
+    return Accepted(config=with_resources(config, [replace(leader, standings=statuses, history=history)]))
+
+
+def _advanced(leader: Resource, update: ReportReplicaStatus) -> WalHistory | None:
+    """Return the history with the reported position. A late report never moves the position back."""
+    history, new = leader.history or WalHistory(), update.position
+    if new is None or update.term != leader.term:
+        return leader.history
+    if (old := history.position) is not None and (new.timeline, new.offset) <= (old.timeline, old.offset):
+        return leader.history
+    return replace(
+        history,
+        awaited=(),
+        position=new,
+        allotted=max(history.allotted, new.timeline),
+        started=max(history.started, new.timeline),
+    )
+
+
+def force_primary(config: Config, update: ForcePrimary) -> Result:
+    """Force the promotion of a replica that may lack commits.
+
+    This is allowed only while there is no primary, because two primaries would diverge (split brain).
+    """
+    resource = find_resource(config, update.resource)
+    if isinstance(resource, Report):
+        return resource
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if config.level >= 2 and uses_scores(config, resource):
+        return force_promotion(config, resource, node)
+    if not resource.in_step:
+        return bad_argument(f"Nobody has led {resource.name!r} yet, so any node may.")
+    group = config.groups[resource.group]
+    leader = group.owned
+    if leader is not None and config.level < 2:
+        return bad_argument(f"{resource.name!r} is on {config.node_name(leader)}: move the group to change its leader.")
+    if leader is not None and not _is_idle(config, resource, node.id):
+        return bad_argument(
+            f"{resource.name!r} is on {config.node_name(leader)}. Move the group to change the primary, or take it "
+            "offline first to force one."
+        )
+    if leader not in (None, node.id):
+        because = f"{node.name} was forced to become the primary"
+        config = with_groups(config, [with_pending_move(group, node.id, MoveCause.ADMIN, because)])
+    resource = replace(resource, history=without_waiting(resource.history))
+    # An in-sync node that has not been tried yet loses no commits unless its data was reverted, so its position is
+    # still checked.
+    if resource.history is not None and (leader is not None or node.id not in resource.in_step):
+        resource = replace(resource, history=replace(resource.history, position=None))
+    message = f"{node.name} may become the primary of {resource.name}, although commits may be missing there."
+    return Accepted(
+        config=with_resources(config, [replace(resource, in_step=(node.id,), term=resource.term + 1)]),
+        records=event_records(
+            "copies.forced",
+            message,
+            kind="resource",
+            subject=resource.name,
+            because=BY_ADMINISTRATOR,
+            severity=Severity.WARNING,
+            node=node.name,
+        ),
+    )
+
+
+def _is_idle(config: Config, resource: Resource, forced: NodeId) -> bool:
+    """Return whether the group's owner is not a primary and is not about to become one instead of ``forced``."""
+    group = config.groups[resource.group]
+    if group.owned == forced:
+        return resource.state is not ResourceState.ONLINE
+    wanted = group.persistent_state and resource.persistent_state
+    return not wanted and resource.state in (ResourceState.OFFLINE, ResourceState.FAILED)
+
+
+def _names(config: Config, nodes: tuple[NodeId, ...]) -> str:
+    return ", ".join(config.node_name(node) for node in nodes)

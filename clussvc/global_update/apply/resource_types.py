@@ -1,0 +1,189 @@
+"""Handlers for registered resource types, and for reports of missing types and failed readiness checks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Final
+
+from clussvc.global_update.result import BY_ADMINISTRATOR, Accepted, Result, event_records, find_node, with_node
+from clussvc.global_update.updates import DeleteType, RegisterType, ReportMissingTypes, ReportUnready, SetTypeProperties
+from clussvc.model.config import Config
+from clussvc.model.properties import common_changes, common_values, private_changes
+from clussvc.model.reports import (
+    Report,
+    Severity,
+    bad_argument,
+    limit_reached,
+    type_in_use,
+    type_is_built_in,
+    type_not_found,
+    type_refused,
+)
+from clussvc.model.resources.resource_type import RegisteredType, TypeDeclaration, declaration_problem
+from clussvc.model.settings import RESOURCE_TYPES_MAX
+from clussvc.resources.known_types import type_names
+
+UNREADY_NAMED_MAX: Final = 5
+"""The maximum number of resources named in the event about a node that is not ready."""
+
+
+def with_types(config: Config, declarations: Iterable[TypeDeclaration]) -> Config:
+    """Return the configuration with those built-in types added whose names are not registered yet."""
+    known = dict(config.types)
+    for declaration in declarations:
+        if not declaration_problem(declaration) and len(known) < RESOURCE_TYPES_MAX:
+            known.setdefault(declaration.name.casefold(), RegisteredType(declaration=declaration))
+    return replace(config, types=known) if len(known) > len(config.types) else config
+
+
+def register_type(config: Config, update: RegisterType) -> Result:
+    """Register a new type or a newer declaration of a known one. The administrators' overrides are kept."""
+    new = update.declaration
+    if not config.types:
+        return bad_argument("This cluster knows only the types of the first release; run 'cluster /upgrade' first.")
+    if problem := declaration_problem(new):
+        return type_refused(new.name[:64], problem)
+    known = config.types.get(new.name.casefold())
+    if known is None:
+        if len(config.types) >= RESOURCE_TYPES_MAX:
+            return limit_reached("resource types", RESOURCE_TYPES_MAX)
+        message, registered = f"Resource type {new.name} was registered.", RegisteredType(declaration=new)
+    elif known.declaration == new:
+        return Accepted(config=config)
+    else:
+        old = known.declaration
+        if old.package != new.package:
+            owner = f"package {old.package}" if old.package else "clussvc itself"
+            return type_refused(new.name, f"the cluster has that type from {owner}")
+        if new.version <= old.version:
+            return type_refused(
+                new.name,
+                f"the cluster knows version {old.version} of it, which says something else; install the same package on"
+                " all nodes, or raise the version in the declaration",
+            )
+        if dropped := _dropped_property_in_use(config, old, new):
+            return type_refused(new.name, dropped)
+        message = f"Resource type {new.name} was updated to version {new.version}."
+        registered = replace(known, declaration=new)
+    return Accepted(
+        config=replace(config, types={**config.types, new.name.casefold(): registered}),
+        records=event_records("type.registered", message, kind="resourcetype", subject=new.name),
+    )
+
+
+def _dropped_property_in_use(config: Config, old: TypeDeclaration, new: TypeDeclaration) -> str:
+    """Describe a property that a resource uses but the new declaration drops. Empty if there is none."""
+    if new.extensible:
+        return ""
+    gone = {known.name.casefold() for known in old.private if new.property_named(known.name) is None}
+    for resource in config.resources.values():
+        if gone and resource.type.casefold() == old.name.casefold():
+            used = sorted(name for name in resource.private if name.casefold() in gone)
+            if used:
+                return f"resource {resource.name!r} has the property {used[0]}, which version {new.version} leaves out"
+    return ""
+
+
+def delete_type(config: Config, update: DeleteType) -> Result:
+    """Delete a type that is neither in use nor built in."""
+    known = config.types.get(update.type.casefold())
+    if known is None:
+        return type_not_found(update.type[:64], type_names(config))
+    if not known.declaration.package:
+        return type_is_built_in(known.name)
+    users = [each.name for each in config.resources.values() if each.type.casefold() == known.name.casefold()]
+    if users:
+        return type_in_use(known.name, users)
+    left = {name: other for name, other in config.types.items() if name != known.name.casefold()}
+    message = f"Resource type {known.name} was deleted."
+    return Accepted(
+        config=replace(config, types=left),
+        records=event_records("type.deleted", message, kind="resourcetype", subject=known.name),
+    )
+
+
+def set_type_properties(config: Config, update: SetTypeProperties) -> Result:
+    """Set type properties atomically. They apply to resources that have no value of their own."""
+    known = config.types.get(update.type.casefold())
+    if known is None:
+        return type_not_found(update.type[:64], type_names(config))
+    owner = f"resource type {known.name!r}"
+    declared = {definition.name.casefold(): value for definition, value in common_values(known.declaration)}
+    values = {name: declared.get(name.casefold()) if value is None else value for name, value in update.common.items()}
+    common = common_changes("resourcetype", owner, values, level=config.level)
+    if isinstance(common, Report):
+        return common
+    private = private_changes(owner, known.private, update.private)
+    if isinstance(private, Report):
+        return private
+    # A value equal to the declared one is not an override, so it follows later declarations.
+    changes = {name: None if getattr(known.declaration, name) == value else value for name, value in common.items()}
+    changed = replace(known, private=private, **changes)  # type: ignore[arg-type]  # the table pairs fields and types
+    names = ", ".join((*update.common, *update.private)) or "nothing"
+    message = f"Properties of resource type {known.name} were set: {names}."
+    return Accepted(
+        config=replace(config, types={**config.types, known.name.casefold(): changed}),
+        records=event_records("type.properties", message, kind="resourcetype", subject=known.name),
+    )
+
+
+def report_missing_types(config: Config, update: ReportMissingTypes) -> Result:
+    """Store which types are not installed on a node. A group is placed only where all its types are installed."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    missing = tuple(sorted({name.casefold() for name in update.types} & config.types.keys()))
+    if missing == node.lacking:
+        return Accepted(config=config)
+    names = ", ".join(config.types[name].name for name in missing)
+    new = set(missing) - set(node.lacking)
+    message = (
+        f"Node {node.name} cannot run resources of these types, which are not installed there: {names}."
+        if missing
+        else f"All resource types of the cluster are installed on node {node.name}."
+    )
+    return Accepted(
+        config=with_node(config, replace(node, lacking=missing)),
+        records=event_records(
+            "node.types",
+            message,
+            kind="node",
+            subject=node.name,
+            because="the node checked its installed types" if missing else BY_ADMINISTRATOR,
+            severity=Severity.WARNING if new else Severity.INFORMATION,
+            node=node.name,
+        ),
+    )
+
+
+def report_unready(config: Config, update: ReportUnready) -> Result:
+    """Store which resources a node is not ready for.
+
+    Such a node gets the group only if no other node can take it; see :mod:`clussvc.groups.readiness`.
+    """
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    unready = {each: reason for each, reason in update.resources.items() if each in config.resources}
+    if unready == node.unready:
+        return Accepted(config=config)
+    new = [each for each in unready if each not in node.unready]
+    listed = [f"{config.resources[each].name} ({unready[each].rstrip('.')})" for each in new[:UNREADY_NAMED_MAX]]
+    more = f" and {len(new) - len(listed)} more" if len(new) > len(listed) else ""
+    message = f"Node {node.name} is not ready to take over: {', '.join(listed)}{more}."
+    ready = f"Node {node.name} is ready to take over every resource that it may own."
+    return Accepted(
+        config=with_node(config, replace(node, unready=unready)),
+        records=event_records(
+            "node.unready" if new else "node.ready",
+            message if new else ready,
+            kind="node",
+            subject=node.name,
+            because="the node ran its readiness checks",
+            severity=Severity.WARNING if new else Severity.INFORMATION,
+            node=node.name,
+        )
+        if new or not unready
+        else (),
+    )

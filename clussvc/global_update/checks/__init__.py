@@ -1,0 +1,1 @@
+"""Checks that several update handlers share: names, conflicts, eligibility and prerequisites."""

@@ -1,0 +1,44 @@
+"""Prerequisites for bringing resources online: required properties, required dependencies and free ports."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from clussvc.global_update.checks.claims import check_ports
+from clussvc.global_update.instances import primary_resources_of
+from clussvc.model.config import Config, Resource
+from clussvc.model.reports import Report, missing_dependency, not_configured, type_not_found
+from clussvc.model.resources.resource_type import stands_for
+from clussvc.resources.known_types import check_private, find_type, type_names
+
+
+def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report | None:
+    """Return the refusal for the first missing prerequisite, or None if all these resources may be brought online."""
+    for resource in resources:
+        info = find_type(config, resource.type)
+        if info is None:
+            return type_not_found(resource.type, type_names(config))
+        providers = [find_type(config, config.resources[provider].type) for provider in resource.depends_on]
+        for wanted in info.required_dependencies:
+            if not any(provider is not None and stands_for(provider, wanted) for provider in providers):
+                return missing_dependency(resource.name, info.name, wanted)
+        problems = check_private(config, info, resource.private)
+        if info.leads and not problems:
+            problems = _primary_problems(config, resource, str(resource.private.get(info.leads, "")))
+        if problems:
+            return not_configured(resource.name, "; ".join(problems))
+    return check_ports(config, resources)
+
+
+def _primary_problems(config: Config, primary: Resource, name: str) -> tuple[str, ...]:
+    """Check that exactly one primary resource manages the replicas, and that its group is not parallel.
+
+    That ensures a single primary.
+    """
+    replicated = config.resource_named(name)
+    if replicated is None or not config.groups[replicated.group].parallel:
+        return (f"it is to lead {name!r}, which is no resource of a parallel group",)
+    if config.groups[primary.group].parallel or primary.instance_of is not None:
+        return ("what leads belongs into a group that runs on one node",)
+    others = (each for each, _ in primary_resources_of(config, replicated) if each.id != primary.id)
+    return tuple(f"{each.name!r} leads {replicated.name!r} as well: delete one of the two" for each in others)

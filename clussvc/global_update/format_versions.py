@@ -1,0 +1,184 @@
+"""Format versions of the replicated log: which version introduced each update, field and value.
+
+A proposal is written in the oldest format that can express it. *Every* new update or field, and every change in the
+meaning of a field, needs a new version: a node that skipped an unknown precondition would apply the entry differently
+from the others. Each functional level allows formats up to a given version (:mod:`clussvc.model.levels`), so nodes need
+no version negotiation.
+
+Fields that were added to the configuration after release 0.1.0 (*later fields*) are omitted from its encoding and
+digests while they have their default value. Older releases therefore compute the same digest and can open the stored
+data.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import MISSING, Field, fields
+from functools import cache
+from typing import Any, Final
+
+from clussvc.global_update.updates import Batch, Proposal, SetLevel, Update
+from clussvc.model.config import Config
+from clussvc.model.levels import FORMAT_OF_LEVEL
+from clussvc.model.properties import later_fields
+from clussvc.model.records import NOBODY, Author
+from clussvc.model.states import MoveCause
+from clussvc.model.tags import find_tag, is_tag, tag_of
+
+FIRST_FORMAT: Final = 1
+AUTHOR_FORMAT: Final = 13
+"""The format version that introduced the author of a proposal."""
+ATOMIC_BATCH_FORMAT: Final = 13
+"""The format version that introduced atomic batches."""
+
+NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
+    ("SetGroupProperties", "expected_common"): 2,
+    ("SetGroupProperties", "expected_private"): 2,
+    ("SetResourceProperties", "because"): 2,
+    ("ReportStates", "failures"): 2,
+    ("SetClusterProperties", "quicker"): 4,
+    ("FoundCluster", "quorum"): 5,
+    ("SetQuorum", "hold_ms"): 7,
+    ("SetResourceProperties", "expected_private"): 8,
+    ("SetGroupProperties", "instances"): 9,
+    ("SetQuorum", "quorum"): 10,
+    ("SetQuorum", "voters_version"): 10,
+    ("SetQuorum", "anew"): 12,
+    ("FoundCluster", "level"): 13,
+    ("FoundCluster", "types"): 13,
+    ("PauseNode", "drained"): 13,
+    ("SetCopies", "timeline"): 14,
+    ("ReportStandings", "position"): 14,
+    ("ReportStandings", "term"): 14,
+    ("SetHold", "left_ms"): 14,
+}
+"""The format version that added each of these fields to an existing update. Such a field is omitted while it is empty.
+
+LATER_FIELDS is the counterpart for the classes of the configuration.
+"""
+
+_NEW_UPDATES: Final[Mapping[str, int]] = {
+    "CreateFenceDevice": 3,
+    "DeleteFenceDevice": 3,
+    "SetFenceDeviceProperties": 3,
+    "NodeFenced": 3,
+    "FencingFailed": 3,
+    "ClearQuarantine": 3,
+    "SetQuorum": 5,
+    "SetNetworkProperties": 6,
+    "SetNetworkPriorities": 6,
+    "ReportInterfaces": 6,
+    "NodeSettled": 10,
+    "SetWitness": 11,
+    "OpenWitness": 11,
+    "CloseWitness": 11,
+    "DropVote": 11,
+    "SetLevel": 13,
+    "ClearFailures": 13,
+    "SetHold": 13,
+    "SetAlternatives": 13,
+    "NoteCertificate": 13,
+    "ExchangeKeys": 13,
+    "RevokeCertificate": 13,
+    "TellTrouble": 13,
+    "SetNodeAddresses": 13,
+    "RegisterType": 13,
+    "DeleteType": 13,
+    "SetTypeProperties": 13,
+    "ReportLacking": 13,
+    "ReportUnready": 13,
+    "SetCopies": 13,
+    "ReportStandings": 13,
+    "ForceLeader": 13,
+    "SetCheckpoints": 13,
+    "SaveCheckpoint": 13,
+    "NoteFencing": 14,
+    "ReportQuorumAccess": 14,
+    "RecordAudit": 14,
+    "SetResourceWarning": 14,
+    "ReportResourceEvent": 14,
+    "ReportReloadFailure": 14,
+    "ResourcesProven": 14,
+}
+"""The format version that introduced each later update, by tag."""
+
+_NEW_VALUES: Final[Mapping[tuple[str, str, object], int]] = {
+    ("Rename", "kind", "network"): 6,
+    ("MoveGroup", "cause", MoveCause.NETWORK_FAILURE): 6,
+}
+"""The format version that introduced each later value of an existing field."""
+
+_LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
+    "Config": (
+        *later_fields("cluster"),
+        *("level", "types", "checkpoints", "holds", "holds_left", "certificates", "key_exchanges", "changes"),
+    ),
+    "Node": (*later_fields("node"), "lacking", "unready", "drained", "quorum_trouble"),
+    "Group": (*later_fields("group"), "network_failovers"),
+    "Resource": (
+        *later_fields("resource"),
+        *("in_step", "term", "standings", "history", "alternatives", "reload_failure", "unproven", "warnings"),
+    ),
+    "FenceDevice": later_fields("fence"),
+    "Network": later_fields("network"),
+}
+LATER_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {tag: names for tag, names in _LATER_BY_CLASS.items() if names}
+"""The fields that each configuration class has gained since release 0.1.0, by tag.
+
+Fields of common properties come from the property tables, and all others are listed above. The default of such a field
+means "as before", and the field keeps it below the level that introduced it.
+"""
+assert all(map(is_tag, LATER_FIELDS)), "each class in LATER_FIELDS needs @tagged (clussvc.model.tags)"
+
+
+def format_of(update: Update) -> int:
+    """Return the oldest format version that can express the update."""
+    if isinstance(update, Batch):
+        return max([ATOMIC_BATCH_FORMAT if update.whole else FIRST_FORMAT, *map(format_of, update.updates)])
+    if isinstance(update, SetLevel):
+        # Only nodes that support the new level may continue past this entry.
+        return FORMAT_OF_LEVEL[update.level] if 0 <= update.level < len(FORMAT_OF_LEVEL) else FORMAT_OF_LEVEL[-1]
+    tag = tag_of(type(update))
+    used = [version for (of, name), version in NEW_FIELDS.items() if of == tag and getattr(update, name)]
+    used += [
+        version for (of, name, value), version in _NEW_VALUES.items() if of == tag and getattr(update, name) == value
+    ]
+    return max(used, default=_NEW_UPDATES.get(tag, FIRST_FORMAT))
+
+
+def format_of_proposal(proposal: Proposal) -> int:
+    """Return the oldest format version that can express the proposal."""
+    version = format_of(proposal.update)
+    return version if proposal.author == NOBODY else max(version, AUTHOR_FORMAT)
+
+
+def author_at_level(config: Config | None, author: Author) -> Author:
+    """Return the author, or NOBODY if the cluster's functional level cannot store authors."""
+    level = 0 if config is None else config.level
+    return author if FORMAT_OF_LEVEL[min(level, len(FORMAT_OF_LEVEL) - 1)] >= AUTHOR_FORMAT else NOBODY
+
+
+def allowed_at_level(config: Config | None, update: Update) -> bool:
+    """Return whether the functional level allows the update. CreateCluster and SetLevel set their own level."""
+    if config is None or isinstance(update, SetLevel):
+        return True
+    return format_of(update) <= FORMAT_OF_LEVEL[min(config.level, len(FORMAT_OF_LEVEL) - 1)]
+
+
+def later_values(obj: object) -> dict[str, Any]:
+    """Return the fields of a configuration object that were added after release 0.1.0 and differ from their default."""
+    return {
+        field.name: getattr(obj, field.name)
+        for field in _later_fields_of(type(obj))  # type: ignore[arg-type]  # classes can be hashed
+        if getattr(obj, field.name) != _default(field)
+    }
+
+
+@cache
+def _later_fields_of(cls: type[Any]) -> tuple[Field[Any], ...]:
+    names = LATER_FIELDS.get(find_tag(cls), ())
+    return tuple(field for field in fields(cls) if field.name in names) if names else ()
+
+
+def _default(field: Field[Any]) -> Any:
+    return field.default_factory() if field.default_factory is not MISSING else field.default

@@ -1,0 +1,116 @@
+"""The result type of update handlers, and helpers that derive a new configuration.
+
+A handler returns :class:`Accepted` or a refusal, and never modifies anything in place. The helpers copy only the
+affected mapping and preserve the order of creation, which all listings use.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+
+from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.index import derive_index
+from clussvc.model.records import Record
+from clussvc.model.reports import (
+    Report,
+    Severity,
+    group_not_found,
+    node_not_found,
+    resource_not_found,
+)
+from clussvc.model.states import ResourceState
+
+BY_ADMINISTRATOR = "an administrator asked for it"
+"""The default reason in the events of commands."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Accepted:
+    """The update took effect or had nothing to do. ``records`` are its events."""
+
+    config: Config
+    records: tuple[Record, ...] = ()
+
+
+Result = Accepted | Report
+
+
+def find_node(config: Config, node: NodeId) -> Node | Report:
+    """Return the node, or a not-found refusal."""
+    return config.nodes.get(node) or node_not_found(str(node), [known.name for known in config.nodes.values()])
+
+
+def find_group(config: Config, group: GroupId) -> Group | Report:
+    """Return the group, or a not-found refusal."""
+    return config.groups.get(group) or group_not_found(group)
+
+
+def find_resource(config: Config, resource: ResourceId) -> Resource | Report:
+    """Return the resource, or a not-found refusal."""
+    return config.resources.get(resource) or resource_not_found(resource)
+
+
+def with_node(config: Config, node: Node) -> Config:
+    """Return the configuration with this node added or replaced."""
+    return replace(config, nodes={**config.nodes, node.id: node})
+
+
+def with_groups(config: Config, groups: Iterable[Group]) -> Config:
+    """Return the configuration with these groups added or replaced."""
+    changed = {group.id: group for group in groups}
+    if not changed:
+        return config
+    after = {**config.groups, **changed}
+    derive_index(config.groups, after, changed.values())
+    return replace(config, groups=after)
+
+
+def with_resources(config: Config, resources: Iterable[Resource]) -> Config:
+    """Return the configuration with these resources added or replaced."""
+    changed = {resource.id: resource for resource in resources}
+    if not changed:
+        return config
+    after = {**config.resources, **changed}
+    derive_index(config.resources, after, changed.values())
+    return replace(config, resources=after)
+
+
+def all_offline(config: Config, groups: Iterable[GroupId]) -> Config:
+    """Return the configuration with all resources of these groups offline, as after a release or a new assignment."""
+    return with_resources(
+        config,
+        [
+            replace(resource, state=ResourceState.OFFLINE, detail="")
+            for group in groups
+            for resource in config.resources_of(group)
+            if resource.state is not ResourceState.OFFLINE or resource.detail
+        ],
+    )
+
+
+def event_records(
+    name: str,
+    message: str,
+    *,
+    kind: str,
+    subject: str,
+    because: str = BY_ADMINISTRATOR,
+    event_id: int = 0,
+    severity: Severity = Severity.INFORMATION,
+    node: str = "",
+) -> tuple[Record, ...]:
+    """Build one event, as the tuple that :class:`Accepted` takes."""
+    return (
+        Record(
+            name=name,
+            message=message,
+            kind=kind,
+            object=subject,
+            because=because,
+            event_id=event_id,
+            severity=severity,
+            node=node,
+        ),
+    )

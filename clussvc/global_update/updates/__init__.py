@@ -1,0 +1,290 @@
+"""Updates: every change of the replicated configuration as a typed value.
+
+An update states the change and the *preconditions* it was based on (an epoch, an incarnation, the ``voters_version``).
+:func:`~clussvc.global_update.apply.entry.apply` refuses it if they no longer hold, so only one of two racing
+coordinators wins (rule R1). Updates carry ids rather than names, and all times in them come from the proposer, so every
+node applies them identically.
+
+A :class:`Proposal` adds a request id, so that an update sent twice takes effect once.
+
+The modules of this package match those of :mod:`clussvc.global_update.apply`. Import updates from the package itself.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from clussvc.global_update.updates.certificates import RecordAudit, RecordCertificate, RevokeCertificate, RotateKeys
+from clussvc.global_update.updates.checkpoints import SaveCheckpoint, SetCheckpoints
+from clussvc.global_update.updates.cluster import AddJoinToken, CreateCluster, Rename, SetClusterProperties, SetLevel
+from clussvc.global_update.updates.fencing import (
+    CreateFenceDevice,
+    DeleteFenceDevice,
+    FenceStep,
+    RecordFencing,
+    SetFenceDeviceProperties,
+)
+from clussvc.global_update.updates.groups import (
+    ClearFailures,
+    CreateGroup,
+    DeleteGroup,
+    OfflineGroup,
+    OnlineGroup,
+    SetGroupProperties,
+    SetPreferredOwners,
+)
+from clussvc.global_update.updates.maintenance_mode import SetMaintenanceMode
+from clussvc.global_update.updates.members import AdmitNode, EvictNode, RemoveNode, SetNodeAddresses, SetVoter
+from clussvc.global_update.updates.networks import ReportInterfaces, SetNetworkPriorities, SetNetworkProperties
+from clussvc.global_update.updates.nodes import (
+    ClearQuarantine,
+    ConfirmNodeDown,
+    FencingFailed,
+    NodeDown,
+    NodeFenced,
+    NodeSettled,
+    NodeUp,
+    PauseNode,
+    ReportNodeFault,
+    ResumeNode,
+    SetNodeProperties,
+    StopNode,
+)
+from clussvc.global_update.updates.notices import (
+    ReportReloadFailure,
+    ReportResourceEvent,
+    ResourcesStable,
+    SetResourceWarning,
+)
+from clussvc.global_update.updates.ownership import AssignGroup, DenyFailover, GroupReleased, MoveGroup, RequestFailover
+from clussvc.global_update.updates.quorum import (
+    CloseWitness,
+    DropVote,
+    OpenWitness,
+    ReportQuorumAccess,
+    SetQuorum,
+    SetWitness,
+)
+from clussvc.global_update.updates.relations import (
+    AddDependency,
+    AddPossibleOwner,
+    MoveResource,
+    RemoveDependency,
+    RemovePossibleOwner,
+    SetAlternatives,
+)
+from clussvc.global_update.updates.replicas import ForcePrimary, ReportReplicaStatus, SetSyncSet
+from clussvc.global_update.updates.resource_types import (
+    DeleteType,
+    RegisterType,
+    ReportMissingTypes,
+    ReportUnready,
+    SetTypeProperties,
+)
+from clussvc.global_update.updates.resources import (
+    CreateResource,
+    DeleteResource,
+    FailResource,
+    OfflineResource,
+    OnlineResource,
+    SetResourceProperties,
+)
+from clussvc.global_update.updates.states import ReportStates, ResourceFailure, ResourceStatus
+from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.records import NOBODY, Author
+from clussvc.model.tags import tagged
+
+__all__ = [
+    "AddDependency",
+    "AddJoinToken",
+    "AddPossibleOwner",
+    "AdmitNode",
+    "AssignGroup",
+    "Batch",
+    "ClearFailures",
+    "ClearQuarantine",
+    "CloseWitness",
+    "ConfirmNodeDown",
+    "CreateCluster",
+    "CreateFenceDevice",
+    "CreateGroup",
+    "CreateResource",
+    "DeleteFenceDevice",
+    "DeleteGroup",
+    "DeleteResource",
+    "DeleteType",
+    "DenyFailover",
+    "DropVote",
+    "EvictNode",
+    "FailResource",
+    "FenceStep",
+    "FencingFailed",
+    "ForcePrimary",
+    "GroupReleased",
+    "MoveGroup",
+    "MoveResource",
+    "NodeDown",
+    "NodeFenced",
+    "NodeSettled",
+    "NodeUp",
+    "OfflineGroup",
+    "OfflineResource",
+    "OnlineGroup",
+    "OnlineResource",
+    "OpenWitness",
+    "PauseNode",
+    "Proposal",
+    "RecordAudit",
+    "RecordCertificate",
+    "RecordFencing",
+    "RegisterType",
+    "RemoveDependency",
+    "RemoveNode",
+    "RemovePossibleOwner",
+    "Rename",
+    "ReportInterfaces",
+    "ReportMissingTypes",
+    "ReportNodeFault",
+    "ReportQuorumAccess",
+    "ReportReloadFailure",
+    "ReportReplicaStatus",
+    "ReportResourceEvent",
+    "ReportStates",
+    "ReportUnready",
+    "RequestFailover",
+    "ResourceFailure",
+    "ResourceStatus",
+    "ResourcesStable",
+    "ResumeNode",
+    "RevokeCertificate",
+    "RotateKeys",
+    "SaveCheckpoint",
+    "SetAlternatives",
+    "SetCheckpoints",
+    "SetClusterProperties",
+    "SetFenceDeviceProperties",
+    "SetGroupProperties",
+    "SetLevel",
+    "SetMaintenanceMode",
+    "SetNetworkPriorities",
+    "SetNetworkProperties",
+    "SetNodeAddresses",
+    "SetNodeProperties",
+    "SetPreferredOwners",
+    "SetQuorum",
+    "SetResourceProperties",
+    "SetResourceWarning",
+    "SetSyncSet",
+    "SetTypeProperties",
+    "SetVoter",
+    "SetWitness",
+    "StopNode",
+    "Update",
+]
+
+
+@tagged("Batch")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Batch:
+    """Several updates in one entry. They are applied in order and accepted or refused individually."""
+
+    updates: tuple[Update, ...]
+    whole: bool = False
+    """Makes the batch atomic: if one update is refused, none takes effect. Not allowed inside another batch."""
+
+
+Update = (
+    RecordCertificate
+    | RevokeCertificate
+    | RotateKeys
+    | RecordAudit
+    | SetCheckpoints
+    | SaveCheckpoint
+    | CreateCluster
+    | SetLevel
+    | SetClusterProperties
+    | AddJoinToken
+    | Rename
+    | CreateFenceDevice
+    | DeleteFenceDevice
+    | SetFenceDeviceProperties
+    | RecordFencing
+    | CreateGroup
+    | DeleteGroup
+    | SetGroupProperties
+    | SetPreferredOwners
+    | OnlineGroup
+    | OfflineGroup
+    | ClearFailures
+    | SetMaintenanceMode
+    | AdmitNode
+    | SetNodeAddresses
+    | SetVoter
+    | EvictNode
+    | RemoveNode
+    | SetNetworkProperties
+    | SetNetworkPriorities
+    | ReportInterfaces
+    | NodeUp
+    | NodeDown
+    | NodeFenced
+    | FencingFailed
+    | ConfirmNodeDown
+    | NodeSettled
+    | ReportNodeFault
+    | ClearQuarantine
+    | PauseNode
+    | ResumeNode
+    | StopNode
+    | SetNodeProperties
+    | SetResourceWarning
+    | ReportResourceEvent
+    | ReportReloadFailure
+    | ResourcesStable
+    | MoveGroup
+    | AssignGroup
+    | GroupReleased
+    | RequestFailover
+    | DenyFailover
+    | SetQuorum
+    | ReportQuorumAccess
+    | SetWitness
+    | OpenWitness
+    | CloseWitness
+    | DropVote
+    | AddDependency
+    | RemoveDependency
+    | SetAlternatives
+    | AddPossibleOwner
+    | RemovePossibleOwner
+    | MoveResource
+    | SetSyncSet
+    | ReportReplicaStatus
+    | ForcePrimary
+    | RegisterType
+    | DeleteType
+    | SetTypeProperties
+    | ReportMissingTypes
+    | ReportUnready
+    | CreateResource
+    | DeleteResource
+    | SetResourceProperties
+    | OnlineResource
+    | OfflineResource
+    | FailResource
+    | ReportStates
+    | Batch
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Proposal:
+    """An update with its request id, as stored in the replicated log."""
+
+    request: RequestId
+    proposer: NodeId
+    at_ms: int
+    """The proposer's wall-clock time in milliseconds since 1970, for the event history."""
+    update: Update
+    author: Author = NOBODY
+    """The administrator who requested the update, from functional level 1 on."""

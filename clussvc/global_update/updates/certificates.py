@@ -1,0 +1,46 @@
+"""Updates for administrators' certificates, key rotation and audit events."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from clussvc.model.ids import NodeId
+from clussvc.model.tags import tagged
+
+
+@tagged("NoteCertificate")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RecordCertificate:
+    """Record a certificate that was issued to an administrator."""
+
+    name: str
+    key: str
+    role: str
+
+
+@tagged("RevokeCertificate")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RevokeCertificate:
+    """Revoke one certificate of that name, or all of them if no key is given."""
+
+    name: str
+    key: str = ""
+
+
+@tagged("ExchangeKeys")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RotateKeys:
+    """Record the start of the key rotation with that number. The keys themselves are never in the log."""
+
+    number: int
+
+
+@tagged("RecordAudit")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RecordAudit:
+    """Add an event ``audit.ACTION`` about access to the cluster to the history. The configuration stays as it is."""
+
+    action: str
+    message: str
+    node: NodeId
+    warning: bool = False

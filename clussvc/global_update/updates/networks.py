@@ -1,0 +1,39 @@
+"""Updates for networks and the interface reports of nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from clussvc.model.config import Interface
+from clussvc.model.ids import NetworkId, NodeId
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.tags import tagged
+
+
+@tagged("SetNetworkProperties")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetNetworkProperties:
+    """Set common and private properties; None removes or resets. Refused if nodes could no longer reach each other."""
+
+    network: NetworkId
+    common: Mapping[str, PropertyValue | None] = field(default_factory=dict)
+    private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
+
+
+@tagged("SetNetworkPriorities")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetNetworkPriorities:
+    """Set the order of the internal networks, all of which must be listed."""
+
+    networks: tuple[NetworkId, ...]
+
+
+@tagged("ReportInterfaces")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportInterfaces:
+    """A node reports the state of all its addresses whenever it changes."""
+
+    node: NodeId
+    incarnation: int
+    interfaces: tuple[Interface, ...]

@@ -1,0 +1,132 @@
+"""Updates for node states: up, down, fenced, paused and stopping (rules R2 and R3)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.tags import tagged
+
+
+@tagged("NodeUp")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeUp:
+    """Admit a new incarnation of a node. This releases all groups of the old one (rule R2)."""
+
+    node: NodeId
+    incarnation: int
+    """The incarnation before this admission, as a precondition."""
+    boot: int
+    attempt: int
+    because: str = ""
+
+
+@tagged("NodeDown")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeDown:
+    """Declare a node down because a majority of the voters has missed its heartbeats for long enough (rule R3).
+
+    With ``stopped``, the node itself has reported that it released all groups and is exiting.
+    """
+
+    node: NodeId
+    incarnation: int
+    voters_version: int
+    because: str
+    stopped: bool = False
+
+
+@tagged("NodeFenced")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeFenced:
+    """A fence device has powered off the node since this incarnation was seen up, so no timeout is needed."""
+
+    node: NodeId
+    incarnation: int
+    because: str
+
+
+@tagged("FencingFailed")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FencingFailed:
+    """No fence device could power off the node. Stored for the event history and for status queries."""
+
+    node: NodeId
+    incarnation: int
+    because: str
+
+
+@tagged("ConfirmNodeDown")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ConfirmNodeDown:
+    """Declare a node down immediately, because an administrator has verified that it is powered off."""
+
+    node: NodeId
+
+
+@tagged("NodeSettled")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeSettled:
+    """The node has confirmed that it relies on the quorum disk alone and has no lease from a majority left."""
+
+    node: NodeId
+    incarnation: int
+    settling_version: int
+    """Identifies the quorum change."""
+
+
+@tagged("TellTrouble")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportNodeFault:
+    """A fault that keeps a node from acting or makes it unreachable, as the coordinator sees it. This only adds an
+    event.
+    """
+
+    node: NodeId
+    because: str
+
+
+@tagged("ClearQuarantine")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClearQuarantine:
+    """End a node's quarantine and reset its failure count."""
+
+    node: NodeId
+
+
+@tagged("PauseNode")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PauseNode:
+    """Pause a node. It keeps its groups and accepts no new ones."""
+
+    node: NodeId
+    drained: tuple[GroupId, ...] = ()
+    """The groups that are being drained from the node. They move back when it is resumed."""
+
+
+@tagged("ResumeNode")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ResumeNode:
+    """Resume a paused node."""
+
+    node: NodeId
+
+
+@tagged("StopNode")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StopNode:
+    """Hand over the node's groups, then stop its service."""
+
+    node: NodeId
+
+
+@tagged("SetNodeProperties")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetNodeProperties:
+    """Set common and private properties of a node."""
+
+    node: NodeId
+    common: Mapping[str, PropertyValue | None] = field(default_factory=dict)
+    private: Mapping[str, PropertyValue | None] = field(default_factory=dict)

@@ -1,0 +1,71 @@
+"""Updates for the quorum model and the file share witness."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from clussvc.model.ids import NodeId
+from clussvc.model.quorum import Quorum, QuorumKind
+from clussvc.model.tags import tagged
+
+
+@tagged("SetQuorum")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetQuorum:
+    """Change the quorum model or its settings. Fields that are not given keep their value."""
+
+    kind: QuorumKind | None = None
+    max_log_kb: int = 0
+    hold_ms: int = 0
+    """The disk lease: how long the owner keeps the quorum disk after writing its slot. -1 uses the timing profile."""
+    quorum: Quorum | None = None
+    """A complete quorum of the next generation, with a new log. The update is then the final entry of the current log
+    (docs/decisions/change-of-quorum.md) and must not be part of a batch.
+    """
+    voters_version: int = 0
+    """With ``quorum``, the version of the voters that every up node has confirmed."""
+    anew: bool = False
+    """With ``quorum``, start a new log without changing the quorum model. Used after a node has lost its Raft log."""
+
+
+@tagged("ReportQuorumAccess")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportQuorumAccess:
+    """A node reports why it cannot use the quorum disk or the witness; empty if it can."""
+
+    node: NodeId
+    trouble: str
+
+
+@tagged("SetWitness")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetWitness:
+    """Set a file share witness whose directory has been prepared. An empty path removes the witness."""
+
+    path: str
+    token: str
+
+
+@tagged("OpenWitness")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OpenWitness:
+    """Allow the witness to drop the vote of one of the current voters, once."""
+
+    voters_version: int
+
+
+@tagged("CloseWitness")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CloseWitness:
+    """Withdraw the witness's permission and void its decision. The voters are unchanged."""
+
+    voters_version: int
+
+
+@tagged("DropVote")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DropVote:
+    """Record that the witness has dropped this node's vote for this ``voters_version``."""
+
+    node: NodeId
+    voters_version: int

@@ -1,0 +1,57 @@
+"""Updates for registered resource types, missing types and readiness."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.tags import tagged
+
+
+@tagged("RegisterType")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RegisterType:
+    """Register a resource type, or a newer declaration of a known one."""
+
+    declaration: TypeDeclaration
+
+
+@tagged("DeleteType")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DeleteType:
+    """Unregister an unused resource type. The software on the nodes stays installed."""
+
+    type: str
+
+
+@tagged("SetTypeProperties")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetTypeProperties:
+    """Set properties of a resource type. None resets a common property to its declared value and removes a
+    private one.
+    """
+
+    type: str
+    common: Mapping[str, PropertyValue | None] = field(default_factory=dict)
+    private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
+
+
+@tagged("ReportLacking")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportMissingTypes:
+    """A node reports which of the cluster's resource types it has not installed. Replaces its previous report."""
+
+    node: NodeId
+    types: tuple[str, ...]
+
+
+@tagged("ReportUnready")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportUnready:
+    """A node reports which resources it could not take over now, and why. Replaces its previous report."""
+
+    node: NodeId
+    resources: Mapping[ResourceId, str]

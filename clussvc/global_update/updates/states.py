@@ -1,0 +1,46 @@
+"""Updates for the owners' reports of resource states and failures."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.states import ResourceState
+from clussvc.model.tags import tagged
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ResourceStatus:
+    """The state of one resource in a ReportStates."""
+
+    resource: ResourceId
+    state: ResourceState
+    detail: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ResourceFailure:
+    """The failures of one resource that have not been reported yet. A restart may have fixed them already."""
+
+    resource: ResourceId
+    detail: str
+    """The description of the latest failure."""
+    because: str = ""
+    """The decision of the restart policy."""
+    count: int = 1
+    ago_ms: int = 0
+    """How long before the proposal the latest failure happened."""
+
+
+@tagged("ReportStates")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportStates:
+    """The owner reports resource states in a batch. States of groups that it no longer owns are ignored.
+
+    ``failures`` only produce events, and do so even if the group has since left the node.
+    """
+
+    node: NodeId
+    incarnation: int
+    lines: tuple[ResourceStatus, ...]
+    failures: tuple[ResourceFailure, ...] = ()

@@ -1,0 +1,39 @@
+"""State change reasons (``resource.reason``), for resource types and scripts that act on why they start or stop."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from clussvc.model.config import Group, Resource
+from clussvc.model.states import MoveCause, StateChangeReason
+from clussvc.resources.state_machine import LocalResource
+
+REASON_BY_CAUSE: Final[Mapping[MoveCause, StateChangeReason]] = {
+    MoveCause.ADMIN: StateChangeReason.MOVE,
+    MoveCause.RESOURCE_FAILURE: StateChangeReason.FAILOVER,
+    MoveCause.NETWORK_FAILURE: StateChangeReason.FAILOVER,
+    MoveCause.NODE_DOWN: StateChangeReason.FAILOVER,
+    MoveCause.NODE_STOPPING: StateChangeReason.SHUTDOWN,
+    MoveCause.FAILBACK: StateChangeReason.MOVE,
+    MoveCause.FIRST_PLACEMENT: StateChangeReason.UNKNOWN,
+    MoveCause.OWNERS_CHANGED: StateChangeReason.MOVE,
+}
+
+
+def start_reason(group: Group) -> StateChangeReason:
+    """Return why a group's resources start on the node that it was just assigned to."""
+    reason = REASON_BY_CAUSE[group.released_cause]
+    # The previous owner was shut down, but for this node it is an ordinary planned move.
+    return StateChangeReason.MOVE if reason is StateChangeReason.SHUTDOWN else reason
+
+
+def stop_reason(group: Group, resource: Resource, local: LocalResource) -> StateChangeReason:
+    """Return why a resource is no longer wanted online on this node."""
+    if group.move is not None:
+        return REASON_BY_CAUSE[group.move.cause]
+    if group.halted or local.escalated:
+        return StateChangeReason.FAILOVER
+    if local.stays_failed:
+        return StateChangeReason.UNKNOWN
+    return StateChangeReason.DEPENDENCY if resource.persistent_state else StateChangeReason.ADMINISTRATOR

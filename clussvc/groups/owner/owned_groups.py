@@ -1,0 +1,568 @@
+"""The groups that this node owns, with one sequencer each. This is the owner's half of rule R1.
+
+A sequencer exists only for a group that the replicated log assigns to this node in its current epoch, and only while
+the node is a member. The sequencers' results are turned into commands for resource monitors and updates for the log.
+
+The epoch acts as a fencing token: the log refuses ownership updates that carry an earlier one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Container, Iterable, Mapping
+from dataclasses import dataclass, field
+
+from clussvc.global_update.instances import replicas_of
+from clussvc.global_update.updates import GroupReleased, ReportStates, RequestFailover, ResourceFailure, ResourceStatus
+from clussvc.groups.live_migration import migrations
+from clussvc.groups.networks import peer_addresses, properties_on_node
+from clussvc.groups.owner.failure_queue import FailureQueue
+from clussvc.groups.owner.sequencer import COMMANDS_PER_STEP_MAX, Sequencer
+from clussvc.groups.promotion import replica_context
+from clussvc.groups.providers import providers_of
+from clussvc.model.config import Config, Group, Resource
+from clussvc.model.ids import GroupId, NodeId, ResourceId
+from clussvc.model.index import changed_keys
+from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.monitor_messages import (
+    BringOnline,
+    LiveMigration,
+    MonitorCommandRefused,
+    ResourceReported,
+    ResourceSpec,
+    TakeOffline,
+    TerminateResource,
+)
+from clussvc.model.resources.replicas import Primary
+from clussvc.model.states import ResourceState
+from clussvc.model.view import LocalResourceView
+from clussvc.resources.checkpoints import checkpoint_specs, size_limits
+from clussvc.resources.known_types import find_type
+from clussvc.resources.monitor_pool import DEFAULT_MONITOR
+from clussvc.resources.restart_policy import RestartBackoff, count_recent
+from clussvc.resources.state_machine import LocalResource
+
+LINES_PER_REPORT_MAX = 250
+"""Maximum number of state changes and failures in one log entry. The rest follow in the next entry. Even with the
+longest details the entry stays below its size limit.
+"""
+
+RESOURCES_PER_STEP_MAX = 500
+"""Limit on the resources that one step examines, counted by whole groups. The other groups follow in the next step,
+which is due immediately. With thousands of resources, one step would otherwise outlast the lease.
+"""
+
+MonitorReady = Callable[[ResourceId], bool]
+
+
+@dataclass(slots=True)
+class StepResult:
+    """The combined result of stepping the sequencers."""
+
+    commands: list[BringOnline | TakeOffline | TerminateResource] = field(default_factory=list)
+    failovers: list[RequestFailover] = field(default_factory=list)
+    releases: list[GroupReleased] = field(default_factory=list)
+    stable: dict[ResourceId, int] = field(default_factory=dict)
+    respecified: list[ResourceId] = field(default_factory=list)
+    """Resources whose specification changed, because they moved to another group or were reconfigured while running.
+    Their monitors must receive the new specification before any command.
+    """
+    migrating: list[ResourceId] = field(default_factory=list)
+    """Resources whose live migration has started, changed or ended. Their monitors must receive the new specification
+    too.
+    """
+
+
+class OwnedGroups:
+    """All groups that one member owns. Each incarnation of the node creates a new table, but reuses the queue
+    ``failures``.
+    """
+
+    def __init__(self, node: NodeId, failures: FailureQueue, isolated: Container[ResourceId] = frozenset()) -> None:
+        """Create the table. Resources in ``isolated``, a set that may change, always get a separate monitor."""
+        self._isolated = isolated
+        self._node = node
+        self._failures = failures
+        self._sequencers: dict[GroupId, Sequencer] = {}
+        self._by_group: dict[GroupId, list[Resource]] = {}
+        self._config: Config | None = None
+        self._dirty: set[GroupId] = set()
+        self._next_ms: dict[GroupId, int] = {}
+        self._deferred: set[GroupId] = set()
+        """Groups that the last step had no time for. The next step examines them first."""
+        self._stepped_ms = 0
+        self._unreported: set[GroupId] = set()
+        """Groups whose current resource states may not be in the replicated log yet."""
+        self._last_definitions: dict[GroupId, tuple[Group, list[Resource]]] = {}
+        self._orphans: list[TerminateResource] = []
+        self._orphan_monitors: dict[ResourceId, str] = {}
+        self._respecified: list[ResourceId] = []
+        self._ever_failed: dict[ResourceId, LocalResource] = {}
+        """The local state of resources that have failed at some time. An entry may belong to an earlier epoch."""
+        self._streaks: dict[ResourceId, RestartBackoff] = {}
+        """The consecutive failures of each resource on this node, across epochs."""
+        self._eligible_nodes: frozenset[NodeId] = frozenset()
+        """The nodes that accept groups, according to the newest configuration."""
+        self._replica_contexts: dict[ResourceId, tuple[int, Primary | None]] = {}
+        """For each local replica, the replica count and primary that were last sent to it."""
+        self._migrations: dict[ResourceId, LiveMigration] = {}
+        self._migrating: set[ResourceId] = set()
+
+    # --- inputs -----------------------------------------------------------------------------------------------------
+
+    def update_config(self, config: Config) -> None:
+        """Process a new configuration: new groups, new epochs and changed resources."""
+        if config is self._config:
+            return
+        before = self._config
+        if (
+            self._config is None
+            or config.resources is not self._config.resources
+            or self._by_group.keys() != config.groups.keys()
+        ):
+            self._by_group = config.resources_by_group()
+            for deleted in self._streaks.keys() - config.resources.keys():
+                del self._streaks[deleted]
+        self._config = config
+        regrouped = False
+        owned = {group.id: group for group in config.groups_owned_by(self._node)}
+        for gone in [group for group in self._sequencers if group not in owned]:
+            self._drop(gone)
+        touched = _changed_groups(before, config) if before is not None else owned.keys()
+        for group in (each for each in owned.values() if each.id in touched):
+            sequencer = self._sequencers.get(group.id)
+            if sequencer is None or sequencer.epoch != group.epoch:
+                self._sequencers[group.id] = Sequencer(group=group.id, epoch=group.epoch, streaks=self._streaks)
+                regrouped = True
+            regrouped = self._note_changes(group) or regrouped
+        if regrouped:
+            self._hand_over_moved()
+        if before is not None and (before.checkpoints is not config.checkpoints or before.level != config.level):
+            self._note_checkpoints(before, config)
+        if before is not None and before.holds.keys() != config.holds.keys():
+            self._note_maintenance(
+                each
+                for each in owned.values()
+                if bool(maintenance_reason(before, each)) != bool(maintenance_reason(config, each))
+            )
+        if before is None or before.resources is not config.resources or before.groups is not config.groups:
+            self._note_primaries(config, owned.values())
+            self._note_migrations(config)
+        able = frozenset(node.id for node in config.nodes.values() if node.up and not (node.paused or node.stopping))
+        if able - self._eligible_nodes:
+            self._request_failovers_again()
+        self._eligible_nodes = able
+
+    def export_state(self) -> dict[GroupId, dict[ResourceId, LocalResource]] | None:
+        """Return the state for an in-place restart, or None while work is pending that the state would not capture."""
+        moves = any(group.move or group.failover for group, _ in self._last_definitions.values())
+        unsent = self._orphans or self._orphan_monitors or self._respecified or self._migrating or self._migrations
+        if moves or unsent or self._dirty or any(each.released for each in self._sequencers.values()):
+            return None
+        return {group: sequencer.locals for group, sequencer in self._sequencers.items()}
+
+    def import_state(self, saved: Mapping[GroupId, Mapping[ResourceId, LocalResource]]) -> None:
+        """Restore the result of :meth:`export_state`. First load the configuration that was current at the export."""
+        for group, resources in saved.items():
+            self._sequencers[group].locals.update(resources)
+            self._ever_failed |= {name: local for name, local in resources.items() if local.last_failure}
+        self._streaks.update({name: local.streak for name, local in self._ever_failed.items()})
+
+    def _request_failovers_again(self) -> None:
+        """Repeat the failover requests of resources that exhausted their restarts, because another node is eligible."""
+        for sequencer in self._sequencers.values():
+            for local in sequencer.locals.values():
+                if local.escalated:
+                    local.request_failover_again()
+                    self._dirty.add(sequencer.group)
+
+    def _drop(self, group: GroupId) -> None:
+        """Forget a group that this node no longer owns. Deleted resources that are still stopping are terminated."""
+        sequencer = self._sequencers.pop(group)
+        self._last_definitions.pop(group, None)
+        self._next_ms.pop(group, None)
+        for resource, local in sequencer.locals.items():
+            if not local.stopped:
+                self._orphans.append(TerminateResource(resource=resource, epoch=local.epoch))
+                self._orphan_monitors[resource] = local.monitor
+
+    def _note_changes(self, group: Group) -> bool:
+        """Record changes to a group. Return whether it is new on this node or its list of resources has changed."""
+        resources = self._by_group.get(group.id, [])
+        before = self._last_definitions.get(group.id)
+        same = (
+            before is not None
+            and before[0] is group
+            and len(before[1]) == len(resources)
+            and all(old is new for old, new in zip(before[1], resources, strict=True))
+        )
+        if same:
+            return False
+        self._dirty.add(group.id)
+        self._last_definitions[group.id] = (group, resources)
+        if before is not None:
+            self._note_properties(before[1], resources)
+        return before is None or [each.id for each in before[1]] != [each.id for each in resources]
+
+    def _note_properties(self, before: list[Resource], now: list[Resource]) -> None:
+        """Resend the specification of running resources whose properties or maintenance flag have changed."""
+        known = {resource.id: resource for resource in before}
+        for resource in now:
+            old, sequencer = known.get(resource.id), self._sequencers[resource.group]
+            local = sequencer.locals.get(resource.id)
+            if old is None or local is None:
+                continue
+            if old.effective_private == resource.effective_private and old.maintenance == resource.maintenance:
+                continue
+            if local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
+                self._respecified.append(resource.id)
+
+    def _note_maintenance(self, changed: Iterable[Group]) -> None:
+        """Resend the specification of all running resources of groups that entered or left maintenance mode."""
+        for group in changed:
+            self._dirty.add(group.id)
+            for resource in self._by_group.get(group.id, ()):
+                local = self._sequencers[group.id].locals.get(resource.id)
+                if local is not None and local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
+                    self._respecified.append(resource.id)
+
+    def _note_primaries(self, config: Config, owned: Iterable[Group]) -> None:
+        """Notify the local replicas immediately when their primary changes."""
+        before, self._replica_contexts = self._replica_contexts, {}
+        instances = {group.id for group in owned if group.instance_of is not None}
+        for leader in config.resources.values() if instances and config.types else ():
+            # Skip resources that have never promoted a replica.
+            for replica in replicas_of(config, leader) if leader.term else ():
+                if replica.group in instances:
+                    told = self._replica_contexts[replica.id] = replica_context(config, replica)
+                    if told != before.get(replica.id):
+                        self._respecified.append(replica.id)
+                        self._dirty.add(replica.group)
+
+    def _note_migrations(self, config: Config) -> None:
+        """Notify the local resource when its live migration starts or ends, whether this node sends or receives it.
+
+        A sending resource is also notified of every configuration change, because the receiver communicates with it
+        through properties.
+        """
+        before, self._migrations = self._migrations, migrations(config, self._node, self._by_group, self._migrations)
+        self._migrating |= {resource for resource, _ in before.items() ^ self._migrations.items()}
+        self._migrating |= {resource for resource, migration in self._migrations.items() if not migration.address}
+
+    def _note_checkpoints(self, before: Config, now: Config) -> None:
+        """Notify the monitors of running resources immediately when their checkpoints or size limits change."""
+        # A checkpoint that was removed and added again in one change differs only in having no content, so compare that
+        # too.
+        old, new = (
+            {
+                (each.resource, each.id, each.secret, not each.content, room[each.id])
+                for each in one.checkpoints.values()
+            }
+            for one, room in ((before, size_limits(before)), (now, size_limits(now)))
+        )
+        for resource in sorted({resource for resource, *_ in old ^ new} & now.resources.keys()):
+            sequencer = self._sequencer_of(resource)
+            running = (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
+            if sequencer is not None and sequencer.locals[resource].state in running:
+                self._respecified.append(resource)
+                self._dirty.add(sequencer.group)
+
+    def _hand_over_moved(self) -> None:
+        """Transfer the local state of resources that were moved to another group on this node."""
+        assert self._config is not None
+        for sequencer in self._sequencers.values():
+            for resource_id in list(sequencer.locals):
+                resource = self._config.resources.get(resource_id)
+                if resource is None or resource.group == sequencer.group:
+                    continue
+                target = self._sequencers.get(resource.group)
+                if target is not None:
+                    target.locals[resource_id] = sequencer.locals.pop(resource_id)
+                    self._respecified.append(resource_id)
+                    self._dirty |= {sequencer.group, target.group}
+
+    def handle_report(self, report: ResourceReported, now_ms: int) -> None:
+        """Handle a monitor's report about a resource."""
+        if report.state is ResourceState.OFFLINE or report.terminated:
+            self._orphan_monitors.pop(report.resource, None)
+        sequencer = self._sequencer_of(report.resource)
+        if sequencer is not None and self._config is not None:
+            sequencer.handle_report(report, self._config.resources.get(report.resource), now_ms)
+            self._note_failures(sequencer, (report.resource,))
+            self._dirty.add(sequencer.group)
+
+    def handle_refusal(self, refused: MonitorCommandRefused, now_ms: int) -> None:
+        """Handle a command that a monitor refused. A refused start is a failure; a refused stop leads to
+        termination.
+        """
+        sequencer = self._sequencer_of(refused.resource)
+        resource = self._config.resources.get(refused.resource) if self._config else None
+        if sequencer is None or resource is None:
+            return
+        local = sequencer.locals[refused.resource]
+        if refused.epoch != local.epoch:
+            return
+        if local.state is ResourceState.ONLINE_PENDING and not local.terminating:
+            local.fail(refused.why, resource, now_ms, terminated=False)
+        elif local.state is ResourceState.OFFLINE_PENDING and not local.terminating:
+            local.state, local.detail, local.dirty = ResourceState.FAILED, refused.why, True
+        self._note_failures(sequencer, (refused.resource,))
+        self._dirty.add(sequencer.group)
+
+    def monitor_died(self, monitor: str, reason: str, now_ms: int) -> None:
+        """Mark all resources of a dead monitor as failed. They may keep running until the next monitor
+        terminates them.
+        """
+        for sequencer in self._sequencers.values():
+            for resource_id, local in sequencer.locals.items():
+                resource = self._config.resources.get(resource_id) if self._config else None
+                if local.monitor == monitor and resource is not None:
+                    sequencer.monitor_died(resource, reason, now_ms)
+                    self._dirty.add(sequencer.group)
+            self._note_failures(sequencer, sequencer.locals)
+
+    def monitor_cleaned(self, monitor: str, undoing: Collection[ResourceId], now_ms: int) -> None:
+        """Record that the monitor that replaced a dead one has terminated all its resources, except those in
+        ``undoing``, whose cleanup is still in progress.
+        """
+        for resource, last_monitor in list(self._orphan_monitors.items()):
+            if last_monitor == monitor and resource not in undoing:
+                del self._orphan_monitors[resource]
+        for sequencer in self._sequencers.values():
+            for resource, local in list(sequencer.locals.items()):
+                if local.monitor == monitor and not local.stopped and resource not in undoing:
+                    self.cleanup_finished(resource, "", now_ms)
+
+    def cleanup_finished(self, resource: ResourceId, error: str, now_ms: int) -> None:
+        """Record the result of cleaning up a resource after its monitor died. ``error`` is empty on success."""
+        sequencer = self._sequencer_of(resource)
+        epoch = sequencer.locals[resource].epoch if sequencer is not None else 0
+        state = ResourceState.FAILED if error else ResourceState.OFFLINE
+        self.handle_report(ResourceReported(resource=resource, epoch=epoch, state=state, detail=error), now_ms)
+
+    def _note_failures(self, sequencer: Sequencer, resources: Iterable[ResourceId]) -> None:
+        """Move new failures to the failure queue, which keeps them until they are in the event history."""
+        for resource in resources:
+            local = sequencer.locals.get(resource)
+            if local is None or not local.untold:
+                continue
+            self._ever_failed[resource] = local
+            self._streaks[resource] = local.streak
+            for failure in local.untold:
+                told = ResourceFailure(resource=resource, detail=failure.detail, because=failure.because)
+                self._failures.add(told, failure.at_ms)
+            local.untold.clear()
+
+    def mark_all_dirty(self) -> None:
+        """Make the next step examine every group, because a monitor has become ready."""
+        self._dirty |= set(self._sequencers)
+
+    # --- outputs ----------------------------------------------------------------------------------------------------
+
+    def step(self, now_ms: int, *, ready: MonitorReady) -> StepResult:
+        """Step the groups that have changed or whose timers are due, and return what to do."""
+        wanted = StepResult()
+        config = self._config
+        if config is None:
+            return wanted
+        wanted.commands, self._orphans = list(self._orphans), []
+        wanted.respecified, self._respecified = self._respecified, []
+        if self._migrating:
+            wanted.migrating = [each for each in sorted(self._migrating) if ready(each)]
+            self._migrating.difference_update(wanted.migrating)
+        due = self._dirty | {group for group, at_ms in self._next_ms.items() if now_ms >= at_ms}
+        waited, self._deferred, self._dirty, self._stepped_ms = self._deferred, set(), set(), now_ms
+        examined = 0
+        for group_id in sorted(due, key=lambda each: (each not in waited, each)):
+            sequencer, group = self._sequencers.get(group_id), config.groups.get(group_id)
+            if sequencer is None or group is None:
+                continue
+            if examined >= RESOURCES_PER_STEP_MAX or len(wanted.commands) >= COMMANDS_PER_STEP_MAX:
+                self._deferred.add(group_id)
+                continue
+            examined += 1 + len(self._by_group.get(group_id, ()))
+            self._unreported.add(group_id)
+            step = sequencer.step(group, self._by_group.get(group_id, []), now_ms, ready=ready)
+            self._note_failures(sequencer, sequencer.locals)
+            for command in step.commands:
+                if isinstance(command, BringOnline):
+                    sequencer.locals[command.resource].monitor = self._configured_monitor(command.resource)
+            wanted.commands += step.commands
+            wanted.stable |= step.stable
+            if step.next_ms is not None:
+                self._next_ms[group_id] = step.next_ms
+            else:
+                self._next_ms.pop(group_id, None)
+            if group.failover is None and group.move is None:
+                wanted.failovers += [
+                    RequestFailover(
+                        group=group_id, epoch=group.epoch, resource=request.resource, because=request.because, at_ms=0
+                    )
+                    for request in step.failover_requests
+                ]
+            else:
+                # The coordinator already has a failover request or a move for this group. Its decision ends this
+                # request too.
+                for request in step.failover_requests:
+                    sequencer.locals[request.resource].wants_failover = ""
+            if step.released:
+                wanted.releases.append(self._release(group))
+            if step.released or step.failover_requests:
+                # A proposal may be lost, so keep stepping this group until the log has answered.
+                self._dirty.add(group_id)
+        self._dirty |= self._deferred
+        return wanted
+
+    def _release(self, group: Group) -> GroupReleased:
+        because = group.move.because if group.move else "all its resources have stopped"
+        return GroupReleased(group=group.id, epoch=group.epoch, node=self._node, because=because)
+
+    def report(self, incarnation: int, now_ms: int) -> ReportStates | None:
+        """Return the resource states that differ from the replicated ones, and the new failures, or None."""
+        config = self._config
+        if config is None:
+            return None
+        failures = self._failures.batch(now_ms)
+        lines = self._changed_states(config, LINES_PER_REPORT_MAX - len(failures))
+        if not lines and not failures:
+            return None
+        return ReportStates(node=self._node, incarnation=incarnation, lines=tuple(lines), failures=failures)
+
+    def _changed_states(self, config: Config, limit: int) -> list[ResourceStatus]:
+        lines: list[ResourceStatus] = []
+        changed = self._unreported | self._dirty
+        for sequencer in self._sequencers.values():
+            if sequencer.released or sequencer.group not in changed:
+                continue
+            count_before = len(lines)
+            for resource_id, local in sequencer.locals.items():
+                known = config.resources.get(resource_id)
+                if known is None or known.group != sequencer.group:
+                    continue
+                state, detail = local.reported_state
+                if (known.state, known.detail) != (state, detail):
+                    lines.append(ResourceStatus(resource=resource_id, state=state, detail=detail))
+                    if len(lines) >= limit:
+                        return lines
+            if len(lines) == count_before:
+                self._unreported.discard(sequencer.group)
+        return lines
+
+    @property
+    def next_ms(self) -> int | None:
+        """The time at which a step is due even if nothing happens."""
+        if self._deferred:
+            return self._stepped_ms
+        return min(self._next_ms.values(), default=None)
+
+    @property
+    def empty(self) -> bool:
+        """Whether this node owns no group, or has released all of them."""
+        return all(sequencer.released for sequencer in self._sequencers.values())
+
+    def spec(self, resource_id: ResourceId) -> ResourceSpec | None:
+        """Return the specification that a monitor needs for a resource, or None if it is not in the configuration."""
+        config = self._config
+        resource = config.resources.get(resource_id) if config else None
+        if config is None or resource is None:
+            return None
+        info = find_type(config, resource.type)
+        private = {p.name: p.default for p in info.private if p.default is not None} if info else {}
+        looks_alive_ms = resource.looks_alive_poll_interval_ms
+        is_alive_ms = resource.is_alive_poll_interval_ms
+        if looks_alive_ms is None:
+            looks_alive_ms = info.looks_alive_interval_ms if info else 5_000
+        if is_alive_ms is None:
+            is_alive_ms = info.is_alive_interval_ms if info else 60_000
+        copies, leader = replica_context(config, resource)
+        parallel = config.groups[resource.group].instance_of
+        return ResourceSpec(
+            resource=resource.id,
+            name=resource.name,
+            type=resource.type,
+            group=resource.group,
+            group_name=config.groups[resource.group].name,
+            node_name=config.node_name(self._node),
+            instance=config.groups[resource.group].instance,
+            base_name=config.resources[resource.instance_of].name if resource.instance_of is not None else "",
+            private={**private, **properties_on_node(config, resource, self._node)},
+            looks_alive_interval_ms=looks_alive_ms,
+            is_alive_interval_ms=is_alive_ms,
+            pending_timeout_ms=resource.pending_timeout_ms,
+            providers=providers_of(config, resource, self._node, self._runs),
+            maintenance=resource.maintenance or bool(maintenance_reason(config, config.groups[resource.group])),
+            checkpoints=checkpoint_specs(config, resource.id, self._node),
+            instances=len(config.instances_of(parallel)) if parallel is not None else 0,
+            copies=copies,
+            leader=leader,
+            peer_addresses=peer_addresses(config, resource, self._node),
+            journey=self._migrations.get(resource.id),
+        )
+
+    def _runs(self, resource_id: ResourceId) -> bool:
+        sequencer = self._sequencer_of(resource_id)
+        return sequencer is not None and sequencer.locals[resource_id].state is ResourceState.ONLINE
+
+    def monitor_of(self, resource_id: ResourceId) -> str:
+        """Return the name of the monitor that accepts commands for a resource.
+
+        While the resource may be running, this is the monitor that started it, even if it was reconfigured or deleted.
+        """
+        sequencer = self._sequencer_of(resource_id)
+        if sequencer is not None and not sequencer.locals[resource_id].stopped:
+            return sequencer.locals[resource_id].monitor
+        return self._orphan_monitors.get(resource_id) or self._configured_monitor(resource_id)
+
+    def monitors_in_use(self) -> set[str]:
+        """Return the names of the monitors in which a resource may be running."""
+        started = {
+            local.monitor
+            for sequencer in self._sequencers.values()
+            for local in sequencer.locals.values()
+            if not local.stopped
+        }
+        return started | set(self._orphan_monitors.values())
+
+    def _configured_monitor(self, resource_id: ResourceId) -> str:
+        resource = self._config.resources.get(resource_id) if self._config else None
+        separate = resource is not None and (resource.separate_monitor or resource_id in self._isolated)
+        return resource_id if separate else DEFAULT_MONITOR
+
+    def known(self, resource_id: ResourceId) -> bool:
+        """Return whether the resource is in the configuration or may still be running here."""
+        in_config = self._config is not None and resource_id in self._config.resources
+        return in_config or self._sequencer_of(resource_id) is not None
+
+    def views(self, now_ms: int) -> dict[ResourceId, LocalResourceView]:
+        """Return the restart counts and last failures of the local resources, for status commands."""
+        found = {}
+        for resource_id, local in self._ever_failed.items():
+            resource = self._config.resources.get(resource_id) if self._config else None
+            sequencer = self._sequencers.get(resource.group) if resource else None
+            if resource is None or sequencer is None or sequencer.locals.get(resource_id) is not local:
+                continue
+            if local.restarts_ms or local.last_failure:
+                found[resource_id] = LocalResourceView(
+                    restarts_in_period=count_recent(
+                        local.restarts_ms, period_ms=resource.restart_period_ms, now_ms=now_ms
+                    ),
+                    last_failure=local.last_failure,
+                )
+        return found
+
+    def _sequencer_of(self, resource_id: ResourceId) -> Sequencer | None:
+        resource = self._config.resources.get(resource_id) if self._config else None
+        if resource is not None:
+            sequencer = self._sequencers.get(resource.group)
+            if sequencer is not None and resource_id in sequencer.locals:
+                return sequencer
+        for sequencer in self._sequencers.values():
+            if resource_id in sequencer.locals:
+                return sequencer
+        return None
+
+
+def _changed_groups(before: Config, now: Config) -> set[GroupId]:
+    """Return the groups that have changed, or whose resources have."""
+    changed = changed_keys(before.resources, now.resources)
+    groups = {one.resources[each].group for one in (before, now) for each in changed if each in one.resources}
+    return groups.union(changed_keys(before.groups, now.groups))

@@ -1,0 +1,386 @@
+"""Sequencer: the start order and stop order of one group's resources on its owner.
+
+The coordinator decides *where* a group runs. The owner alone decides *how and when*. Each call of
+:meth:`Sequencer.step` examines the whole group and returns what can be done now. A resource starts as soon as all its
+providers are online, and stops as soon as all its dependents are stopped, so independent branches proceed in parallel.
+No plan is stored that could become stale: the next step is recomputed after every event. When a resource fails, its
+dependents are stopped from the top down before it is restarted.
+
+When the group has to leave this node (a move was decided, or the node is stopping), all resources are stopped and the
+group is *released*. A released sequencer never starts anything again (rule R1). The node can own the group again only
+under a higher epoch, with a new sequencer.
+
+The result is a topological order of the dependency graph (dependency order), with the shutdown order as its reverse. A
+dependency is thus the equivalent of Pacemaker's ordering constraint.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from clussvc.groups.change_reasons import start_reason, stop_reason
+from clussvc.groups.owner import unproven
+from clussvc.model.config import Group, Resource
+from clussvc.model.ids import GroupId, ResourceId
+from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOffline, TerminateResource
+from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
+from clussvc.resources.dependency import blocked_by, is_blocked_by
+from clussvc.resources.load_balancing import drains_connections
+from clussvc.resources.restart_policy import RestartBackoff
+from clussvc.resources.state_machine import LocalResource
+
+COMMANDS_PER_STEP_MAX = 250
+"""Maximum number of monitor commands in one step. The rest follow in the next step, which is due immediately. The node
+checks its lease in between.
+"""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FailoverTrigger:
+    """A resource whose restart policy is exhausted, so that its group should fail over."""
+
+    resource: ResourceId
+    because: str
+
+
+@dataclass(slots=True)
+class Step:
+    """The result of one sequencer step."""
+
+    commands: list[BringOnline | TakeOffline | TerminateResource] = field(default_factory=list)
+    failover_requests: list[FailoverTrigger] = field(default_factory=list)
+    stable: dict[ResourceId, int] = field(default_factory=dict)
+    """Resources that have now run successfully with changed properties, each with the number of the change."""
+    released: bool = False
+    """Whether all resources are stopped, so that the group may be assigned to another node."""
+    next_ms: int | None = None
+    """When to step again if nothing happens: the end of a restart delay, or the next retry of a failed resource."""
+
+    def wake_at(self, at_ms: int) -> None:
+        """Request another step no later than ``at_ms``."""
+        self.next_ms = at_ms if self.next_ms is None else min(self.next_ms, at_ms)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _ProviderStatus:
+    """Whether the providers of a resource were last reported online, and whether the resource may start now."""
+
+    online: bool
+    is_certain: bool
+
+
+class Sequencer:
+    """Starts and stops the resources of one group, in one ownership epoch, on its owner."""
+
+    def __init__(
+        self, *, group: GroupId, epoch: int, streaks: Mapping[ResourceId, RestartBackoff] | None = None
+    ) -> None:
+        """Create the sequencer. ``streaks`` holds the consecutive failures that this node saw in earlier epochs."""
+        self.group = group
+        self.epoch = epoch
+        self.released = False
+        self._arrived = False
+        self.locals: dict[ResourceId, LocalResource] = {}
+        self._streaks = streaks if streaks is not None else {}
+        self._last_definitions: dict[ResourceId, Resource] = {}
+
+    def handle_report(self, report: ResourceReported, resource: Resource | None, now_ms: int) -> None:
+        """Handle a monitor's report about a resource. ``resource`` is None if it has been deleted."""
+        local = self.locals.get(report.resource)
+        if local is None:
+            return
+        if resource is None:
+            # A deleted resource is tracked only until it has stopped.
+            if report.state is ResourceState.OFFLINE or report.terminated:
+                del self.locals[report.resource]
+            elif report.state is ResourceState.FAILED and local.terminating:
+                local.termination_failed(report.detail, now_ms)
+            return
+        alone = report.state is ResourceState.FAILED and self._fails_alone(resource)
+        local.handle_report(report, resource, now_ms, alone=alone)
+
+    def _fails_alone(self, resource: Resource) -> bool:
+        members = [each for each in self._last_definitions.values() if each.id in self.locals]
+        return self.locals[resource.id].unproven and unproven.failover_would_interrupt(resource, members, self.locals)
+
+    def monitor_died(self, resource: Resource, reason: str, now_ms: int) -> None:
+        """Mark a running resource as failed because its monitor died. The next monitor terminates it automatically."""
+        local = self.locals.get(resource.id)
+        if local is None or local.stopped:
+            return
+        if local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
+            alone = local.state is ResourceState.ONLINE_PENDING and self._fails_alone(resource)
+            local.fail(reason, resource, now_ms, terminated=False, alone=alone)
+        local.begin_terminate(local.epoch)
+
+    def step(
+        self, group: Group, resources: Sequence[Resource], now_ms: int, *, ready: Callable[[ResourceId], bool]
+    ) -> Step:
+        """Return what can be done now. ``ready`` reports whether a resource's monitor accepts commands."""
+        assert (group.id, group.epoch) == (self.group, self.epoch), (group.id, group.epoch, self.epoch)
+        step = Step()
+        if self.released:
+            step.released = True
+            return step
+        self._sync_resources(group, resources, now_ms, step)
+        self._track_unproven(group, resources, now_ms, step)
+        wanted = self._wanted(group, resources)
+        offline = {resource.id for resource in resources if self.locals[resource.id].state is not ResourceState.ONLINE}
+        unready = {resource.id for resource in resources if not ready(resource.id)}
+        stopping = offline | {resource.id for resource in resources if resource.id not in wanted}
+        unsupported = blocked_by(stopping, resources)
+        # A resource whose monitor died may no longer be running, but its failure is reported only after the next
+        # monitor has cleaned up. Do not start its dependents. Dependents that are already running wait for that report.
+        uncertain = blocked_by(stopping | unready, resources) if unready else unsupported
+        starting, dependents = wanted & offline, _dependents(resources, wanted - unsupported)
+        stop_order = self._stop_order(resources, wanted, dependents)
+        for resource in resources:
+            if resource.id in unready:
+                continue
+            if len(step.commands) >= COMMANDS_PER_STEP_MAX:
+                step.wake_at(now_ms)
+                break
+            local = self.locals[resource.id]
+            if resource.id in wanted:
+                is_certain = resource.id not in uncertain and not self._awaits_alternatives(resource, starting)
+                support = _ProviderStatus(online=resource.id not in unsupported, is_certain=is_certain)
+                self._step_online(resource, local, now_ms, step, dependents, support)
+            else:
+                reason = stop_reason(group, resource, local)
+                self._step_offline(resource, local, step, stop_order, reason)
+        self._sweep_deleted(resources, now_ms, step, ready)
+        if group.move is not None and all(local.stopped for local in self.locals.values()):
+            self.released = step.released = True
+        return step
+
+    # --- parts of a step --------------------------------------------------------------------------------------------
+
+    def _sync_resources(self, group: Group, resources: Sequence[Resource], now_ms: int, step: Step) -> None:
+        """Register new resources, and process expired delays and new administrator requests to start or fail a
+        resource. A changed ticket number signals such a request.
+        """
+        changed = self._changed(resources)
+        arrives, self._arrived = not self._arrived, True
+        for resource in resources:
+            local = self.locals.get(resource.id)
+            if local is None:
+                local = self.locals[resource.id] = LocalResource(
+                    epoch=self.epoch,
+                    online_ticket=resource.online_ticket,
+                    fail_ticket=resource.fail_ticket,
+                    streak=self._streaks.get(resource.id) or RestartBackoff(),
+                    start_reason=start_reason(group) if arrives else StateChangeReason.ADMINISTRATOR,
+                    unproven=not arrives,
+                )
+            if local.online_ticket != resource.online_ticket:
+                local.online_ticket = resource.online_ticket
+                local.start_reason = StateChangeReason.ADMINISTRATOR
+                local.reset_failures()
+            if local.fail_ticket != resource.fail_ticket:
+                local.fail_ticket = resource.fail_ticket
+                if local.state is ResourceState.ONLINE:
+                    local.fail("an administrator forced it to fail", resource, now_ms, terminated=False)
+            if (local.stays_failed or local.start_at_ms is not None) and not resource.persistent_state:
+                # The resource is no longer wanted online, so clear its failure. It becomes Offline and stays so.
+                local.reset_failures()
+            if changed:
+                local.shorten_retry()
+            self._await_retry(group, local, now_ms, step)
+            _await_termination(local, now_ms, step)
+            if local.wants_failover:
+                step.failover_requests.append(FailoverTrigger(resource=resource.id, because=local.wants_failover))
+
+    def _track_unproven(self, group: Group, resources: Sequence[Resource], now_ms: int, step: Step) -> None:
+        """Track the resources that have not yet run with their current properties (see :mod:`.unproven`), and report
+        those that now have.
+        """
+        runs = any(local.state is ResourceState.ONLINE for local in self.locals.values())
+        # A resource that started successfully and is now stopped deliberately has proven its values. That does not
+        # apply to a failover after a resource failure, which may interrupt the group's first start.
+        planned = group.move is not None and group.move.cause is not MoveCause.RESOURCE_FAILURE
+        for resource in resources:
+            local = self.locals[resource.id]
+            if (due_ms := unproven.track(resource, local, now_ms, group_runs=runs)) is not None:
+                if planned or not resource.persistent_state:
+                    local.mark_stable()
+                else:
+                    step.wake_at(due_ms)
+            if resource.unproven and not local.unproven and local.change_told != local.change:
+                step.stable[resource.id] = local.change_told = local.change
+
+    def _changed(self, resources: Sequence[Resource]) -> bool:
+        """Return whether a setting that affects starting has changed on any resource since the last step."""
+        changed = False
+        for resource in resources:
+            before = self._last_definitions.get(resource.id)
+            if before is not resource:
+                changed = changed or (before is not None and _start_settings(before) != _start_settings(resource))
+                self._last_definitions[resource.id] = resource
+        return changed
+
+    def _await_retry(self, group: Group, local: LocalResource, now_ms: int, step: Step) -> None:
+        """Retry a failed resource once its retry delay is over, unless its group is about to move or is halted."""
+        if local.retry_at_ms is None or local.wants_failover or group.failover is not None or group.halted:
+            return
+        if now_ms >= local.retry_at_ms:
+            local.allow_restart()
+            local.start_reason = StateChangeReason.RESTART
+        else:
+            step.wake_at(local.retry_at_ms)
+
+    def _wanted(self, group: Group, resources: Sequence[Resource]) -> set[ResourceId]:
+        """Return the resources that should be online here: those that are set to be online and whose restart policy has
+        not given up, and whose providers meet the same conditions.
+        """
+        if group.move is not None or group.halted:
+            return set()
+        wanted = {
+            resource.id
+            for resource in resources
+            if resource.persistent_state and not self.locals[resource.id].stays_failed
+        }
+        return wanted - blocked_by({resource.id for resource in resources} - wanted, resources)
+
+    def _stop_order(
+        self, resources: Sequence[Resource], wanted: set[ResourceId], dependents: dict[ResourceId, list[ResourceId]]
+    ) -> dict[ResourceId, list[ResourceId]]:
+        """Return what has to stop before each resource, with draining load-balancing hosts ahead of all others.
+
+        Open connections need their server until the host has drained, whichever of the two depends on the other.
+        """
+        draining = [
+            each.id
+            for each in resources
+            if each.id not in wanted
+            and drains_connections(each)
+            and self.locals[each.id].state in (ResourceState.ONLINE, ResourceState.OFFLINE_PENDING)
+        ]
+        if not draining:
+            return dependents
+        running = (each.id for each in resources if self.locals[each.id].state is ResourceState.ONLINE)
+        return dependents | {
+            each: [] if each in draining else [*dependents.get(each, ()), *draining] for each in running
+        }
+
+    def _awaits_alternatives(self, resource: Resource, starting: set[ResourceId]) -> bool:
+        """Return whether one of the resource's alternative providers (an OR dependency) is still on its first start
+        attempt.
+
+        The resource waits for that provider, because a resource may read its providers' properties only once, when it
+        starts.
+        """
+        return any(
+            one in starting and not self.locals[one].last_failure for each in resource.alternatives for one in each
+        )
+
+    def _step_online(
+        self,
+        resource: Resource,
+        local: LocalResource,
+        now_ms: int,
+        step: Step,
+        dependents: dict[ResourceId, list[ResourceId]],
+        support: _ProviderStatus,
+    ) -> None:
+        if local.state is ResourceState.OFFLINE and local.start_at_ms is not None and now_ms < local.start_at_ms:
+            step.wake_at(local.start_at_ms)
+        elif local.state is ResourceState.OFFLINE:
+            # Before a failed resource restarts, the dependents that were running at the failure must have stopped.
+            if support.is_certain and self._dependents_stopped(resource, dependents):
+                local.begin_online(self.epoch)
+                step.commands.append(BringOnline(resource=resource.id, epoch=self.epoch, reason=local.start_reason))
+        elif local.state is ResourceState.FAILED or not support.online:
+            # The resource or one of its providers failed. It must be stopped before it can restart.
+            if local.state is not ResourceState.FAILED:
+                local.start_reason = StateChangeReason.DEPENDENCY
+            self._terminate(resource, local, step, dependents, local.start_reason)
+
+    def _step_offline(
+        self,
+        resource: Resource,
+        local: LocalResource,
+        step: Step,
+        dependents: dict[ResourceId, list[ResourceId]],
+        reason: StateChangeReason,
+    ) -> None:
+        local.start_at_ms = None
+        local.start_reason = reason
+        if local.state is ResourceState.ONLINE:
+            if is_blocked_by(
+                resource, [one for one in resource.depends_on if self.locals[one].state is ResourceState.FAILED]
+            ):
+                self._terminate(resource, local, step, dependents, reason)
+            elif self._dependents_stopped(resource, dependents):
+                local.begin_offline(self.epoch)
+                step.commands.append(TakeOffline(resource=resource.id, epoch=self.epoch, reason=reason))
+        elif local.state in (ResourceState.ONLINE_PENDING, ResourceState.FAILED):
+            self._terminate(resource, local, step, dependents, reason)
+
+    def _terminate(
+        self,
+        resource: Resource,
+        local: LocalResource,
+        step: Step,
+        dependents: dict[ResourceId, list[ResourceId]],
+        reason: StateChangeReason,
+    ) -> None:
+        if local.stopped or local.terminating or local.state is ResourceState.OFFLINE_PENDING:
+            return
+        if local.terminate_again_ms is not None:
+            return
+        if self._dependents_stopped(resource, dependents):
+            local.begin_terminate(self.epoch)
+            step.commands.append(TerminateResource(resource=resource.id, epoch=self.epoch, reason=reason))
+
+    def _dependents_stopped(self, resource: Resource, dependents: dict[ResourceId, list[ResourceId]]) -> bool:
+        return all(self.locals[dependent].stopped for dependent in dependents.get(resource.id, ()))
+
+    def _sweep_deleted(
+        self, resources: Sequence[Resource], now_ms: int, step: Step, ready: Callable[[ResourceId], bool]
+    ) -> None:
+        """Terminate resources that were deleted while running. They are forgotten once the monitor reports
+        them gone.
+        """
+        known = {resource.id for resource in resources}
+        for deleted in [resource for resource in self.locals if resource not in known]:
+            local = self.locals[deleted]
+            _await_termination(local, now_ms, step)
+            if local.stopped:
+                del self.locals[deleted]
+            elif len(step.commands) >= COMMANDS_PER_STEP_MAX:
+                step.wake_at(now_ms)
+            elif not local.terminating and local.terminate_again_ms is None and ready(deleted):
+                local.begin_terminate(self.epoch)
+                step.commands.append(
+                    TerminateResource(resource=deleted, epoch=self.epoch, reason=StateChangeReason.ADMINISTRATOR)
+                )
+
+
+def _await_termination(local: LocalResource, now_ms: int, step: Step) -> None:
+    """Wait for the delay after a stop failure, then allow the next termination attempt."""
+    if local.terminate_again_ms is None:
+        return
+    if now_ms >= local.terminate_again_ms:
+        local.terminate_again_ms = None
+    else:
+        step.wake_at(local.terminate_again_ms)
+
+
+def _start_settings(resource: Resource) -> tuple[object, ...]:
+    """Return the settings of a resource that determine whether it can start."""
+    return resource.private, resource.depends_on, resource.pending_timeout_ms
+
+
+def _dependents(resources: Sequence[Resource], supported: set[ResourceId]) -> dict[ResourceId, list[ResourceId]]:
+    """Return, for each resource, the dependents that must stop before it.
+
+    ``supported`` are the resources that should be online and still have enough running providers. Those with
+    alternative providers need not stop.
+    """
+    found: dict[ResourceId, list[ResourceId]] = {}
+    for resource in resources:
+        for provider in resource.depends_on:
+            if not (resource.alternatives and resource.id in supported):
+                found.setdefault(provider, []).append(resource.id)
+    return found

@@ -1,0 +1,74 @@
+"""Unproven resources: prevents a failover of a running group when a new or reconfigured resource fails to start.
+
+A mistyped property value fails on every node, and each failover interrupts the rest of the group. A resource is
+therefore *unproven* from its creation, and from each change of its private properties, until it has run with those
+values. If an unproven resource cannot start while its group serves clients, its failure does not move the group
+(docs/decisions/checking-changes.md).
+
+``Resource.unproven`` in the configuration is the number of the change that has yet to be proven, or 0.
+``LocalResource.unproven`` is the owner's flag for the same condition.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from clussvc.model.config import Resource
+from clussvc.model.ids import ResourceId
+from clussvc.model.states import ResourceState
+from clussvc.resources.dependency import blocked_by
+from clussvc.resources.state_machine import STABLE_AFTER_MS, LocalResource
+
+CHANGED_ONLINE_MS: Final = 900_000
+"""How long a resource that was changed while running must keep running to count as proven without a restart."""
+
+_INFRASTRUCTURE: Final = frozenset({"ip address", "ipv6 address", "network name", "physical disk"})
+"""Types that serve no client by themselves."""
+
+Locals = Mapping[ResourceId, LocalResource]
+
+
+def track(resource: Resource, local: LocalResource, now_ms: int, *, group_runs: bool) -> int | None:
+    """Update whether a resource is unproven. Return the time at which it will be proven if it keeps running."""
+    if resource.unproven and resource.unproven != local.change:
+        running = local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
+        local.change, local.unproven, local.joined_running = resource.unproven, True, None
+        local.changed_running_ms = now_ms if running else None
+        local.was_changed_running = running
+    if not local.unproven:
+        return None
+    if not resource.persistent_state:
+        local.joined_running = None
+    elif local.joined_running is None:
+        local.joined_running = group_runs and local.changed_running_ms is None
+    if local.state is not ResourceState.ONLINE:
+        return None
+    changed_ms = local.changed_running_ms
+    due_ms = local.online_since_ms + STABLE_AFTER_MS if changed_ms is None else changed_ms + CHANGED_ONLINE_MS
+    local.unproven = now_ms < due_ms
+    return due_ms if local.unproven else None
+
+
+def failover_would_interrupt(failed: Resource, resources: Sequence[Resource], locals_: Locals) -> bool:
+    """Return whether a failover for this resource would interrupt a service that works without it.
+
+    When a new group is started as a whole, nothing serves clients yet, so other nodes are tried as usual.
+    """
+    local = locals_[failed.id]
+    lost = blocked_by({failed.id}, resources) | {failed.id}
+    for each in resources:
+        other = locals_.get(each.id)
+        if other is None or each.id in lost or not each.persistent_state or other.stays_failed:
+            continue
+        if local.joined_running:
+            return True
+        serves = not other.unproven or other.changed_running_ms is not None or _ran_before(other, local)
+        if serves and each.type.casefold() not in _INFRASTRUCTURE:
+            return True
+    return False
+
+
+def _ran_before(other: LocalResource, local: LocalResource) -> bool:
+    """Return whether ``other`` is online, and the failed resource was online here too before it was changed."""
+    return other.state is ResourceState.ONLINE and local.was_changed_running

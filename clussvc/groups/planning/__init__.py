@@ -1,0 +1,1 @@
+"""The coordinator's side of groups: the planner, placement rules, and failover and failback policies."""

@@ -1,0 +1,95 @@
+"""Node drain (evacuation): moves the groups off a node for maintenance, and returns them afterwards.
+
+A group is moved only if another node can take it. Otherwise it would be stopped and restarted on the same node for
+nothing. The targets are therefore chosen here, by the placement rules, and named in the moves.
+
+An NLB host is the exception, because the other hosts take over its clients. Without a spare node its instance is
+released, and has no owner until the node is resumed.
+
+The node is also paused (cordoned, or put in standby), so that it receives no new groups.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from clussvc.global_update.updates import Batch, MoveGroup, PauseNode, ResumeNode
+from clussvc.groups.planning.placement import Hosting, choose_target
+from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.ids import GroupId
+from clussvc.model.states import MoveCause
+from clussvc.resources.load_balancing import has_balancer, is_last_host
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Drain:
+    """The update that drains a node, and the groups that cannot leave it."""
+
+    update: Batch
+    stay: tuple[tuple[GroupId, str], ...]
+    """The groups that stay, each with the reason."""
+
+
+def drain(config: Config, node: Node) -> Drain:
+    """Return the updates that pause the node and move its groups to other nodes."""
+    resources, hosting = config.resources_by_group(), Hosting.of(config)
+    moves: list[MoveGroup] = []
+    stay: list[tuple[GroupId, str]] = []
+    for group in config.groups_owned_by(node.id):
+        if group.move is not None:
+            continue
+        choice = choose_target(
+            config,
+            group,
+            MoveCause.NODE_STOPPING,
+            resources=resources[group.id],
+            hosting=hosting,
+            exclude=frozenset((node.id,)),
+        )
+        if choice.node is not None:
+            hosting.put(group, choice.node)
+        elif group.instance_of is None or not has_balancer(resources[group.id]):
+            stay.append((group.id, choice.because))
+            continue
+        elif is_last_host(config, group):
+            stay.append((group.id, "it is the last load-balancing host that serves clients"))
+            continue
+        moves.append(
+            MoveGroup(
+                group=group.id,
+                to=choice.node,
+                cause=MoveCause.NODE_STOPPING,
+                because=f"{node.name} is being drained for maintenance",
+                epoch=group.epoch,
+            )
+        )
+    # Functional level 0 cannot record which groups were drained. They are still moved.
+    drained = tuple(move.group for move in moves) if config.level else ()
+    return Drain(update=Batch(updates=(PauseNode(node=node.id, drained=drained), *moves)), stay=tuple(stay))
+
+
+def waits_for_resume(config: Config, group: Group, resources: Sequence[Resource]) -> bool:
+    """Return whether a load-balancing instance was drained from its last owner, which is still paused."""
+    drained = group.instance_of is not None and group.move is not None and group.move.cause is MoveCause.NODE_STOPPING
+    owner = config.nodes.get(group.owner) if drained and group.owner is not None else None
+    return owner is not None and owner.paused and has_balancer(resources)
+
+
+def resume(config: Config, node: Node) -> Batch:
+    """Return the updates that resume the node and move its drained groups back, except those moved manually since."""
+    moves = [
+        MoveGroup(
+            group=group.id,
+            to=node.id,
+            cause=MoveCause.FAILBACK,
+            because=f"{node.name} owned it before the drain and has been resumed",
+            epoch=group.epoch,
+        )
+        for each in node.drained
+        if (group := config.groups.get(each)) is not None
+        and group.owned not in (None, node.id)
+        and group.move is None
+        and not group.moved_by_hand
+    ]
+    return Batch(updates=(ResumeNode(node=node.id), *moves))

@@ -1,0 +1,151 @@
+"""Failover threshold (fail count, migration threshold), failover backoff, and failback policy.
+
+A group may fail over FailoverThreshold times within FailoverPeriod hours because of its own failures. The first
+failover is immediate. Later ones are spaced by a growing delay, so that a cluster-wide problem that lasts a minute does
+not use them all up. A group that has reached the threshold stays on its owner, which keeps retrying it. It moves only
+if the retry fails too, no other resource of the group would be interrupted, and the last failover was long ago. A group
+that can run nowhere therefore costs little, and a group that can run on only one node eventually reaches it.
+
+Failover times come from the coordinators' wall clocks, which may disagree. A time in the future is ignored, so no
+failover counts for longer than the period. At worst, a wrong clock allows a few extra failovers.
+
+Failback requires AutoFailbackType=1 and preferred owners. When a node that ranks above the current owner joins or is
+resumed, the group moves to it, either immediately or within the failback window. A group does not fail back while it is
+failed or moving, or after an administrator has moved it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+
+from clussvc.groups.networks import failed_network_nodes
+from clussvc.groups.planning.failback_delay import failback_wait_ms
+from clussvc.groups.planning.placement import Hosting, obstacle
+from clussvc.groups.readiness import unready_nodes
+from clussvc.model.config import Config, Group, Resource, failback_window_open, failovers_in_period
+from clussvc.model.ids import NodeId
+from clussvc.model.states import ResourceState
+from clussvc.model.view import NodeUptime
+
+HOUR_MS = 3_600_000
+MINUTE_MS = 60_000
+
+
+BACKOFF_MS = (1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000)
+"""Minimum delay between the first and second failover, the second and third, and so on. The last value repeats."""
+BACKOFF_OVER_THRESHOLD_MS = (300_000, 600_000, 1_200_000, 2_400_000, 3_600_000)
+"""Minimum delays between the failovers that exceed the threshold."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FailoverAllowance:
+    """Whether and when a group may fail over because of its own failure. ``because`` describes its failover count."""
+
+    threshold_reached: bool
+    """Whether all failovers that FailoverThreshold allows have been used."""
+    due_ms: int | None
+    """Earliest wall-clock time of the next failover, which may be in the past. None means never."""
+    because: str
+
+    def allows(self, now_ms: int) -> bool:
+        """Return whether a failover is allowed now."""
+        return self.due_ms is not None and now_ms >= self.due_ms
+
+
+def failover_allowance(group: Group, now_ms: int, *, of_networks: bool = False) -> FailoverAllowance:
+    """Return when the group may fail over, given its recent failovers.
+
+    With ``of_networks``, use the failovers caused by network failures, which are counted separately by the same rule.
+    """
+    threshold, times_ms = group.failover_threshold, failovers_in_period(group, now_ms, of_networks=of_networks)
+    used = len(times_ms)
+    # Cap the displayed count, so that it never reads "12 of 10".
+    counted = f"{min(used, threshold)} of {threshold} failovers used in the last {group.failover_period_h} h"
+    due_ms: int | None = now_ms
+    if threshold == 0:
+        due_ms = None
+    elif used >= threshold:
+        due_ms = times_ms[-1] + _nth(BACKOFF_OVER_THRESHOLD_MS, used - threshold)
+    elif used:
+        due_ms = times_ms[-1] + _nth(BACKOFF_MS, used - 1)
+    return FailoverAllowance(threshold_reached=used >= threshold, due_ms=due_ms, because=counted)
+
+
+def _nth(values: tuple[int, ...], index: int) -> int:
+    return values[min(index, len(values) - 1)]
+
+
+def local_hour(config: Config, now_ms: int) -> int:
+    """Return the hour of the day (0-23) in the cluster's time zone."""
+    return (now_ms + config.utc_offset_min * MINUTE_MS) // HOUR_MS % 24
+
+
+def clock_text(config: Config, at_ms: int) -> str:
+    """Format a wall-clock time as HH:MM in the cluster's time zone."""
+    minute = (at_ms + config.utc_offset_min * MINUTE_MS) // MINUTE_MS % 60
+    return f"{local_hour(config, at_ms):02}:{minute:02}"
+
+
+def next_opening_ms(config: Config, group: Group, now_ms: int) -> int:
+    """Return the wall-clock time at which the group's failback window next opens. Windows open on the hour."""
+    this_hour_ms = now_ms - (now_ms + config.utc_offset_min * MINUTE_MS) % HOUR_MS
+    for hours in range(1, 25):
+        at_ms = this_hour_ms + hours * HOUR_MS
+        if local_hour(config, at_ms) == group.failback_window_start_h:
+            return at_ms
+    raise AssertionError(group.failback_window_start_h)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Failback:
+    """A failback target. The group moves now, or at ``opens_ms`` if the failback window or delay makes it wait."""
+
+    node: NodeId
+    because: str
+    opens_ms: int | None = None
+
+
+def failback(
+    config: Config,
+    group: Group,
+    *,
+    resources: Iterable[Resource],
+    hosting: Hosting,
+    now_ms: int,
+    uptimes: Mapping[NodeId, NodeUptime] | None = None,
+) -> Failback | None:
+    """Return the node that the group should fail back to, or None if it stays."""
+    if not group.auto_failback or not group.preferred_owners or group.owned is None:
+        return None
+    if not group.homecoming or group.moved_by_hand:
+        return None
+    if group.move is not None or group.failover is not None or group.halted:
+        return None
+    needed = list(resources)
+    if any(resource.state is ResourceState.FAILED for resource in needed):
+        return None
+    higher = group.preferred_owners
+    if group.owned in higher:
+        higher = higher[: higher.index(group.owned)]
+    avoided = {**failed_network_nodes(config, needed), **unready_nodes(config, needed)}
+    for node in higher:
+        if (
+            node in avoided
+            or obstacle(config, group, node, resources=needed, hosting=hosting) is not None
+            or hosting.anti_affinity_conflict(group, node) is not None
+        ):
+            continue
+        better = f"{config.node_name(node)} can take it again and is preferred to {config.node_name(group.owned)}"
+        uptime = (uptimes or {}).get(node)
+        wait_ms = failback_wait_ms(uptime, group.failback_delay_s) if uptime is not None else 0
+        if not failback_window_open(group, local_hour(config, now_ms)):
+            opens_ms = next_opening_ms(config, group, now_ms)
+            because = f"{better}, but failback waits until {group.failback_window_start_h:02}:00"
+            return Failback(node=node, because=because, opens_ms=opens_ms)
+        if uptime is not None and wait_ms:
+            lost = f" and has failed {uptime.losses} times recently" if uptime.losses > 1 else ""
+            because = f"{better}, but has been up for only {uptime.up_ms // 1000} s{lost}; failback waits"
+            return Failback(node=node, because=f"{because} another {-(-wait_ms // 1000)} s", opens_ms=now_ms + wait_ms)
+        return Failback(node=node, because=f"failback: {better}")
+    return None

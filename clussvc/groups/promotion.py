@@ -1,0 +1,106 @@
+"""Replica promotion: chooses the replica to promote to primary, and identifies the primary for the replicas.
+
+The failover candidates are the replicas in the synchronous set, and the promotion score ranks them to find the
+best replica.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Collection, Iterable
+
+from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
+from clussvc.global_update.instances import possible_nodes, primary_resource_of, replicas_of
+from clussvc.model.config import Config, Resource
+from clussvc.model.ids import NodeId
+from clussvc.model.resources.ocf_agents import describe_score
+from clussvc.model.resources.replicas import Primary
+from clussvc.model.states import ResourceState
+
+
+def is_leadership(config: Config, resource: Resource) -> bool:
+    """Return whether the resource's type promotes replicas, as the type Leadership does."""
+    known = config.types.get(resource.type.casefold())
+    return known is not None and bool(known.declaration.leads)
+
+
+def promotion_obstacle(config: Config, leadership: Resource, node: NodeId) -> str | None:
+    """Return why ``leadership`` cannot promote a replica on the node, or None if it can or promotes nothing."""
+    replicas = replicas_of(config, leadership)
+    if not replicas or (leadership.state is ResourceState.ONLINE and config.groups[leadership.group].owned == node):
+        return None
+    assert replicas[0].instance_of is not None
+    base, name = config.resources[replicas[0].instance_of], config.node_name(node)
+    if node not in possible_nodes(config, base.group):
+        return f"{name} is not a possible owner of {base.name}, which {leadership.name} promotes"
+    if not leadership.persistent_state or node in leadership.in_step:
+        return None
+    owners = {config.groups[each.group].owned for each in replicas}
+    if None not in owners and node not in owners:
+        return f"{name} has no instance of {base.name}, which {leadership.name} promotes"
+    return not_a_candidate(config, leadership, node)
+
+
+def not_a_candidate(config: Config, leadership: Resource, node: NodeId) -> str | None:
+    """Return the reason if the OCF agent on the node last reported a negative or missing promotion score.
+
+    A script's score only ranks the replicas, and may be negative. A replica that has not reported yet is not ruled out
+    here: the Leadership resource queries it before the promotion.
+    """
+    name = config.node_name(node)
+    score = next((each.fitness for each in leadership.standings if each.node == name), 0)
+    if score >= 0 or not uses_scores(config, leadership):
+        return None
+    return (
+        f"the replica on {name} is not a candidate for {leadership.name}, because its agent has {describe_score(score)}"
+    )
+
+
+def owner_obstacle(config: Config, resources: Iterable[Resource], owner: NodeId) -> str | None:
+    """Return why a Leadership resource that should be online, but is not, cannot promote on its current owner."""
+    waiting = (each for each in resources if each.state is not ResourceState.ONLINE and each.persistent_state)
+    reasons = (promotion_obstacle(config, each, owner) for each in waiting if is_leadership(config, each))
+    return next(filter(None, reasons), None)
+
+
+def force_hint(config: Config, resources: Iterable[Resource]) -> str:
+    """Return a clause that names ``/forceleader`` if a promotion score rules out a node that is up, else nothing."""
+    up = [node.id for node in config.nodes.values() if node.up]
+    for leadership in resources:
+        if leadership.state is not ResourceState.ONLINE and any(
+            not_a_candidate(config, leadership, node) for node in up
+        ):
+            return f"; to promote stale data anyway, run: cluster res {shlex.quote(leadership.name)} /forceleader:NODE"
+    return ""
+
+
+def worse_candidates(config: Config, resources: Iterable[Resource], able: Collection[NodeId]) -> dict[NodeId, str]:
+    """Return the eligible nodes whose replicas rank below the best one, each with the reason. One node always remains.
+
+    A running replica ranks above a stopped one. After that, the higher promotion score wins.
+    """
+    reasons: dict[NodeId, str] = {}
+    for leadership in resources if config.types else ():
+        replicas = replicas_of(config, leadership)
+        if not replicas:
+            continue
+        running = {config.groups[each.group].owned for each in replicas if each.state is ResourceState.ONLINE}
+        scores = {each.node: each.fitness for each in leadership.standings}
+        ranks = {node: (node in running, scores.get(config.node_name(node), 0)) for node in able if node not in reasons}
+        best = max(ranks.values())
+        for node in sorted(node for node, rank in ranks.items() if rank < best):
+            how = "has a lower promotion score than another" if node in running else "is not running"
+            reasons[node] = f"the replica on {config.node_name(node)} {how}"
+    return reasons
+
+
+def replica_context(config: Config, replica: Resource) -> tuple[int, Primary | None]:
+    """Return the number of replicas and their current primary. The number is 0 if nothing promotes this resource."""
+    leadership = primary_resource_of(config, replica)
+    if leadership is None:
+        return 0, None
+    count, owner = len(replicas_of(config, leadership)), config.groups[leadership.group].owned
+    if owner is None or leadership.state is not ResourceState.ONLINE:
+        return count, None
+    node = config.nodes[owner]
+    return count, Primary(node=node.name, address=node.addresses[0], term=leadership.term)

@@ -1,0 +1,325 @@
+"""Explains a group's placement to administrators: why it is on its owner, and where else it could run.
+
+The explanation is computed by the same functions that make the decisions, so it always matches what the cluster does.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+from clussvc.global_update.instances import possible_nodes
+from clussvc.global_update.updates import AssignGroup
+from clussvc.groups.networks import failed_network_nodes
+from clussvc.groups.planning.failover_policy import FailoverAllowance, clock_text, failback, failover_allowance
+from clussvc.groups.planning.placement import (
+    Hosting,
+    anti_affinity_classes,
+    choose_target,
+    node_list,
+    obstacle,
+    rejection,
+)
+from clussvc.groups.planning.planner import plan
+from clussvc.groups.readiness import unready_nodes
+from clussvc.model.config import Config, Group, Resource, failovers_in_period
+from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.states import MoveCause
+from clussvc.model.view import NodeUptime
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Candidate:
+    """One node, assessed as a possible owner of the group."""
+
+    node: str
+    able: bool
+    """Whether the node owns the group or could take it now."""
+    words: str
+    """The assessment as a sentence. The field name is a public JSON key."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Explanation:
+    """The explanation of one group. ``because`` is the reason recorded when it was last assigned or released."""
+
+    group: str
+    owner: str
+    because: str
+    candidates: tuple[Candidate, ...]
+    """All nodes, in the order of the group's node list."""
+    next: str
+    """Where the group goes if it has no owner, or where it would fail over to if it has one."""
+    policies: tuple[str, ...]
+
+
+def explain_group(
+    config: Config, group_id: GroupId, *, now_ms: int, uptimes: Mapping[NodeId, NodeUptime] | None = None
+) -> Explanation:
+    """Explain an existing group.
+
+    ``now_ms`` is the wall clock, used for failover periods and failback windows. ``uptimes`` is used for the failback
+    delay. A parallel group is explained as a whole; each of its instances can also be explained separately.
+    """
+    group = config.groups[group_id]
+    resources = list(config.resources_of(group_id))
+    hosting = Hosting.of(config)
+    if group.parallel or config.instances_of(group_id):
+        return _explain_parallel(config, group, resources, hosting, now_ms, uptimes)
+    return Explanation(
+        group=group.name,
+        owner=_owner(config, group),
+        because=_because(group),
+        candidates=tuple(_candidates(config, group, resources, hosting)),
+        next=_next_owner_text(config, group, resources, hosting, now_ms),
+        policies=tuple(_policies(config, group, resources, hosting, now_ms, uptimes)),
+    )
+
+
+def _owner(config: Config, group: Group) -> str:
+    if group.owned is None:
+        last = f"; its last owner was {config.node_name(group.owner)}" if group.owner is not None else ""
+        return f"{group.name} has no owner{last}."
+    owner = config.node_name(group.owned)
+    if group.move is None:
+        return f"{owner} owns {group.name}."
+    to = config.node_name(group.move.to) if group.move.to is not None else "a node that is chosen after its release"
+    return f"{owner} owns {group.name}, which is moving to {to}: {group.move.because}."
+
+
+def _because(group: Group) -> str:
+    reason = group.released_because if group.released else group.placed_because
+    return f"{reason[:1].upper()}{reason[1:]}." if reason else ""
+
+
+def _candidates(config: Config, group: Group, resources: list[Resource], hosting: Hosting) -> Iterator[Candidate]:
+    avoided = {**unready_nodes(config, resources), **failed_network_nodes(config, resources)}
+    for node in node_list(config, group):
+        name = config.node_name(node)
+        preference = _preference(group, node)
+        if node == group.owned:
+            lost = f"; {avoided[node]}" if node in avoided else ""
+            yield Candidate(node=name, able=True, words=f"{name} owns it{preference}{lost}")
+            continue
+        reason = obstacle(config, group, node, resources=resources, hosting=hosting)
+        if reason is not None:
+            yield Candidate(node=name, able=False, words=f"{reason}{preference}")
+            continue
+        other = hosting.anti_affinity_conflict(group, node)
+        if node in avoided:
+            yield Candidate(
+                node=name, able=True, words=f"{name} can take it as a last resort: {avoided[node]}{preference}"
+            )
+        elif other is not None:
+            apart = f"{name} can take it, but hosts {config.groups[other].name} (anti-affinity)"
+            yield Candidate(node=name, able=True, words=f"{apart}{preference}")
+        else:
+            yield Candidate(node=name, able=True, words=f"{name} can take it{preference}")
+
+
+def _preference(group: Group, node: NodeId) -> str:
+    if node not in group.preferred_owners:
+        return ""
+    return f" (preferred owner {group.preferred_owners.index(node) + 1} of {len(group.preferred_owners)})"
+
+
+def _next_owner_text(config: Config, group: Group, resources: list[Resource], hosting: Hosting, now_ms: int) -> str:
+    """Describe where the planner puts an unowned group, or would put an owned one that has to fail over."""
+    if group.owned is None:
+        planned = plan(config, now_ms=now_ms)
+        for update in planned.updates:
+            if isinstance(update, AssignGroup) and update.group == group.id:
+                return f"It goes to {config.node_name(update.to)}: {update.because}."
+        for blocked in planned.blocked:
+            if blocked.group == group.id:
+                return f"It is blocked: {blocked.because}."
+        raise AssertionError(group.id)
+    if reason := maintenance_reason(config, group):
+        return f"If a resource fails, no action is taken: the {reason}."
+    choice = choose_target(
+        config,
+        group,
+        MoveCause.RESOURCE_FAILURE,
+        resources=resources,
+        hosting=hosting,
+        exclude=frozenset((group.owned,)),
+    )
+    allowance = failover_allowance(group, now_ms)
+    if choice.node is not None and allowance.threshold_reached and not allowance.allows(now_ms):
+        return (
+            "If a resource exhausts its restarts, the group stays and retries it: "
+            f"{_threshold_reached_text(config, allowance)}."
+        )
+    if choice.node is None:
+        return f"If a resource exhausts its restarts, the group stays: {choice.because}."
+    idle = " and nothing else in the group is running" if allowance.threshold_reached else ""
+    return (
+        f"If a resource exhausts its restarts{idle}, the group fails over to {config.node_name(choice.node)}: "
+        f"{choice.because}."
+    )
+
+
+def _threshold_reached_text(config: Config, allowance: FailoverAllowance) -> str:
+    """Describe that the failover threshold is reached, and when the next failover is allowed."""
+    if allowance.due_ms is None:
+        return f"{allowance.because} (FailoverThreshold is 0)"
+    return f"{allowance.because}; the next one is allowed at {clock_text(config, allowance.due_ms)}"
+
+
+def _policies(
+    config: Config,
+    group: Group,
+    resources: list[Resource],
+    hosting: Hosting,
+    now_ms: int,
+    uptimes: Mapping[NodeId, NodeUptime] | None,
+) -> Iterator[str]:
+    allowance = failover_allowance(group, now_ms)
+    due = allowance.allows(now_ms)
+    yield (
+        f"Failover: not allowed now; {_threshold_reached_text(config, allowance)}."
+        if allowance.threshold_reached and not due
+        else _failovers_used_text(allowance)
+    )
+    if left := len(failovers_in_period(group, now_ms, of_networks=True)):
+        times = "once" if left == 1 else f"{left} times"
+        yield (
+            f"It moved {times} in the last {group.failover_period_h} h because of a network failure, which is "
+            "counted separately."
+        )
+    if group.halted:
+        yield f"It failed over too often and is kept offline; {_retry_text(config, allowance, now_ms)}."
+    if group.failover is not None:
+        waits = "" if due or allowance.due_ms is None else f"; it is delayed for {_seconds(allowance.due_ms - now_ms)}"
+        yield f"A failover was requested: {group.failover.because}{waits}."
+    yield _failback_text(group)
+    waiting = failback(config, group, resources=resources, hosting=hosting, now_ms=now_ms, uptimes=uptimes)
+    if waiting is not None:
+        yield f"{waiting.because[:1].upper()}{waiting.because[1:]}."
+    apart = [
+        f"{other.name} ({config.node_name(other.owned)})"
+        for other in config.groups.values()
+        if other.id != group.id
+        and not other.parallel
+        and (other.instance_of is None or other.instance_of not in (group.id, group.instance_of))
+        and not anti_affinity_classes(group).isdisjoint(anti_affinity_classes(other))
+    ]
+    if apart:
+        yield f"Anti-affinity: avoids the nodes of {', '.join(apart)} if possible."
+
+
+def _failovers_used_text(allowance: FailoverAllowance) -> str:
+    return f"Failover: {allowance.because}."
+
+
+def _retry_text(config: Config, allowance: FailoverAllowance, now_ms: int) -> str:
+    """Describe when a halted group is retried."""
+    if allowance.due_ms is None or allowance.due_ms <= now_ms:
+        return "it is about to be retried"
+    return f"it will be retried at {clock_text(config, allowance.due_ms)}"
+
+
+def _seconds(ms: int) -> str:
+    return f"{-(-ms // 1000)} s"
+
+
+def _failback_text(group: Group) -> str:
+    if not group.auto_failback:
+        return "Failback: off (AutoFailbackType is 0)."
+    if not group.preferred_owners:
+        return "Failback: never, because the group has no preferred owners."
+    start, end = group.failback_window_start_h, group.failback_window_end_h
+    always = start < 0 or end < 0 or start == end
+    at_once = f"after {group.failback_delay_s} s" if group.failback_delay_s else "immediately"
+    when = at_once if always else f"between {start:02}:00 and {end:02}:00"
+    manual = "; suspended, because an administrator moved the group" if group.moved_by_hand else ""
+    return f"Failback: {when}, when a more preferred owner comes up{manual}."
+
+
+# --- a parallel group as a whole ------------------------------------------------------------------------------------
+
+
+def _explain_parallel(
+    config: Config,
+    group: Group,
+    resources: list[Resource],
+    hosting: Hosting,
+    now_ms: int,
+    uptimes: Mapping[NodeId, NodeUptime] | None,
+) -> Explanation:
+    instances = config.instances_of(group.id)
+    instance_by_node = {each.owned: each for each in instances if each.owned is not None}
+    candidates: list[Candidate] = []
+    spare: list[str] = []
+    for node in node_list(config, group):
+        name, preference = config.node_name(node), _preference(group, node)
+        reason = rejection(config, resources, node)
+        if node in instance_by_node:
+            candidates.append(
+                Candidate(node=name, able=True, words=f"{name} has {instance_by_node[node].name}{preference}")
+            )
+        elif reason is not None:
+            candidates.append(Candidate(node=name, able=False, words=f"{reason}{preference}"))
+        else:
+            spare.append(name)
+            candidates.append(Candidate(node=name, able=True, words=f"{name} can take an instance{preference}"))
+    return Explanation(
+        group=group.name,
+        owner=_instances(config, group, instances),
+        because=_instance_count_text(config, group, resources),
+        candidates=tuple(candidates),
+        next=_spare_nodes_text(spare),
+        policies=tuple(_policies_of_instances(config, group, instances, hosting, now_ms, uptimes)),
+    )
+
+
+def _instances(config: Config, group: Group, instances: list[Group]) -> str:
+    if group.owned is not None:
+        return (
+            f"{config.node_name(group.owned)} still owns {group.name}; its instances are created after it is released."
+        )
+    if not instances:
+        return f"{group.name} is parallel and has no instances, because it has no resources."
+    locations = [
+        f"{each.name} on {config.node_name(each.owned)}" if each.owned is not None else f"{each.name} without an owner"
+        for each in instances
+    ]
+    return f"{group.name} runs in {len(instances)} instances: {', '.join(locations)}."
+
+
+def _instance_count_text(config: Config, group: Group, resources: list[Resource]) -> str:
+    if not group.parallel:
+        return "It is changing to a failover group; its instances are stopped first."
+    count = len(possible_nodes(config, group.id)) if resources else 0
+    limit = f"at most {group.max_instances} (MaxInstances)" if group.max_instances else "no limit (MaxInstances is 0)"
+    return f"One instance per node: {count} possible owners, {limit}."
+
+
+def _spare_nodes_text(spare: list[str]) -> str:
+    if not spare:
+        return (
+            "There is no spare node: an instance that exhausts its restarts stays, and one whose node fails has "
+            "to wait."
+        )
+    return f"An instance that exhausts its restarts, or whose node fails, moves to a spare node: {', '.join(spare)}."
+
+
+def _policies_of_instances(
+    config: Config,
+    group: Group,
+    instances: list[Group],
+    hosting: Hosting,
+    now_ms: int,
+    uptimes: Mapping[NodeId, NodeUptime] | None,
+) -> Iterator[str]:
+    for each in instances:
+        allowance = failover_allowance(each, now_ms)
+        halted = f"; it is kept offline, and {_retry_text(config, allowance, now_ms)}" if each.halted else ""
+        yield f"{each.name}: {allowance.because}{halted}."
+        waiting = failback(
+            config, each, resources=config.resources_of(each.id), hosting=hosting, now_ms=now_ms, uptimes=uptimes
+        )
+        if waiting is not None:
+            yield f"{each.name}: {waiting.because}."
+    yield _failback_text(group)

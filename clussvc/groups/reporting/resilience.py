@@ -1,0 +1,155 @@
+"""Single point of failure (N+1) analysis: runs the real planner on the loss of each node, network or site.
+
+The node label ``Site`` assigns a node to a failure domain (fault domain), such as a rack or an availability zone.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+
+from clussvc.groups.networks import network_of
+from clussvc.groups.reporting.what_if import NodesDie, simulate
+from clussvc.membership.connectivity import interface_states
+from clussvc.model.config import Config, Group, Network, Node
+from clussvc.model.ids import NodeId
+from clussvc.model.states import InterfaceState
+
+NO_SITES = "No node has a site. Set one with: cluster node NAME /priv Site=NAME"
+VALID_S = 60.0
+"""Lifetime of a cached result. Failover periods and failback windows can change the result without a configuration
+change.
+"""
+QUICK_S = 0.1
+SHARE = 0.05
+"""Maximum fraction of the time that is spent on the analysis in a large cluster, where one run takes longer than
+``QUICK_S``.
+"""
+SHARE_IDLE = 0.01
+"""Maximum fraction of the time that is spent on the analysis while the configuration is unchanged."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Resilience:
+    """Whether the failure is tolerated, and if not, one sentence for each affected node and group."""
+
+    safe: bool
+    because: tuple[str, ...] = ()
+
+
+def tolerates_node_failure(config: Config, *, now_ms: int) -> Resilience:
+    """Return whether all wanted groups would come online again after any one node fails. ``now_ms`` is the
+    wall clock.
+    """
+    return _combine(node_failure_problems(config, now_ms=now_ms))
+
+
+def node_failure_problems(config: Config, *, now_ms: int) -> Mapping[NodeId, tuple[str, ...]]:
+    """Return the problems that the failure of each running node would cause. An empty tuple means none."""
+    up = (NodesDie(nodes=(node.id,), what=node.name) for node in config.nodes.values() if node.up)
+    return {loss.nodes[0]: tuple(problems_after(config, loss, now_ms)) for loss in up}
+
+
+def _combine(against: Mapping[NodeId, tuple[str, ...]]) -> Resilience:
+    if not against:
+        return Resilience(safe=False, because=("No node is up.",))
+    because = tuple(sentence for sentences in against.values() for sentence in sentences)
+    return Resilience(safe=not because, because=because)
+
+
+class ResilienceCache:
+    """Caches the node failure analysis for callers that poll it, and recomputes it when the configuration changes."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        """Create an empty cache. ``clock`` returns monotonic seconds."""
+        self._clock = clock
+        self._config: Config | None = None
+        self._problems: Mapping[NodeId, tuple[str, ...]] = {}
+        self._began_s = self._ended_s = 0.0
+
+    def node_failure_problems(self, config: Config, *, now_ms: int) -> Mapping[NodeId, tuple[str, ...]]:
+        """Return the current or a recent result of the module-level function of the same name."""
+        start_s = self._clock()
+        took_s = self._ended_s - self._began_s
+        fresh = config is self._config and start_s < self._ended_s + max(VALID_S, took_s / SHARE_IDLE)
+        busy = took_s > QUICK_S and start_s < self._ended_s + took_s / SHARE
+        if not fresh and not busy:
+            self._problems = node_failure_problems(config, now_ms=now_ms)
+            self._config, self._began_s, self._ended_s = config, start_s, self._clock()
+        return self._problems
+
+    def tolerates_node_failure(self, config: Config, *, now_ms: int) -> Resilience:
+        """Return the cached results combined into one."""
+        return _combine(self.node_failure_problems(config, now_ms=now_ms))
+
+
+def tolerates_failure(config: Config, kind: str, *, now_ms: int) -> Resilience:
+    """Return whether the cluster tolerates the failure of any one ``node``, ``network`` or ``site``."""
+    if kind == "node":
+        return tolerates_node_failure(config, now_ms=now_ms)
+    networks = (loss_of_network(config, each) for each in config.all_networks if each.role)
+    each_one = list(networks if kind == "network" else sites(config).values())
+    because = (
+        tuple(found for loss in each_one for found in problems_after(config, loss, now_ms)) if each_one else (NO_SITES,)
+    )
+    return Resilience(safe=not because, because=because)
+
+
+def sites(config: Config) -> dict[str, NodesDie]:
+    """Return the loss of each site, by case-folded name. A node's site is its private property Site."""
+    found = [
+        (n.id, str(v).strip()) for n in config.nodes.values() for k, v in n.private.items() if k.casefold() == "site"
+    ]
+    return {
+        site.casefold(): NodesDie(nodes=tuple(n for n, own in found if own.casefold() == site.casefold()), what=site)
+        for _, site in found
+    }
+
+
+def loss_of_network(config: Config, lost: Network) -> NodesDie:
+    """Return the failure of a network, expressed as the nodes that it cuts off and the groups that clients cannot
+    reach.
+
+    If the network is internal, the nodes that survive are those of the other internal network that connects the most
+    nodes. Without such a network, a single node survives.
+    """
+    up = sorted(node.id for node in config.nodes.values() if node.up)
+    others = (interface_states(config, each) for each in config.all_networks if each.internal and each.id != lost.id)
+    joined = ([node for node, state in states.items() if state is InterfaceState.UP] for states in others)
+    left = max([*joined, up[:1]], key=len) if lost.internal else up
+    there = (each for each in config.resources.values() if each.persistent_state and network_of(config, each) == lost)
+    groups = tuple(dict.fromkeys(config.groups[each.group].name for each in there))
+    return NodesDie(nodes=tuple(node for node in up if node not in left), what=lost.name, unreached=groups)
+
+
+def second_failure_problems(config: Config, node: Node, now_ms: int) -> Iterator[str]:
+    """Yield the problems that a second node failure would cause while this node is away."""
+    for other in config.nodes.values():
+        if other.up and other.id != node.id:
+            yield from problems_after(config, NodesDie(nodes=(node.id, other.id), what=f"{other.name} as well"), now_ms)
+
+
+def problems_after(config: Config, loss: NodesDie, now_ms: int) -> Iterator[str]:
+    """Yield the problems that the loss would cause. There are none if everything would come online again."""
+    if loss.unreached:
+        yield f"Without {loss.what}, clients would not reach {', '.join(loss.unreached[:10])}."
+    outcome = simulate(config, loss, now_ms=now_ms)
+    if not outcome.holds:
+        yield f"Without {loss.what}, {outcome.quorum}"
+        return
+    # Ignore groups that have no owner even now.
+    ownerless = {change.group for change in outcome.changes if change.after is None and change.before is not None}
+    for group in config.groups.values():
+        if group.name in ownerless and _serves(config, group):
+            reason = next((each for each in outcome.blocked if each.startswith(f"{group.name}: ")), f"{group.name}.")
+            yield f"Without {loss.what}, no node could take {reason}"
+    yield from (
+        f"Without {loss.what}, a group would move to a node that is not ready for it: {each}" for each in outcome.doubts
+    )
+
+
+def _serves(config: Config, group: Group) -> bool:
+    """Return whether the group has wanted resources, and is not one of several instances of a parallel group."""
+    if group.instance_of is not None and len(config.instances_of(group.instance_of)) > 1:
+        return False
+    return any(resource.persistent_state for resource in config.resources_of(group.id))

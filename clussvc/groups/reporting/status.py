@@ -1,0 +1,151 @@
+"""Status summaries of groups and resources for administrators, combined across the instances of parallel groups.
+
+The state of a parallel group is derived from the resources of all instances that have an owner, by the same rule as for
+a single group. An instance that no node can take is ignored here and is reported separately.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from clussvc.global_update.checks.eligibility import check_can_own
+from clussvc.global_update.instances import resource_instances
+from clussvc.model.config import Config, Group, Resource
+from clussvc.model.states import GroupState, ResourceState
+from clussvc.model.view import LiveView
+from clussvc.resources.group_state import group_state
+
+PARALLEL = "(parallel)"
+"""Shown instead of a node name for a group or resource that runs on several nodes."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class GroupSummary:
+    """The status of a group and its resources."""
+
+    state: GroupState
+    node: str
+    """The name of the owner."""
+    moving: bool
+    """Whether the group is about to change its owner."""
+    halted: bool
+    because: str
+    """The reason for the group's placement, or what its move is waiting for."""
+    resources: tuple[Resource, ...]
+    """The resources that determine the state."""
+
+    @property
+    def wanted(self) -> int:
+        """The number of resources that are wanted online."""
+        return sum(resource.persistent_state for resource in self.resources)
+
+    @property
+    def online(self) -> int:
+        """The number of resources that are online."""
+        return sum(resource.state is ResourceState.ONLINE for resource in self.resources)
+
+    @property
+    def failed(self) -> list[Resource]:
+        """The failed resources."""
+        return [resource for resource in self.resources if resource.state is ResourceState.FAILED]
+
+    @property
+    def pending(self) -> list[Resource]:
+        """The resources that are starting or stopping."""
+        return [resource for resource in self.resources if resource.state.pending]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ResourceSummary:
+    """The status of a resource, combined across the instances of a parallel group."""
+
+    state: GroupState | ResourceState
+    node: str
+    moving: bool
+    detail: str
+
+
+def has_instances(config: Config, group: Group) -> bool:
+    """Return whether the group is parallel, or was until recently and still has instances."""
+    return group.parallel or bool(config.instances_of(group.id))
+
+
+def group_summary(config: Config, group: Group) -> GroupSummary:
+    """Return the status of any group."""
+    if has_instances(config, group):
+        return parallel_group_summary(config, group)
+    return single_group_summary(config, group, config.resources_of(group.id))
+
+
+def single_group_summary(config: Config, group: Group, resources: Iterable[Resource]) -> GroupSummary:
+    """Return the status of a non-parallel group with the given resources."""
+    members = tuple(resources)
+    return GroupSummary(
+        state=group_state(members),
+        node=config.node_name(group.owned),
+        moving=_leaving(group),
+        halted=group.halted,
+        because=_placement_reason(config, group, members),
+        resources=members,
+    )
+
+
+def parallel_group_summary(config: Config, group: Group) -> GroupSummary:
+    """Return the combined status of a group that runs in instances."""
+    instances = config.instances_of(group.id)
+    members = tuple(each for one in instances if one.owned is not None for each in config.resources_of(one.id))
+    return GroupSummary(
+        state=group_state(members),
+        node=PARALLEL,
+        moving=not group.released or any(_moving(config, each) for each in instances),
+        halted=any(each.halted for each in instances),
+        because=f"it runs in {len(instances)} instances",
+        resources=members,
+    )
+
+
+def resource_summary(config: Config, resource: Resource, view: LiveView) -> ResourceSummary:
+    """Return the status of any resource."""
+    group, copies = config.groups[resource.group], resource_instances(config, resource)
+    if not group.parallel and not copies:
+        return ResourceSummary(
+            state=resource.state,
+            node=config.node_name(group.owned),
+            moving=_leaving(group),
+            detail=detail_of(resource, view),
+        )
+    return ResourceSummary(
+        state=group_state(copy for copy in copies if config.groups[copy.group].owned is not None),
+        node=PARALLEL,
+        moving=any(_moving(config, each) for each in config.instances_of(resource.group)),
+        detail="; ".join(filter(None, (detail_of(copy, view) for copy in copies))),
+    )
+
+
+def detail_of(resource: Resource, view: LiveView) -> str:
+    """Return the owner's detail text for a resource, or its last failure if this node is the owner."""
+    local = view.resources.get(resource.id)
+    return resource.detail or (local.last_failure if local else "")
+
+
+def _leaving(group: Group) -> bool:
+    return group.move is not None or group.failover is not None or group.released
+
+
+def _moving(config: Config, instance: Group) -> bool:
+    """Return whether an instance is moving. One that no node can take is waiting, not moving."""
+    if instance.owned is not None:
+        return instance.move is not None or instance.failover is not None
+    return any(check_can_own(config, instance, node) is None for node in config.nodes)
+
+
+def _placement_reason(config: Config, group: Group, resources: Iterable[Resource]) -> str:
+    if group.released:
+        return group.released_because
+    if group.move is None and group.failover is None:
+        return group.placed_because
+    reason = group.move.because if group.move is not None else group.failover.because if group.failover else ""
+    left = [resource.name for resource in resources if resource.state is not ResourceState.OFFLINE]
+    waits = f"{config.node_name(group.owned)} has to take {', '.join(left)} offline first" if left else ""
+    return "; ".join(filter(None, (reason, waits)))

@@ -1,0 +1,426 @@
+"""What-if simulation (dry run): runs the real planner on a hypothetical configuration.
+
+The event is applied to a copy of the configuration by the same ``apply`` that every node uses. The planner and the
+owners then take turns until nothing is left to decide: moving groups are released, and released groups are assigned.
+Owners are assumed to succeed at everything. Nothing is proposed and no node is contacted.
+
+Without a majority of the voters, no decisions are made and every owner stops its groups. The result then reports that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import assert_never
+
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.instances import resource_instances
+from clussvc.global_update.updates import (
+    GroupReleased,
+    MoveGroup,
+    NodeDown,
+    NodeUp,
+    PauseNode,
+    Proposal,
+    RequestFailover,
+    ResumeNode,
+    Update,
+)
+from clussvc.groups.planning.failover_policy import failback
+from clussvc.groups.planning.placement import Hosting
+from clussvc.groups.planning.planner import plan
+from clussvc.groups.readiness import unready_nodes
+from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
+from clussvc.model.reports import Report
+from clussvc.model.states import MoveCause
+from clussvc.quorum.majority import is_majority, votes_needed
+from clussvc.resources.restart_policy import RestartVerdict, decide
+
+ROUNDS_MAX = 16
+"""Maximum number of rounds of planner and owners. A move takes two. Exceeding the limit is reported as a loop."""
+
+_SHOWN_EVENTS = frozenset(
+    ("node.down", "node.up", "node.paused", "node.resumed", "group.moved", "group.placed", "group.failover_denied")
+)
+"""The events of ``apply`` that are shown as steps. The others are intermediate."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeDies:
+    """The node is powered off, and the others declare it down."""
+
+    node: NodeId
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodesDie:
+    """These nodes are lost together with ``what``: their site, or the only network that connects them to the others."""
+
+    nodes: tuple[NodeId, ...]
+    what: str
+    unreached: tuple[str, ...] = ()
+    """Groups that clients can no longer reach, whichever node runs them."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodePaused:
+    """An administrator pauses the node."""
+
+    node: NodeId
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeResumed:
+    """An administrator resumes the node."""
+
+    node: NodeId
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeReturns:
+    """A node that is down starts and is admitted."""
+
+    node: NodeId
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class GroupMoved:
+    """An administrator moves the group. If ``to`` is None, it goes to the best possible node."""
+
+    group: GroupId
+    to: NodeId | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ResourceFails:
+    """The resource fails repeatedly on its owner until its restart policy is exhausted."""
+
+    resource: ResourceId
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Changed:
+    """An administrator makes a change. All of its updates are known to be valid."""
+
+    updates: tuple[Update, ...]
+
+
+Hypothesis = NodeDies | NodesDie | NodePaused | NodeResumed | NodeReturns | GroupMoved | ResourceFails | Changed
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OwnerChange:
+    """The owner of a group before and after the event, by name. None means no owner."""
+
+    group: str
+    before: str | None
+    after: str | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WhatIf:
+    """The result of a simulation. All texts are sentences for administrators."""
+
+    event: str
+    quorum: str
+    """The remaining voters, and whether they hold quorum."""
+    steps: tuple[str, ...] = ()
+    """The steps that would follow, in order."""
+    changes: tuple[OwnerChange, ...] = ()
+    """The groups whose owner would change."""
+    unchanged: int = 0
+    """The number of groups whose owner would not change."""
+    blocked: tuple[str, ...] = ()
+    """The groups that no node could take, and why."""
+    later: tuple[str, ...] = ()
+    """The failbacks that would follow when a failback window opens."""
+    doubts: tuple[str, ...] = ()
+    """The groups that would move to a node that is not ready for them, and why."""
+    holds: bool = True
+    """Whether the remaining nodes would hold quorum."""
+
+
+@dataclass(slots=True)
+class _Simulation:
+    """The hypothetical configuration and the steps that led to it."""
+
+    config: Config
+    now_ms: int
+    steps: list[str] = field(default_factory=list)
+    count: int = 0
+
+    def do(self, update: Update) -> Report | None:
+        """Apply one update, and return its refusal if there is one."""
+        self.count += 1
+        proposal = Proposal(
+            request=RequestId(f"supposed {self.count}"), proposer=NodeId(0), at_ms=self.now_ms, update=update
+        )
+        applied = apply(self.config, proposal)
+        self.config = applied.config
+        self.steps += [
+            record.message
+            for record in applied.records
+            if record.name in _SHOWN_EVENTS or record.name.endswith(".hold")
+        ]
+        return applied.refusal
+
+
+def simulate(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> WhatIf:
+    """Simulate an event. ``now_ms`` is the wall clock, used for failover periods and failback windows.
+
+    The objects in the hypothesis must exist. If the event is impossible now, the only step of the result is the message
+    with which the cluster would refuse it.
+    """
+    simulation = _Simulation(config=config, now_ms=now_ms)
+    event = _event_text(config, hypothesis)
+    obstacle = _apply_event(simulation, hypothesis)
+    if obstacle is not None:
+        return WhatIf(event=event, quorum=_quorum(config)[1], steps=(obstacle,), unchanged=_count(config))
+    held, quorum = _quorum(simulation.config)
+    if not held:
+        return WhatIf(
+            event=event,
+            quorum=quorum,
+            steps=("No node could make decisions, and the remaining nodes would stop their groups.",),
+            changes=tuple(
+                OwnerChange(group=group.name, before=config.node_name(group.owned), after=None)
+                for group in config.groups.values()
+                if group.owned is not None
+            ),
+            unchanged=_count(config, ownerless=True),
+            holds=False,
+        )
+    _settle(simulation)
+    changes = tuple(_changes(config, simulation.config))
+    final = plan(simulation.config, now_ms=now_ms)
+    return WhatIf(
+        event=event,
+        quorum=quorum,
+        steps=tuple(simulation.steps),
+        changes=changes,
+        unchanged=_count(config) - len(changes),
+        blocked=tuple(f"{simulation.config.groups[one.group].name}: {one.because}." for one in final.blocked),
+        later=tuple(_pending_failbacks(simulation.config, now_ms)) if final.next_ms is not None else (),
+        doubts=tuple(_readiness_warnings(config, simulation.config)),
+    )
+
+
+# --- the event ------------------------------------------------------------------------------------------------------
+
+
+def _event_text(config: Config, hypothesis: Hypothesis) -> str:
+    match hypothesis:
+        case NodeDies():
+            return f"Node {config.node_name(hypothesis.node)} fails."
+        case NodesDie():
+            nodes, groups = ", ".join(map(config.node_name, hypothesis.nodes)), ", ".join(hypothesis.unreached)
+            clients = f" Clients cannot reach {groups} on any node." if groups else ""
+            return f"{hypothesis.what} fails, and with it {nodes or 'no node'}.{clients}"
+        case NodePaused():
+            return f"Node {config.node_name(hypothesis.node)} is paused."
+        case NodeResumed():
+            return f"Node {config.node_name(hypothesis.node)} is resumed."
+        case NodeReturns():
+            return f"Node {config.node_name(hypothesis.node)} starts and joins."
+        case GroupMoved():
+            name = config.groups[hypothesis.group].name
+            to = config.node_name(hypothesis.to) if hypothesis.to is not None else "the best possible node"
+            return f"Group {name} is moved to {to}."
+        case ResourceFails():
+            return f"Resource {config.resources[hypothesis.resource].name} fails repeatedly."
+        case Changed():
+            return "This change is made."
+        case _:
+            assert_never(hypothesis)
+
+
+def _apply_event(simulation: _Simulation, hypothesis: Hypothesis) -> str | None:
+    """Apply the event. Return the reason if it is impossible or has no effect."""
+    config = simulation.config
+    match hypothesis:
+        case NodeDies():
+            return _fail_node(simulation, config.nodes[hypothesis.node])
+        case NodesDie():
+            for each in hypothesis.nodes:
+                _fail_node(simulation, config.nodes[each])
+            return None
+        case NodePaused():
+            node = config.nodes[hypothesis.node]
+            if node.paused:
+                return f"{node.name} is already paused."
+            return _refused(simulation.do(PauseNode(node=node.id)))
+        case NodeResumed():
+            return _refused(simulation.do(ResumeNode(node=hypothesis.node)))
+        case NodeReturns():
+            return _join_node(simulation, config.nodes[hypothesis.node])
+        case GroupMoved():
+            return _move(simulation, config.groups[hypothesis.group], hypothesis.to)
+        case ResourceFails():
+            return _fail(simulation, config.resources[hypothesis.resource])
+        case Changed():
+            refusals = (simulation.do(update) for update in hypothesis.updates)
+            return _refused(next(filter(None, refusals), None))
+        case _:
+            assert_never(hypothesis)
+
+
+def _fail_node(simulation: _Simulation, node: Node) -> str | None:
+    if not node.up:
+        return f"{node.name} is already {node.state.value.lower()}."
+    return _refused(
+        simulation.do(
+            NodeDown(
+                node=node.id,
+                incarnation=node.incarnation,
+                voters_version=simulation.config.voters_version,
+                because="it was switched off",
+            )
+        )
+    )
+
+
+def _join_node(simulation: _Simulation, node: Node) -> str | None:
+    if node.up:
+        return f"{node.name} is already {node.state.value.lower()}."
+    return _refused(simulation.do(NodeUp(node=node.id, incarnation=node.incarnation, boot=node.boot + 1, attempt=1)))
+
+
+def _move(simulation: _Simulation, group: Group, to: NodeId | None) -> str | None:
+    if to is not None and to == group.owned and group.move is None:
+        return f"{simulation.config.node_name(to)} already owns {group.name}."
+    because = "an administrator moved it"
+    return _refused(simulation.do(MoveGroup(group=group.id, to=to, cause=MoveCause.ADMIN, because=because)))
+
+
+def _fail(simulation: _Simulation, resource: Resource) -> str | None:
+    """Simulate that the resource uses all restarts within its restart period, and then fails once more."""
+    group = simulation.config.groups[resource.group]
+    if group.parallel:
+        copies = ", ".join(copy.name for copy in resource_instances(simulation.config, resource))
+        return f"{resource.name} runs in instances; name one of them: {copies or 'there are none now'}."
+    if group.owned is None:
+        return f"Group {group.name} has no owner, so none of its resources can fail."
+    if not resource.persistent_state:
+        return f"{resource.name} is set to be offline, so it cannot fail."
+    owner = simulation.config.node_name(group.owned)
+    decision = decide(
+        action=resource.restart_action,
+        threshold=resource.restart_threshold,
+        period_ms=resource.restart_period_ms,
+        restarts_ms=[simulation.now_ms] * resource.restart_threshold,
+        now_ms=simulation.now_ms,
+    )
+    simulation.steps.append(f"Resource {resource.name} fails on {owner}: {decision.because}.")
+    if decision.verdict is not RestartVerdict.FAIL_OVER:
+        return None
+    return _refused(
+        simulation.do(
+            RequestFailover(
+                group=group.id,
+                epoch=group.epoch,
+                resource=resource.id,
+                because=f"{resource.name} failed",
+                at_ms=simulation.now_ms,
+            )
+        )
+    )
+
+
+def _refused(report: Report | None) -> str | None:
+    return report.message if report is not None else None
+
+
+# --- consequences -----------------------------------------------------------------------------------------------------
+
+
+def _quorum(config: Config) -> tuple[bool, str]:
+    """Return whether the nodes that are up hold quorum, and a sentence that explains it."""
+    if config.quorum.on_disk:
+        up = [node for node in config.nodes.values() if node.up]
+        if not up:
+            return False, "no node would be up, and every group would stop."
+        if all(node.quorum_trouble for node in up):
+            return False, f"{_names(up)} cannot use the quorum disk, and every group would stop."
+        return (
+            True,
+            f"{len(up)} of {len(config.nodes)} nodes would be up; the cluster keeps quorum with the quorum disk.",
+        )
+    voters = config.voters
+    present = [node for node in config.nodes.values() if node.up and node.id in voters]
+    votes = f"{len(present)} of {len(voters)} voters would be up, {votes_needed(len(voters))} are needed"
+    if is_majority([node.id for node in present], voters):
+        return True, f"{votes}: the cluster keeps quorum."
+    if config.witness_open and 2 * len(present) == len(voters) and present:
+        if all(node.quorum_trouble for node in present):
+            return False, f"{votes}: {_names(present)} cannot use the witness, and every group would stop."
+        return True, f"{votes}: the cluster keeps quorum if this half reaches the witness."
+    return False, f"{votes}: no node would hold quorum, and every group would stop."
+
+
+def _names(nodes: list[Node]) -> str:
+    return ", ".join(node.name for node in nodes)
+
+
+def _settle(simulation: _Simulation) -> None:
+    """Alternate planner and owners until nothing is left to decide. Time advances only for a delayed failover."""
+    for _ in range(ROUNDS_MAX):
+        planned = plan(simulation.config, now_ms=simulation.now_ms)
+        updates: list[Update] = [*_releases(simulation.config), *planned.updates]
+        waits = any(group.failover is not None and group.move is None for group in simulation.config.groups.values())
+        if not updates and waits and planned.next_ms is not None:
+            simulation.steps.append(
+                f"The next failover is delayed for {-(-(planned.next_ms - simulation.now_ms) // 1000)} s."
+            )
+            simulation.now_ms = planned.next_ms
+        elif not updates:
+            return
+        for update in updates:
+            simulation.do(update)
+    simulation.steps.append(f"The groups would still be moving after {ROUNDS_MAX} rounds of planning.")
+
+
+def _releases(config: Config) -> Iterator[GroupReleased]:
+    """Yield the releases that the owners of moving groups would propose."""
+    for group in config.groups.values():
+        if group.owned is not None and group.move is not None:
+            yield GroupReleased(group=group.id, epoch=group.epoch, node=group.owned, because=group.move.because)
+
+
+def _count(config: Config, *, ownerless: bool = False) -> int:
+    """Count the groups that can have an owner, including the instances of parallel groups."""
+    groups = [group for group in config.groups.values() if not group.parallel]
+    return sum(group.owned is None for group in groups) if ownerless else len(groups)
+
+
+def _changes(before: Config, after: Config) -> Iterator[OwnerChange]:
+    """Yield the owner changes. An instance that was being removed may be gone afterwards, and then has no owner."""
+    for group in before.groups.values():
+        old = group.owned
+        new = after.groups[group.id].owned if group.id in after.groups else None
+        if old != new:
+            yield OwnerChange(
+                group=group.name,
+                before=before.node_name(old) if old is not None else None,
+                after=after.node_name(new) if new is not None else None,
+            )
+
+
+def _readiness_warnings(before: Config, after: Config) -> Iterator[str]:
+    """Yield the readiness problems of the nodes that would receive groups."""
+    resources = after.resources_by_group()
+    for group in after.groups.values():
+        old = before.groups[group.id].owned if group.id in before.groups else None
+        if group.owned is not None and group.owned != old:
+            reason = unready_nodes(after, resources[group.id]).get(group.owned)
+            if reason is not None:
+                yield f"{group.name}: {reason}."
+
+
+def _pending_failbacks(config: Config, now_ms: int) -> Iterator[str]:
+    """Yield the groups that are waiting for their failback window."""
+    resources, hosting = config.resources_by_group(), Hosting.of(config)
+    for group in config.groups.values():
+        found = failback(config, group, resources=resources[group.id], hosting=hosting, now_ms=now_ms)
+        if found is not None and found.opens_ms is not None:
+            yield f"{group.name}: {found.because}."

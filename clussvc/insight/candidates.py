@@ -1,0 +1,62 @@
+"""Validation of machines before they become nodes, and the choice of networks and timing profile for them.
+
+The facts come from :mod:`clussvc.setup.survey`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from clussvc.insight.findings import FAIL, PASS, WARNING, Answers, Finding, machine_findings, reservation_findings
+from clussvc.insight.network_paths import NetworkPath, Networks
+from clussvc.model.settings import LAN, PROFILES, Timing
+
+
+def common_networks(facts: Answers, wanted: Sequence[str] = ()) -> Networks:
+    """Return the subnets in which every machine has a distinct address, which excludes container bridges.
+
+    Unless subnets are ``wanted``, IPv6 is used only if there is no IPv4, because both usually share the same cables.
+    """
+    found = {}
+    for subnet in wanted or next(iter(facts.values()))["homes"]:
+        addresses = {name: machine["homes"][subnet] for name, machine in facts.items() if subnet in machine["homes"]}
+        if len(set(addresses.values())) == len(facts):
+            found[subnet] = addresses
+    chosen = [each for each in found if wanted or ":" not in each] or list(found)
+    return {each: found[each] for each in (chosen if wanted or len(facts) > 1 else chosen[:1])}
+
+
+def timing_for(facts: Answers, paths: Sequence[NetworkPath]) -> Timing:
+    """Return the profile lan, or wan if a disk or a network path is too slow for it."""
+    slow_disk = any(machine["sync_ms"] > LAN.raft_election_ms / 3 for machine in facts.values())
+    return PROFILES["wan"] if slow_disk or any(each.get("ms", 0) > LAN.lease_ms / 10 for each in paths) else LAN
+
+
+def candidate_findings(facts: Answers, networks: Networks, listening: Answers, timing: Timing) -> Iterator[Finding]:
+    """Report on everything except the network paths between the machines."""
+    for name, machine in facts.items():
+        yield from machine_findings(name, machine, timing)
+        if not machine["watchdog"]:
+            yield Finding(
+                WARNING, "fencing", f"{name} has no watchdog.", "Add a watchdog, or create a fence device later."
+            )
+        for address in (address for address, port in listening[name]["ports"].items() if not port):
+            yield Finding(
+                FAIL, "networks", f"The port is already in use on {address}.", "Free it, or choose another with /port."
+            )
+    if len({machine["version"] for machine in facts.values()}) > 1:
+        yield Finding(
+            FAIL, "system", "The machines have different releases.", "Install the same release on all of them."
+        )
+    if not networks:
+        yield Finding(
+            FAIL, "networks", "The machines have no subnet in common.", "Use /create and /join on each, with /ipaddr."
+        )
+    yield from reservation_findings(facts)
+    for disk in sorted({disk for machine in facts.values() for disk in machine["disks"]}):
+        if missing := [name for name, machine in facts.items() if disk not in machine["disks"]]:
+            yield Finding(
+                WARNING, "storage", f"{disk} is not visible on {', '.join(missing)}.", "Attach it to all machines."
+            )
+        else:
+            yield Finding(PASS, "storage", f"The empty disk {disk} is visible on all machines.")

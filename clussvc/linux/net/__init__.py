@@ -1,0 +1,1 @@
+"""Linux networking: netlink, ARP, IPv6 neighbour discovery and floating addresses."""

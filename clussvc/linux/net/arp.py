@@ -1,0 +1,136 @@
+"""ARP over a packet socket: duplicate address detection and gratuitous ARP (GARP).
+
+A gratuitous ARP updates the ARP cache of every neighbour after an address has moved.
+
+The duplicate probe follows RFC 5227 (the sender address is zero, so no ARP table changes) but is faster. The RFC gives
+a new host seven seconds, while an address that fails over is needed within a fraction of a second. A host on the local
+network replies within a millisecond, and a slower one is detected while the address is announced (RFC 5227, 2.4).
+
+A reply is identified by its MAC address and may come from another interface of this machine, because Linux answers on
+every interface for all its addresses. :mod:`clussvc.linux.net.ipv4_claim` decides whether it is a conflict.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+import os
+import select
+import socket
+import struct
+import threading
+import time
+from collections.abc import Collection
+from typing import Final, Self
+
+PROBES: Final = 3
+PROBE_INTERVAL_S: Final = 0.01
+"""Wait after each probe, 0.03 s in total. A later reply is detected by the listener during the announcements."""
+
+ANNOUNCEMENT_DELAYS_S: Final = (0.0, 0.1, 0.5, 1.0, 3.0)
+"""Times of the gratuitous ARPs after the address was added. They are repeated, since a switch may still be learning or
+a host may be busy.
+"""
+
+_ETHERTYPE: Final = 0x0806
+_BROADCAST: Final = b"\xff" * 6
+_ARP: Final = struct.Struct("!HHBBH6s4s6s4s")
+_REQUEST: Final = 1
+_REPLY: Final = 2
+_UNSPECIFIED: Final = bytes(4)
+
+
+def _frame(operation: int, hardware: bytes, sender: bytes, target_hardware: bytes, target: bytes) -> bytes:
+    body = _ARP.pack(1, 0x0800, 6, 4, operation, hardware, sender, target_hardware, target)
+    return _BROADCAST + hardware + struct.pack("!H", _ETHERTYPE) + body
+
+
+def find_duplicate(interface: str, hardware: bytes, own: Collection[bytes], address: ipaddress.IPv4Address) -> str:
+    """Return the MAC address of a host that has ``address`` or is also probing for it; empty if there is none.
+
+    ``own`` holds the MAC addresses of this machine. Takes PROBES * PROBE_INTERVAL_S. Raises OSError.
+    """
+    with ArpListener(interface, hardware, address) as listener:
+        for _ in range(PROBES):
+            listener.probe()
+            deadline_s = time.monotonic() + PROBE_INTERVAL_S
+            while other := listener.wait(deadline_s - time.monotonic(), probes_count=True):
+                if other not in own:
+                    return other.hex(":")
+    return ""
+
+
+class ArpListener:
+    """Listens on one interface for claims to an address. Use it as a context manager. Raises OSError."""
+
+    def __init__(self, interface: str, hardware: bytes, address: ipaddress.IPv4Address) -> None:
+        self._hardware = hardware
+        self._address = address.packed
+        self.wire = _packet_socket()
+        try:
+            self.wire.bind((interface, _ETHERTYPE))
+        except OSError:
+            self.wire.close()
+            raise
+        self._poller = select.poll()
+        self._poller.register(self.wire, select.POLLIN)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        _close_in_background(self.wire)
+
+    def probe(self) -> None:
+        """Send an ARP probe with a zero sender address. A host that has the address replies even if it ignores
+        announcements.
+        """
+        self.wire.send(_frame(_REQUEST, self._hardware, _UNSPECIFIED, bytes(6), self._address))
+
+    def wait(self, limit_s: float, *, probes_count: bool = False) -> bytes:
+        """Return the MAC address of the next other interface that claims the address; empty on timeout.
+
+        With ``probes_count``, a probe for the address also counts as a claim.
+        """
+        deadline_s = time.monotonic() + limit_s
+        while (left_s := deadline_s - time.monotonic()) > 0:
+            if self._poller.poll(left_s * 1000):
+                other = _claimant(self.wire.recv(2048), self._hardware, self._address, probes_count=probes_count)
+                if other:
+                    return other
+        return b""
+
+
+def _claimant(frame: bytes, hardware: bytes, address: bytes, *, probes_count: bool) -> bytes:
+    """Return the MAC address of another interface that claims the address in this frame; empty if none does."""
+    if len(frame) < 14 + _ARP.size:
+        return b""
+    kind, protocol, *_, operation, sender_hardware, sender, _, target = _ARP.unpack_from(frame, 14)
+    if (kind, protocol) != (1, 0x0800) or sender_hardware == hardware:
+        return b""
+    probing = probes_count and operation == _REQUEST and sender == _UNSPECIFIED and target == address
+    return bytes(sender_hardware) if sender == address or probing else b""
+
+
+def announce(interface: str, hardware: bytes, address: ipaddress.IPv4Address) -> None:
+    """Send a gratuitous ARP as both request and reply, since some neighbours accept only one form. Raises OSError."""
+    wire = _packet_socket()
+    try:
+        wire.bind((interface, 0))
+        wire.send(_frame(_REQUEST, hardware, address.packed, bytes(6), address.packed))
+        wire.send(_frame(_REPLY, hardware, address.packed, _BROADCAST, address.packed))
+    finally:
+        _close_in_background(wire)
+
+
+def _packet_socket() -> socket.socket:
+    """Open a packet socket that receives nothing until it is bound. Binding one that already receives takes
+    milliseconds, like closing it.
+    """
+    return socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)
+
+
+def _close_in_background(wire: socket.socket) -> None:
+    """Close a packet socket in a thread. The kernel takes 5 to 15 ms to synchronise all CPUs, which would delay a
+    failover.
+    """
+    threading.Thread(target=os.close, args=(wire.detach(),), name="closer", daemon=True).start()

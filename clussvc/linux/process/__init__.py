@@ -1,0 +1,1 @@
+"""Linux processes: process trees, cgroups, and running as another user."""

@@ -1,0 +1,187 @@
+"""Control groups (cgroup v2) as sets of processes. A process stays in its cgroup whatever it does to itself.
+
+No controller is needed, only permission to create cgroups below this process's own. The file system is located through
+the mount table, since it is mounted at ``/sys/fs/cgroup`` on some machines and below it on others.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+import re
+import select
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from clussvc.linux.storage.mounts import mounts
+from clussvc.model.errors import ClusterError
+
+REMOVE_RETRY_S: Final = 0.005
+"""A process that was just killed may keep its cgroup busy for a moment."""
+
+
+class ControlGroup:
+    """A cgroup with its descendants. All methods tolerate that it does not exist."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+
+    def make(self) -> None:
+        """Create the cgroup unless it exists. Raises OSError."""
+        self.path.mkdir(mode=0o755, exist_ok=True)
+
+    def add(self, pid: int) -> bool:
+        """Move a process here, without its existing children. Returns False if it is gone or cannot be moved.
+
+        The first move after a while may take the kernel about 20 ms.
+        """
+        try:
+            (self.path / "cgroup.procs").write_text(str(pid))
+        except OSError:
+            return False
+        return True
+
+    def members(self) -> set[int]:
+        """Return the live processes in the cgroup and its descendants, by their pids in this namespace."""
+        if not self.populated():
+            return set()
+        groups = [ControlGroup(path) for path in self._all()]
+        found = {pid for group in groups for pid in group.direct_members()}
+        # A process whose threads are all exiting may no longer be listed, while the last one still holds its files and
+        # ports.
+        return found or {_process_of(thread) for group in groups for thread in group._listed("cgroup.threads")} - {0}
+
+    def populated(self) -> bool:
+        """Return whether the cgroup or a descendant contains a live process."""
+        try:
+            return b"populated 1" in (self.path / "cgroup.events").read_bytes()
+        except OSError:
+            return False
+
+    def wait_empty(self, limit_ms: int) -> None:
+        """Wait until the cgroup is empty or the timeout expires."""
+        deadline_s = time.monotonic() + limit_ms / 1000
+        with contextlib.suppress(OSError), open(self.path / "cgroup.events", "rb", buffering=0) as events:
+            # The kernel signals changes as an exceptional condition.
+            poller = select.poll()
+            poller.register(events, select.POLLPRI)
+            while b"populated 1" in os.pread(events.fileno(), 256, 0):
+                if (left_s := deadline_s - time.monotonic()) <= 0:
+                    return
+                poller.poll(left_s * 1000)
+
+    def direct_members(self) -> set[int]:
+        """Return the processes in this cgroup only."""
+        return self._listed("cgroup.procs")
+
+    def _listed(self, name: str) -> set[int]:
+        try:
+            with open(self.path / name, "rb", buffering=0) as listed:
+                lines = b"".join(iter(lambda: listed.read(65536), b"")).split()
+        except OSError:
+            return set()
+        # A process in an unrelated PID namespace is listed as 0.
+        return {int(line) for line in lines} - {0}
+
+    def kill(self) -> bool:
+        """Kill all processes in the cgroup and its descendants atomically, so that none can escape by forking (Linux
+        5.14).
+
+        Returns False if they have to be killed one by one.
+        """
+        try:
+            (self.path / "cgroup.kill").write_text("1")
+        except OSError:
+            return not self.path.exists()
+        return True
+
+    def remove(self, limit_ms: int = 0) -> bool:
+        """Remove the cgroup and its descendants. Returns False if it is still populated after the timeout."""
+        deadline_s = time.monotonic() + limit_ms / 1000
+        while True:
+            busy = False
+            for group in reversed(list(self._all())):
+                try:
+                    group.rmdir()
+                except FileNotFoundError:
+                    pass
+                except OSError:
+                    busy = True
+            if not busy or time.monotonic() >= deadline_s:
+                return not busy
+            time.sleep(REMOVE_RETRY_S)
+
+    def _all(self) -> Iterator[Path]:
+        """Yield the cgroup and its descendants, parents first."""
+        for directory, _, _ in os.walk(self.path):
+            yield Path(directory)
+
+
+def _process_of(thread: int) -> int:
+    """Return the process of a thread, or 0 if it is gone."""
+    with contextlib.suppress(OSError):
+        if found := re.search(rb"^Tgid:\s*(\d+)$", Path(f"/proc/{thread}/status").read_bytes(), re.MULTILINE):
+            return int(found[1])
+    return 0
+
+
+def own_group() -> ControlGroup:
+    """Return this process's cgroup. Raises ClusterError(``no-cgroups``) with the reason if it is unusable."""
+    path = _own_path()
+    if path is None or not any(_cgroup_mounts()):
+        raise _unusable("no file system of type cgroup2 is mounted")
+    for group in _visible_groups(path):
+        # With namespaces, the path may lead to another cgroup of the same name.
+        if os.getpid() in group.direct_members():
+            return _usable(group)
+    raise _unusable("the control group of this process cannot be seen in any file system of type cgroup2")
+
+
+def find_group(name: str) -> ControlGroup | None:
+    """Return the cgroup with this systemd name, such as ``/system.slice/cron.service``, which need not exist.
+
+    Returns None if this machine does not expose its cgroups.
+    """
+    return next(_visible_groups(name), None)
+
+
+def _visible_groups(path: str) -> Iterator[ControlGroup]:
+    """Yield every location at which the cgroup with this path is mounted."""
+    for root, mount_point in _cgroup_mounts():
+        if path == root or root == "/" or path.startswith(f"{root}/"):
+            yield ControlGroup(Path(mount_point + "/" + path.removeprefix(root if root != "/" else "").lstrip("/")))
+
+
+def _usable(group: ControlGroup) -> ControlGroup:
+    trial = ControlGroup(group.path / f"clussvc-trial-{os.getpid()}")
+    try:
+        trial.make()
+    except OSError as error:
+        reason = {errno.EROFS: "it is mounted read-only", errno.EACCES: "this user may not create cgroups"}
+        raise _unusable(f"{group.path}: {reason.get(error.errno or 0, error.strerror)}") from error
+    trial.remove()
+    return group
+
+
+def _unusable(reason: str) -> ClusterError:
+    return ClusterError("no-cgroups", f"control groups cannot be used: {reason}")
+
+
+def _own_path() -> str | None:
+    """Return this process's cgroup v2 path, such as ``/system.slice/clussvc.service``."""
+    with contextlib.suppress(OSError):
+        for line in Path("/proc/self/cgroup").read_text().splitlines():
+            if line.startswith("0::"):
+                return line.removeprefix("0::")
+    return None
+
+
+def _cgroup_mounts() -> Iterator[tuple[str, str]]:
+    """Yield the root and the mount point of each cgroup2 mount."""
+    with contextlib.suppress(OSError):
+        for mount in mounts():
+            if mount.kind == "cgroup2":
+                yield mount.root, mount.point.rstrip("/")

@@ -1,0 +1,279 @@
+"""Process trees: finds the processes of a resource and force-kills them so that none is left.
+
+Every process is started in a new session, with two environment markers that its descendants inherit:
+``CLUSSVC_RESOURCE`` (the resource) and ``CLUSSVC_RUN`` (the monitor's run directory). A process belongs to a resource
+if any of five tests applies: it is in the resource's cgroup, carries its tag (see
+:mod:`clussvc.resources.monitor.process.tags`), descends from a started process, is in a started session, or has the
+markers. The first two rely on the kernel and survive daemonising; without cgroups, the others have to suffice.
+
+Killing is repeated until a scan of /proc finds nothing, so a process forked meanwhile is found by the next scan.
+Signals are sent through pidfds, after checking that the process is the one that was seen.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import select
+import signal
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, Protocol
+
+from clussvc.linux.syscalls import monotonic_ms
+
+RESOURCE_MARKER: Final = "CLUSSVC_RESOURCE"
+RUN_MARKER: Final = "CLUSSVC_RUN"
+KILL_ROUND_MS: Final = 50
+"""How long one round of killing waits for the processes to exit before it scans again."""
+_PF_KTHREAD: Final = 0x0020_0000
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProcessInfo:
+    """The fields of /proc/PID/stat that are used here."""
+
+    pid: int
+    parent: int
+    session: int
+    started: int
+    """Start time in clock ticks since boot. Together with the pid it identifies a process uniquely."""
+    dead: bool
+    """The process only waits to be reaped. A zombie does not count as dead while another of its threads still
+    exists.
+    """
+    environment_at: int
+    """The pid or thread id under which /proc shows its environment; 0 for dead processes and kernel threads, which have
+    none.
+    """
+
+
+def list_processes() -> dict[int, ProcessInfo]:
+    """Return all processes by pid."""
+    processes = {}
+    for name in os.listdir("/proc"):
+        if name.isdecimal():
+            process = _read_stat(int(name))
+            if process is not None:
+                processes[process.pid] = process
+    return processes
+
+
+def _read_stat(pid: int) -> ProcessInfo | None:
+    try:
+        stat = os.open(f"/proc/{pid}/stat", os.O_RDONLY | os.O_CLOEXEC)
+        try:
+            text = os.read(stat, 4096)
+        finally:
+            os.close(stat)
+    except OSError:
+        return None
+    # The program name is in parentheses and may contain anything, so count fields from the last parenthesis.
+    fields = text[text.rfind(b")") + 2 :].split(maxsplit=20)
+    if len(fields) < 20:
+        return None
+    headless = fields[0] in (b"Z", b"X")
+    dead = headless and int(fields[17]) <= 1
+    has_environment = not dead and not int(fields[6]) & _PF_KTHREAD
+    return ProcessInfo(
+        pid=pid,
+        parent=int(fields[1]),
+        session=int(fields[3]),
+        started=int(fields[19]),
+        dead=dead,
+        environment_at=(_other_thread(pid) if headless else pid) if has_environment else 0,
+    )
+
+
+def _other_thread(pid: int) -> int:
+    with contextlib.suppress(OSError):
+        return next((int(name) for name in os.listdir(f"/proc/{pid}/task") if int(name) != pid), pid)
+    return pid
+
+
+def started_at(pid: int) -> int | None:
+    """Return the start time of a process in clock ticks since boot, or None if it is missing or dead."""
+    process = _read_stat(pid)
+    return None if process is None or process.dead else process.started
+
+
+def has_markers(pid: int, markers: Sequence[bytes]) -> bool:
+    """Return whether every ``NAME=value`` is in the initial environment of the process."""
+    try:
+        with open(f"/proc/{pid}/environ", "rb", buffering=0) as environ:
+            text = b"".join(iter(lambda: environ.read(65536), b""))
+    except OSError:
+        return False
+    entries = text.split(b"\0")
+    return all(marker in entries for marker in markers)
+
+
+def marker_of(pid: int, name: str) -> str | None:
+    """Return the value of a variable in the initial environment of a process."""
+    with contextlib.suppress(OSError):
+        for entry in Path(f"/proc/{pid}/environ").read_bytes().split(b"\0"):
+            if entry.startswith(name.encode() + b"="):
+                return os.fsdecode(entry[len(name) + 1 :])
+    return None
+
+
+def descendants(processes: Mapping[int, ProcessInfo], roots: Iterable[int]) -> set[int]:
+    """Return ``roots`` and all their descendants."""
+    children: dict[int, list[int]] = {}
+    for process in processes.values():
+        children.setdefault(process.parent, []).append(process.pid)
+    found: set[int] = set()
+    ahead = list(roots)
+    while ahead:
+        pid = ahead.pop()
+        if pid not in found:
+            found.add(pid)
+            ahead.extend(children.get(pid, ()))
+    return found
+
+
+def children_of_thread(native_id: int) -> set[int]:
+    """Return the unreaped children of one thread of this process; empty if the kernel does not list them."""
+    # This runs twice for every entry point call, and the file is nearly always empty.
+    try:
+        listed = os.open(f"/proc/self/task/{native_id}/children", os.O_RDONLY | os.O_CLOEXEC)
+    except OSError:
+        return set()
+    try:
+        text = b""
+        while chunk := os.read(listed, 1 << 16):
+            text += chunk
+        return {int(token) for token in text.split()}
+    except (OSError, ValueError):
+        return set()
+    finally:
+        os.close(listed)
+
+
+ProcessSelector = Callable[[Mapping[int, ProcessInfo]], set[int]]
+
+
+class ProcessOrigin(Protocol):
+    """Kernel information about the origin of processes, which they cannot hide."""
+
+    def members(self) -> set[int]:
+        """Return the processes in the cgroups."""
+
+    def has_tag(self, pid: int) -> bool | None:
+        """Return True if ``pid``, a descendant of the monitor, has the resource's tag; False if it has another; else
+        None.
+        """
+
+
+def tree_of(roots: Callable[[], Iterable[int]], *markers: str, origin: ProcessOrigin | None = None) -> ProcessSelector:
+    """Return a selector for the processes of one resource; see the module docstring."""
+    wanted = [os.fsencode(marker) for marker in markers]
+
+    def select_pids(processes: Mapping[int, ProcessInfo]) -> set[int]:
+        started = set(roots())
+        chosen = set(started)
+        below: set[int] = set()
+        if origin is not None:
+            chosen |= origin.members()
+            below = descendants(processes, {os.getpid()}) - {os.getpid()}
+        for pid, process in processes.items():
+            if process.session in started:
+                chosen.add(pid)
+            elif process.environment_at and pid not in chosen:
+                # Trust the tag if there is one, since reading the environment is much slower.
+                marked = origin.has_tag(pid) if origin is not None and pid in below else None
+                if marked or (marked is None and wanted and has_markers(process.environment_at, wanted)):
+                    chosen.add(pid)
+        return descendants(processes, chosen)
+
+    return select_pids
+
+
+def everything_of(
+    run_dir: str, members: Callable[[], set[int]] = set, helpers: Callable[[], set[int]] = set
+) -> ProcessSelector:
+    """Return a selector for all descendants of this process and all processes of any monitor with this run directory.
+
+    ``members`` returns the processes in these monitors' cgroups. ``helpers`` and their descendants are excluded.
+    """
+    wanted = [os.fsencode(f"{RUN_MARKER}={run_dir}")]
+
+    def select_pids(processes: Mapping[int, ProcessInfo]) -> set[int]:
+        below = descendants(processes, {os.getpid(), *members()})
+        others = (process for pid, process in processes.items() if process.environment_at and pid not in below)
+        marked = {process.pid for process in others if has_markers(process.environment_at, wanted)}
+        spared = {os.getpid(), *descendants(processes, helpers())}
+        return (below | descendants(processes, marked)) - spared
+
+    return select_pids
+
+
+def living(select_pids: ProcessSelector) -> tuple[ProcessInfo, ...]:
+    """Return the selected processes that are alive, excluding this one."""
+    processes = list_processes()
+    return tuple(
+        processes[pid]
+        for pid in sorted(select_pids(processes))
+        if pid in processes and not processes[pid].dead and pid != os.getpid()
+    )
+
+
+def send_signal(process: ProcessInfo, number: int) -> int | None:
+    """Signal exactly the process that was seen. Returns a pidfd that becomes readable at its exit, or None if it is
+    gone.
+
+    The caller must close the pidfd.
+    """
+    try:
+        pidfd = os.pidfd_open(process.pid)
+    except OSError:
+        return None
+    now = _read_stat(process.pid)
+    if now is None or now.started != process.started:
+        os.close(pidfd)
+        return None
+    with contextlib.suppress(OSError):
+        signal.pidfd_send_signal(pidfd, number)
+    return pidfd
+
+
+def kill_all(
+    select_pids: ProcessSelector, limit_ms: int, at_once: Callable[[], None] = lambda: None
+) -> tuple[int, ...]:
+    """Kill the selected processes until none is found. Returns the pids left after ``limit_ms``, normally none.
+
+    ``at_once`` is called before each scan to kill most of them in one step.
+    """
+    deadline_ms = monotonic_ms() + limit_ms
+    found: tuple[ProcessInfo, ...] = ()
+
+    def with_dying(processes: Mapping[int, ProcessInfo]) -> set[int]:
+        # An exiting process loses its environment before it closes its files.
+        dying = (each.pid for each in found if each.pid in processes and processes[each.pid].started == each.started)
+        return select_pids(processes).union(dying)
+
+    while True:
+        at_once()
+        found = living(with_dying)
+        if not found:
+            return ()
+        pidfds = [pidfd for process in found if (pidfd := send_signal(process, signal.SIGKILL)) is not None]
+        _wait_for_all(pidfds, KILL_ROUND_MS)
+        if monotonic_ms() >= deadline_ms:
+            return tuple(process.pid for process in living(with_dying))
+
+
+def _wait_for_all(pidfds: list[int], limit_ms: int) -> None:
+    """Wait until every pidfd is readable or the timeout has passed, then close them all."""
+    deadline_ms = monotonic_ms() + limit_ms
+    poller = select.poll()
+    waiting = set(pidfds)
+    for pidfd in waiting:
+        poller.register(pidfd, select.POLLIN)
+    while waiting and (left_ms := deadline_ms - monotonic_ms()) > 0:
+        for pidfd, _ in poller.poll(left_ms):
+            poller.unregister(pidfd)
+            waiting.discard(pidfd)
+    for pidfd in pidfds:
+        os.close(pidfd)

@@ -1,0 +1,1 @@
+"""Linux storage: mounts, file systems, loop devices, LVM, LUKS and persistent reservations."""

@@ -1,0 +1,270 @@
+"""Persistent reservations through the kernel (linux/pr.h), with which a disk itself rejects other hosts' writes.
+
+A reservation covers the whole disk; the kernel offers none on partitions. A multipath device passes it to all its
+paths. The kernel is the registrant, and remains so however often the device is opened.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import errno
+import fcntl
+import struct
+from collections.abc import Callable
+from typing import Final
+
+from clussvc.linux.storage import nvme, scsi
+from clussvc.model.errors import ClusterError
+from clussvc.ports import Registrants
+
+_REGISTRATION = struct.Struct("=QQII")
+_RESERVATION = struct.Struct("=QII")
+_PREEMPT = struct.Struct("=QQII")
+
+
+def _iow(number: int, size: int) -> int:
+    """_IOW('p', number, size) of asm-generic/ioctl.h."""
+    return 1 << 30 | size << 16 | ord("p") << 8 | number
+
+
+REGISTER: Final = _iow(200, _REGISTRATION.size)
+RESERVE: Final = _iow(201, _RESERVATION.size)
+RELEASE: Final = _iow(202, _RESERVATION.size)
+PREEMPT: Final = _iow(203, _PREEMPT.size)
+CLEAR: Final = _iow(205, _RESERVATION.size)
+IGNORE_KEY: Final = 1
+WRITE_EXCLUSIVE_REG_ONLY: Final = 3
+"""The kernel's number for SCSI reservation type 5."""
+CONFLICTS: Final = (0x18, 0x118, 0x83, 0x4083)
+"""The SAM-5 status RESERVATION CONFLICT, the same with a flag that kernels 6.1 to 6.3 add, and the NVMe equivalent with
+and without its do-not-retry flag.
+"""
+CHECK_CONDITIONS: Final = (0x2, 0x8000002)
+"""The SAM-5 status CHECK CONDITION, as newer and older kernels return it. They do not return the sense data."""
+ATTENTIONS_MAX: Final = 8
+"""Maximum number of unit attentions (changed registrations, a reset) that a SCSI disk reports before it executes a
+command. The command must be repeated after each.
+"""
+UNUSED_KEY: Final = 1
+
+SG_IO: Final = 0x2285
+NVME_ID: Final = 0x4E40
+NVME_IO: Final = 0xC0484E43
+_FROM_DEVICE: Final = -3
+_SENSE_BYTES: Final = 96
+COMMAND_TIMEOUT_MS: Final = 5_000
+
+Ioctl = Callable[[int, int, bytearray], int]
+"""Like ioctl(2): it may change the argument, and returns the result of the call."""
+
+
+class ScsiCommand(ctypes.Structure):
+    """struct sg_io_hdr of scsi/sg.h."""
+
+    _fields_ = (
+        ("interface", ctypes.c_int),
+        ("direction", ctypes.c_int),
+        ("command_bytes", ctypes.c_ubyte),
+        ("sense_bytes", ctypes.c_ubyte),
+        ("pieces", ctypes.c_ushort),
+        ("data_bytes", ctypes.c_uint),
+        ("data", ctypes.c_void_p),
+        ("command", ctypes.c_void_p),
+        ("sense", ctypes.c_void_p),
+        ("timeout_ms", ctypes.c_uint),
+        ("flags", ctypes.c_uint),
+        ("pack", ctypes.c_int),
+        ("user", ctypes.c_void_p),
+        ("status", ctypes.c_ubyte),
+        ("masked_status", ctypes.c_ubyte),
+        ("message_status", ctypes.c_ubyte),
+        ("sense_written", ctypes.c_ubyte),
+        ("host_status", ctypes.c_ushort),
+        ("driver_status", ctypes.c_ushort),
+        ("residual", ctypes.c_int),
+        ("duration", ctypes.c_uint),
+        ("info", ctypes.c_uint),
+    )
+
+
+class NvmeCommand(ctypes.Structure):
+    """struct nvme_passthru_cmd of linux/nvme_ioctl.h."""
+
+    _fields_ = (
+        ("opcode", ctypes.c_uint8),
+        ("flags", ctypes.c_uint8),
+        ("reserved", ctypes.c_uint16),
+        ("namespace", ctypes.c_uint32),
+        ("words2", ctypes.c_uint32 * 2),
+        ("metadata", ctypes.c_uint64),
+        ("data", ctypes.c_uint64),
+        ("metadata_bytes", ctypes.c_uint32),
+        ("data_bytes", ctypes.c_uint32),
+        ("words10", ctypes.c_uint32 * 6),
+        ("timeout_ms", ctypes.c_uint32),
+        ("result", ctypes.c_uint32),
+    )
+
+
+class Reservations:
+    """The reservations of one open disk. The methods behave and raise like those of
+    :class:`clussvc.ports.QuorumDevice`.
+    """
+
+    def __init__(
+        self, file: int, name: str, lost: Callable[[OSError], ClusterError], ioctl: Ioctl | None = None
+    ) -> None:
+        """``name`` names the disk in messages. ``lost`` converts a failed call to a ClusterError."""
+        self._file = file
+        self._name = name
+        self._lost = lost
+        self._ioctl = ioctl or _ioctl_status
+
+    def are_supported(self) -> bool:
+        """Return whether the disk supports reservations. Raises ClusterError(``device-lost``).
+
+        The test is a release with an unregistered key. A device with reservation support refuses or ignores that, and
+        no reservation is affected. Linux's own target rejects it like an unknown command, as does a SCSI disk without
+        reservations; those are then queried for their registrants.
+        """
+        try:
+            question = _RESERVATION.pack(UNUSED_KEY, WRITE_EXCLUSIVE_REG_ONLY, 0)
+            status = self._ioctl(self._file, RELEASE, bytearray(question))
+        except OSError as error:
+            # Partitions return EPERM or EINVAL, and devices without reservations EOPNOTSUPP or ENOTTY.
+            if error.errno in (errno.EOPNOTSUPP, errno.ENOTTY, errno.EINVAL, errno.EPERM):
+                return False
+            raise self._lost(error) from error
+        if status in (0, *CONFLICTS):
+            return True
+        try:
+            self._scsi_registrants()
+        except OSError:
+            return False
+        return True
+
+    def register(self, key: int) -> None:
+        try:
+            self._request(REGISTER, _REGISTRATION.pack(0, key, IGNORE_KEY, 0), "register with")
+        except ClusterError as error:
+            if error.code != "reservation-conflict":
+                raise
+            # NVMe distinguishes a first registration, which has no old key, from one that replaces another.
+            self._request(REGISTER, _REGISTRATION.pack(key, key, IGNORE_KEY, 0), "register with")
+
+    def reserve(self, key: int) -> None:
+        self._request(RESERVE, _RESERVATION.pack(key, WRITE_EXCLUSIVE_REG_ONLY, 0), "reserve")
+
+    def preempt(self, key: int, victim: int) -> None:
+        """Take over the victim's reservation.
+
+        The "old key" of linux/pr.h is the caller's and the "new key" is the victim's. The SCSI and NVMe drivers pass
+        them on that way, whatever the kernel documentation says.
+        """
+        self._request(PREEMPT, _PREEMPT.pack(key, victim, WRITE_EXCLUSIVE_REG_ONLY, 0), "take over")
+
+    def release(self, key: int) -> None:
+        self._request(RELEASE, _RESERVATION.pack(key, WRITE_EXCLUSIVE_REG_ONLY, 0), "release", harmless=True)
+
+    def clear(self, key: int) -> None:
+        self._request(CLEAR, _RESERVATION.pack(key, 0, 0), "clear the reservations of")
+
+    def unregister(self, key: int) -> None:
+        keys = ctypes.create_string_buffer(nvme.no_key(), len(nvme.no_key()))
+        try:
+            self._nvme_command(nvme.RESERVATION_REGISTER, keys, nvme.UNREGISTER)
+            return
+        except OSError:
+            pass  # Not an NVMe disk.
+        self._request(REGISTER, _REGISTRATION.pack(key, 0, IGNORE_KEY, 0), "leave", harmless=True)
+
+    def resume(self, key: int) -> None:
+        """Do nothing, since the kernel has remained the registrant."""
+
+    def registrants(self) -> Registrants | None:
+        """Query the disk directly with SCSI or NVMe commands, since the kernel has no call for this."""
+        try:
+            return self._scsi_registrants()
+        except OSError:
+            pass
+        try:
+            return self._nvme_registrants()
+        except OSError:
+            return None
+
+    def _scsi_registrants(self) -> Registrants:
+        generation, keys = scsi.keys_of(self._scsi_query(scsi.persistent_reserve_in(scsi.READ_KEYS)))
+        holder = scsi.holder_of(self._scsi_query(scsi.persistent_reserve_in(scsi.READ_RESERVATION)))
+        return Registrants(keys=keys, holder=holder, generation=generation)
+
+    def _scsi_query(self, command: bytes) -> bytes:
+        """Send a SCSI command and return its data. Raises OSError if this is not a SCSI disk or the command fails."""
+        answer = ctypes.create_string_buffer(scsi.PERSISTENT_RESERVE_IN_BYTES)
+        sense = ctypes.create_string_buffer(_SENSE_BYTES)
+        words = ctypes.create_string_buffer(command, len(command))
+        header = ScsiCommand(
+            interface=ord("S"),
+            direction=_FROM_DEVICE,
+            command_bytes=len(command),
+            sense_bytes=_SENSE_BYTES,
+            data_bytes=len(answer),
+            data=ctypes.addressof(answer),
+            command=ctypes.addressof(words),
+            sense=ctypes.addressof(sense),
+            timeout_ms=COMMAND_TIMEOUT_MS,
+        )
+        for _ in range(ATTENTIONS_MAX + 1):
+            argument = bytearray(header)
+            failed = self._ioctl(self._file, SG_IO, argument)
+            reply = ScsiCommand.from_buffer(argument)
+            if not (failed or reply.status or reply.host_status):
+                return answer.raw
+            if reply.status not in CHECK_CONDITIONS:
+                break
+        raise OSError(errno.EIO, f"status {reply.status:#x}, host status {reply.host_status:#x}")
+
+    def _nvme_registrants(self) -> Registrants:
+        for form in (nvme.EXTENDED, 0):
+            answer = ctypes.create_string_buffer(scsi.PERSISTENT_RESERVE_IN_BYTES)
+            # The buffer size in four-byte words, minus one.
+            status = self._nvme_command(nvme.RESERVATION_REPORT, answer, len(answer) // 4 - 1, form)
+            if not status:
+                return nvme.registrants_of(answer.raw, extended=bool(form))
+        raise OSError(errno.EIO, f"status {status:#x}")
+
+    def _nvme_command(self, opcode: int, data: ctypes.Array[ctypes.c_char], *words: int) -> int:
+        """Send an NVMe command and return its status. Raises OSError if this is not an NVMe disk."""
+        header = NvmeCommand(
+            opcode=opcode,
+            namespace=self._ioctl(self._file, NVME_ID, bytearray()),
+            data=ctypes.addressof(data),
+            data_bytes=len(data),
+            timeout_ms=COMMAND_TIMEOUT_MS,
+        )
+        header.words10[: len(words)] = words
+        return self._ioctl(self._file, NVME_IO, bytearray(header))
+
+    def _request(self, request: int, argument: bytes, what: str, *, harmless: bool = False) -> None:
+        for _ in range(ATTENTIONS_MAX + 1):
+            try:
+                status = self._ioctl(self._file, request, bytearray(argument))
+            except OSError as error:
+                raise self._lost(error) from error
+            if status not in CHECK_CONDITIONS:
+                break
+        if status in CONFLICTS:
+            if harmless:
+                return
+            raise ClusterError("reservation-conflict", f"{self._name} refuses to let this node {what} it")
+        if status:
+            raise ClusterError("device-lost", f"{self._name} returned status {status:#x} when asked to {what} it")
+
+
+def _ioctl_status(file: int, request: int, argument: bytearray) -> int:
+    """Call ioctl and return zero or the device's status.
+
+    fcntl.ioctl returns either the changed argument or the status, never both. A mutable buffer selects the status.
+    """
+    if not argument:
+        return int(fcntl.ioctl(file, request))
+    return int(fcntl.ioctl(file, request, argument, True))

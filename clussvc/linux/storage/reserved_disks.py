@@ -1,0 +1,132 @@
+"""Storage fencing (I/O fencing): exclusive write access to a data disk through SCSI-3 persistent reservations (PR).
+
+Each pair of resource and node has a *key*, whose upper half identifies the resource. A holder with the same upper half
+is a node that ran the resource before. It is preempted, since the cluster has established that it has released the
+resource or is down; a machine that was paused meanwhile finds its writes rejected. Any other holder is foreign and is
+left alone.
+
+A SCSI reservation covers the whole disk. It is therefore taken only if the file system is on the whole disk or on its
+only partition, and only if the disk supports reservations.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import os
+import stat
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from clussvc.linux.storage.reservations import Reservations
+from clussvc.model.errors import ClusterError
+
+_HALF: Final = 1 << 32
+_SYSTEM: Final = Path("/sys")
+
+
+def key_of(resource: str, node: str) -> int:
+    """Return the reservation key of a resource on a node."""
+    return _number(resource) * _HALF + _number(node)
+
+
+def _number(text: str) -> int:
+    return int.from_bytes(hashlib.sha256(text.encode()).digest()[:4], "big") | 1
+
+
+def whole_disk(device: str, system: Path = _SYSTEM) -> str:
+    """Return the disk that a file system on this device has to itself; empty if it is shared or the device is stacked.
+
+    Multipath devices are excluded: each path registers separately, a path added later is not registered, and a dead
+    path blocks the registration of all.
+    """
+    number = os.stat(device).st_rdev
+    directory = (system / "dev" / "block" / f"{os.major(number)}:{os.minor(number)}").resolve()
+    if (directory / "partition").exists():
+        directory = directory.parent
+        if len(list(directory.glob("*/partition"))) > 1:
+            return ""
+    if (directory / "dm").exists():
+        return ""
+    return f"/dev/{directory.name.replace('!', '/')}"
+
+
+def reports_reservations(device: str) -> bool | None:
+    """Return whether the underlying disk reports its registrants, or None if there is no such device. Writes
+    nothing.
+    """
+    try:
+        if not stat.S_ISBLK(os.stat(device).st_mode):
+            return None
+        if not (disk := whole_disk(device)):
+            return False
+        with _opened(disk) as kernel:
+            return kernel.registrants() is not None
+    except (OSError, ClusterError):
+        return None
+
+
+def reserve(disk: str, key: int) -> bool:
+    """Reserve a disk for this node. Returns False if it does not support reservations.
+
+    Raises ClusterError: ``owned-elsewhere`` if it has a foreign registrant, ``no-disk``.
+    """
+    with _opened(disk) as kernel:
+        return take_over(kernel, disk, key)
+
+
+def take_over(kernel: Reservations, disk: str, key: int) -> bool:
+    """Like :func:`reserve`, for an open disk."""
+    if not kernel.are_supported():
+        return False
+    known = kernel.registrants()
+    others = known.all - {key} if known is not None else frozenset()
+    foreign = [other for other in others if other // _HALF != key // _HALF]
+    if foreign:
+        raise ClusterError(
+            "owned-elsewhere",
+            f"{disk} is reserved by another cluster or program (key {foreign[0]:#x}). If that no longer uses it, "
+            "clear the reservation with sg_persist (package sg3-utils): --out --register-ignore --param-sark=1 "
+            f"{disk}, then --out --clear --param-rk=1 {disk}",
+        )
+    kernel.register(key)
+    for other in others:
+        kernel.preempt(key, other)
+    if not holds(kernel, key):
+        kernel.reserve(key)
+    return True
+
+
+def is_reserved(disk: str, key: int) -> bool:
+    """Return whether this machine still holds the reservation. Raises ClusterError(``no-disk``)."""
+    with _opened(disk) as kernel:
+        return holds(kernel, key)
+
+
+def holds(kernel: Reservations, key: int) -> bool:
+    """Like :func:`is_reserved`, for an open disk. Returns True if the disk does not report its holder."""
+    known = kernel.registrants()
+    return known is None or known.holder == key
+
+
+def release_reservation(disk: str, key: int) -> None:
+    """Release the reservation. A missing disk or lost reservation is ignored; the next node preempts what is left."""
+    with contextlib.suppress(ClusterError), _opened(disk) as kernel:
+        kernel.release(key)
+        kernel.unregister(key)
+
+
+@contextlib.contextmanager
+def _opened(disk: str) -> Iterator[Reservations]:
+    def lost(error: OSError) -> ClusterError:
+        return ClusterError("no-disk", f"the disk {disk} does not respond: {error.strerror}", retryable=True)
+
+    try:
+        file = os.open(disk, os.O_RDONLY | os.O_CLOEXEC)
+    except OSError as error:
+        raise lost(error) from error
+    try:
+        yield Reservations(file, f"disk {disk}", lost)
+    finally:
+        os.close(file)

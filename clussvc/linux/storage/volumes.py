@@ -1,0 +1,196 @@
+"""LVM logical volumes and LUKS-encrypted (dm-crypt) volumes: device mapper devices that one node uses at a time.
+
+**LVM.** A volume group carries the *system ID* of the machine that may use it, and LVM on other machines leaves it
+alone. The ID moves from node to node with the resource. An LVM tag names the resource, so that a volume group is taken
+from another machine only if this resource has used it before.
+
+**LUKS.** The key is a passphrase, or a *token* in the disk's header of any kind that cryptsetup supports, such as each
+node's TPM or a key in the kernel keyring.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import subprocess
+from collections.abc import Sequence
+from typing import Final
+
+from clussvc.model.errors import ClusterError
+
+COMMAND_TIMEOUT_S: Final = 30.0
+"""Timeout of a command. Most need a tenth of a second."""
+
+
+def _run(argv: Sequence[str], stdin: bytes = b"") -> tuple[int, str]:
+    environment = {**os.environ, "LC_ALL": "C", "LVM_SUPPRESS_FD_WARNINGS": "1"}
+    try:
+        done = subprocess.run(
+            argv,
+            input=stdin,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            check=False,
+            timeout=COMMAND_TIMEOUT_S,
+            env=environment,
+        )
+    except FileNotFoundError as error:
+        package = "cryptsetup-bin" if argv[0] == "cryptsetup" else "lvm2"
+        raise ClusterError("program-not-found", f"there is no {argv[0]} on this node: install {package}") from error
+    except subprocess.TimeoutExpired as error:
+        raise ClusterError(
+            "command-stuck", f"{argv[0]} did not finish within {COMMAND_TIMEOUT_S:g} s", retryable=True
+        ) from error
+    return done.returncode, done.stdout.decode(errors="replace").strip()
+
+
+# --- LVM --------------------------------------------------------------------------------------------------------------
+
+
+def split_name(disk: str) -> tuple[str, str] | None:
+    """Split ``VG/LV`` or ``/dev/VG/LV`` into volume group and logical volume; None if it is not a volume."""
+    group, _, volume = disk.removeprefix("/dev/").partition("/")
+    if not group or not volume or "/" in volume or group in ("disk", "mapper"):
+        return None
+    # Some other disks also have paths like /dev/X/Y. A missing path may be an inactive volume.
+    other = disk.startswith("/") and os.path.exists(disk) and not os.path.realpath(disk).startswith("/dev/dm-")
+    return None if other else (group, volume)
+
+
+def device_of(group: str, volume: str) -> str:
+    """Return the device of a volume while it is active."""
+    return f"/dev/mapper/{group.replace('-', '--')}-{volume.replace('-', '--')}"
+
+
+def take_group(group: str, resource: str) -> str:
+    """Assign a volume group to this machine. Returns a warning for the log, or an empty string.
+
+    Raises ClusterError: ``no-disk``, ``owned-elsewhere``, ``no-system-id``, ``autoactivation``.
+    """
+    mine = _own_system_id()
+    status, output = _run(
+        ("vgs", "--foreign", "--noheadings", "--separator", "|", "-o", "vg_systemid,vg_tags", group),
+    )
+    lines = [line.strip() for line in output.splitlines() if "|" in line]
+    if status or not lines:
+        raise ClusterError("no-disk", f"this node finds no volume group {group}: {output}")
+    theirs, _, tags = lines[-1].partition("|")
+    tag = f"clussvc-{hashlib.sha256(resource.encode()).hexdigest()[:16]}"
+    known = tag in tags.split(",")
+    if theirs not in ("", mine) and not known:
+        raise ClusterError(
+            "owned-elsewhere",
+            f"the volume group {group} belongs to the machine {theirs!r}. Bring the group online there first, or "
+            f"release it there: vgchange --systemid '' {group}",
+        )
+    if theirs != mine:
+        extra = f'local{{extra_system_ids=["{theirs}"]}}'
+        _lvm("vgchange", "-y", *(("--config", extra) if theirs else ()), "--systemid", mine, group)
+    problem = _disable_autoactivation(group)
+    if not known:
+        # The tag comes last, so that a second attempt does not skip what the first one failed to do.
+        if problem:
+            raise ClusterError("autoactivation", problem)
+        _lvm("vgchange", "--addtag", tag, group)
+    return problem
+
+
+def _disable_autoactivation(group: str) -> str:
+    """Keep the volumes from being activated at boot. Returns the problem if that is not possible."""
+    status, output = _run(("vgs", "--noheadings", "--binary", "-o", "vg_autoactivation", group))
+    if not status:
+        if output.split()[-1:] != ["0"]:
+            _lvm("vgchange", "--setautoactivation", "n", group)
+        return ""
+    # LVM before 2.03.12 has no such flag, only a list in the configuration of each machine.
+    status, output = _run(("lvmconfig", "activation/auto_activation_volume_list"))
+    if not status and all(entry.partition("/")[0] != group for entry in re.findall(r'"([^"]*)"', output)):
+        return ""
+    return (
+        f"this node would activate the volume group {group} at boot, and its LVM cannot turn that off for one group:"
+        " set auto_activation_volume_list in /etc/lvm/lvm.conf to the node's own volume groups, on all nodes"
+    )
+
+
+def activate(group: str, volume: str) -> str:
+    """Activate a volume and return its device. Raises ClusterError(``no-disk``)."""
+    _lvm("lvchange", "-a", "y", f"{group}/{volume}")
+    return device_of(group, volume)
+
+
+def deactivate(group: str, volume: str) -> None:
+    """Deactivate a volume. Raises ClusterError(``still-running``) if it is in use."""
+    device = device_of(group, volume)
+    if os.path.exists(device) and _run(("lvchange", "-a", "n", f"{group}/{volume}"))[0]:
+        # LVM refuses if another machine has taken the volume group meanwhile.
+        _, output = _run(("dmsetup", "remove", device))
+        if os.path.exists(device):
+            raise ClusterError("still-running", f"the volume {group}/{volume} cannot be deactivated: {output}")
+
+
+def _own_system_id() -> str:
+    _, output = _run(("lvm", "systemid"))
+    found = output.rpartition("system ID:")[2].strip()
+    if not found:
+        raise ClusterError(
+            "no-system-id",
+            "this node has no LVM system ID, which protects its volume groups from other machines: set "
+            'system_id_source = "uname" in /etc/lvm/lvm.conf, on all nodes',
+        )
+    return found
+
+
+def _lvm(*argv: str) -> None:
+    status, output = _run(argv)
+    if status:
+        raise ClusterError("no-disk", f"{' '.join(argv)}: {output}")
+
+
+# --- LUKS -------------------------------------------------------------------------------------------------------------
+
+
+def unlock(device: str, name: str, passphrase: str) -> str:
+    """Open an encrypted device under this name and return the mapped device. Raises ClusterError(``locked``)."""
+    status, output = _with_key(("open", "--type", "luks", device, name), device, passphrase)
+    if status:
+        remedy = (
+            "its property Passphrase is wrong"
+            if passphrase
+            else "no token in its header opens it on this node (cryptsetup luksDump shows them): enrol the TPM of this"
+            " node with systemd-cryptenroll, or set the property Passphrase"
+        )
+        raise ClusterError("locked", f"{device} is encrypted, and cannot be opened: {remedy}. {output}")
+    return f"/dev/mapper/{name}"
+
+
+def lock(name: str) -> None:
+    """Close an encrypted volume, which removes its key from the kernel. Raises ClusterError(``still-running``)."""
+    if os.path.exists(f"/dev/mapper/{name}"):
+        status, output = _run(("cryptsetup", "close", name))
+        if status and os.path.exists(f"/dev/mapper/{name}"):
+            raise ClusterError("still-running", f"the encrypted volume {name} cannot be closed: {output}")
+
+
+def update_size(device: str, name: str, passphrase: str) -> None:
+    """Resize an encrypted volume after its device has grown. Raises ClusterError(``locked``)."""
+    # The kernel does not hand out the volume key, so it must be supplied again.
+    status, output = _with_key(("resize", name), device, passphrase)
+    if status:
+        raise ClusterError("locked", f"the encrypted volume {name} cannot grow: {output}")
+
+
+def _with_key(argv: Sequence[str], device: str, passphrase: str) -> tuple[int, str]:
+    """Run cryptsetup with the passphrase, or with each token in turn.
+
+    Left to itself, cryptsetup would give up at the first token that belongs to another node's TPM.
+    """
+    if passphrase:
+        return _run(("cryptsetup", *argv, "--key-file", "-"), passphrase.encode())
+    listed = _run(("cryptsetup", "luksDump", device))[1].rpartition("\nTokens:")[2].partition("\nDigests:")[0]
+    status, output = 1, ""
+    for token in re.findall(r"^ +([0-9]+): ", listed, re.MULTILINE):
+        status, output = _run(("cryptsetup", *argv, "--token-only", "--token-id", token))
+        if not status:
+            break
+    return status, output

@@ -1,0 +1,71 @@
+"""Debouncing of interface reports: a new local fault is reported at once, other changes only if they last.
+
+Observations can flap: a heartbeat is late, a link is negotiating, a peer learns of a new network role a moment later.
+Each report costs a log entry and may cause an event, so a change is reported only after it has differed from the
+configuration for some time. A link that goes down is reported immediately, because groups may have to move. Its
+recovery can wait.
+
+This hysteresis dampens a flapping link.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from dataclasses import replace
+
+from clussvc.membership.connectivity import LinkStatus, has_new_fault, own_view, working_client_networks
+from clussvc.model.config import Config, Interface
+from clussvc.model.ids import NodeId
+
+SETTLE_MS = 1_000
+"""How long a change must last before it is reported, or three heartbeat intervals if that is longer."""
+
+CHECK_INTERVAL_MS = 100
+"""How often the observed state is compared with the configuration when there is no new observation."""
+
+
+class InterfaceReporter:
+    """Tracks the observed state of this node's interfaces and decides when to report it."""
+
+    def __init__(self, node: NodeId) -> None:
+        self._node = node
+        self._links: dict[int, LinkStatus] = {}
+        self._reachable: Collection[tuple[NodeId, int]] = frozenset()
+        self._watched = False
+        """False until the first observation. Nothing is reported before then."""
+        self._since_ms: int | None = None
+        """Since when the observed state has differed from the reported one."""
+        self._next_ms = 0
+
+    def update(self, links: dict[int, LinkStatus], reachable: Collection[tuple[NodeId, int]]) -> None:
+        """Record the link states and whose heartbeats recently arrived at which address."""
+        self._links, self._reachable, self._watched = links, reachable, True
+        self._next_ms = 0
+
+    def pending_report(
+        self, config: Config, lately: Callable[[], Collection[NodeId]], now_ms: int
+    ) -> tuple[Interface, ...] | None:
+        """Return the report that is due now, if any. ``lately`` returns the peers that are reachable on any network."""
+        if not self._watched or now_ms < self._next_ms:
+            return None
+        self._next_ms = now_ms + CHECK_INTERVAL_MS
+        reported = config.nodes[self._node].interfaces
+        view = own_view(config, self._node, links=self._links, reachable=self._reachable, recently_reachable=lately())
+        if view == reported:
+            self._since_ms = None
+            return None
+        if self._since_ms is None:
+            self._since_ms = now_ms
+        settle_ms = max(SETTLE_MS, 3 * config.timing.heartbeat_interval_ms)
+        return view if has_new_fault(reported, view) or now_ms - self._since_ms >= settle_ms else None
+
+    def reset(self) -> None:
+        """Restart the debounce timer for a new incarnation."""
+        self._since_ms = None
+
+    def working_client_networks(self, config: Config, *, member: bool) -> int:
+        """Return the number of client networks that work on this node. Reports in the log count only for a member."""
+        if not member:
+            me = config.nodes.get(self._node)
+            config = replace(config, nodes={self._node: replace(me, interfaces=())} if me else {})
+        return working_client_networks(config, self._node, self._links)

@@ -1,0 +1,259 @@
+"""Link diagnosis: describes what is wrong with a node or between two nodes, and the remedy.
+
+Nodes communicate in two ways on the same port number: heartbeats use UDP, and the replicated log and everything else
+use TCP with certificates. A firewall, a bad certificate or a full disk breaks only one function, so the node looks half
+alive. Each node sees part of the picture: whose heartbeats arrive, who acknowledges its own, which connections work,
+and what each peer reports about itself. :func:`diagnose_peer` turns that into a sentence. A node that is simply powered
+off is not reported.
+
+:func:`unhealthy_nodes` gives the planner the nodes that are up but must not be assigned groups.
+
+The diagnosis also covers an asymmetric partition, in which packets pass in only one direction.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from clussvc.membership.heartbeat import Heartbeat, HeartbeatTable
+from clussvc.membership.node_health import NodeProbeResult
+from clussvc.model.config import Config
+from clussvc.model.ids import NodeId
+from clussvc.model.settings import Timing
+from clussvc.model.states import HealthFault
+
+NO_HEARTBEAT_MS = 7_000
+"""How long a peer's heartbeats must be missing before that is reported. This is longer than TCP takes to notice that a
+peer has lost power.
+"""
+
+CHECK_INTERVAL_MS = 1_000
+SHOW_AFTER_MS = 2_000
+REPORT_AFTER_MS = 4_000
+"""How long a problem must last before it is reported as an event."""
+FORGET_AFTER_MS = 60_000
+"""A problem that recurs within this time counts as the same one."""
+SUMMARY_MAX = 3
+
+LAG_MS = 3_000
+"""A node is lagging if it has not applied what the coordinator had this long ago. At least one lease is used, because
+the index comes from heartbeats.
+"""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeLabel:
+    """The name and port of a node, for messages."""
+
+    name: str
+    port: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LinkProblem:
+    """A problem with a node, described in a sentence without a final period."""
+
+    kind: str
+    """Identifies the problem. The text can change while the problem lasts, because it quotes the latest error."""
+    text: str
+
+
+def diagnose_peer(
+    peer: NodeId,
+    label: NodeLabel,
+    me: NodeId,
+    my_name: str,
+    table: HeartbeatTable,
+    probe: NodeProbeResult,
+    timing: Timing,
+    now_ms: int,
+) -> LinkProblem | None:
+    """Return what makes a peer unhealthy or unreachable, as this node sees it."""
+    heartbeat, silent_ms = table.last(peer), table.silent_ms(peer, now_ms)
+    fault = heartbeat.fault if heartbeat is not None else HealthFault.NONE
+    reason = probe.unreachable.get(peer)
+    if heartbeat is None or silent_ms is None or silent_ms > timing.lease_ms:
+        if fault is not HealthFault.NONE:
+            return LinkProblem(
+                kind=fault.value,
+                text=f"{_describe_fault(label.name, fault, reason)}; it has stopped all its resources until it"
+                " recovers",
+            )
+        if reason is not None:
+            return _key_mismatch(label.name, my_name, reason)
+        if table.unheard_ms(peer, now_ms) < max(NO_HEARTBEAT_MS, 2 * timing.lease_ms):
+            return None
+        return LinkProblem(
+            kind="no heartbeats",
+            text=f"{label.name} is reachable on TCP port {label.port}, but its heartbeats (UDP port {label.port}) "
+            f"do not arrive at {my_name}: open that port in the firewalls between them, or check whether the "
+            f"service on {label.name} hangs",
+        )
+    if fault is not HealthFault.NONE:
+        return LinkProblem(kind=fault.value, text=_describe_fault(label.name, fault, reason))
+    if reason is not None:
+        text = f"{label.name} sends heartbeats, but its TCP connection fails: {reason}"
+        return LinkProblem(kind="no connection", text=text)
+    if not _receives_from(heartbeat, me, timing):
+        return LinkProblem(
+            kind="receives no heartbeats",
+            text=f"{label.name} sends heartbeats, but receives none (UDP port {label.port}) from {my_name}: open "
+            "that port in the firewalls between them",
+        )
+    return None
+
+
+def _key_mismatch(name: str, my_name: str, reason: str) -> LinkProblem | None:
+    """Return a problem if a node sends no valid heartbeats and its TCP connection fails because of its keys."""
+    if "certificate" in reason:
+        problem = f"{name} and {my_name} have different keys"
+    elif "closed the connection" in reason:
+        # In TLS 1.3 the client finishes its handshake before the server has verified its certificate.
+        problem = f"{name} does not accept {my_name}, probably because they have different keys"
+    else:
+        return None
+    return LinkProblem(
+        kind="different keys",
+        text=f"{problem} ({reason}). A node that was restored to a state before 'cluster /rotatekeys' cannot rejoin:"
+        " evict it, run 'cluster node /forcecleanup' on it, and add it again",
+    )
+
+
+def _describe_fault(name: str, fault: HealthFault, reason: str | None) -> str:
+    """Describe a fault, with the connection error that this node sees if it is relevant."""
+    suffix = f" ({reason})" if reason is not None and fault in (HealthFault.DEAF, HealthFault.MUTE) else ""
+    return f"{name} is unhealthy: {fault.value}{suffix}"
+
+
+def _receives_from(heartbeat: Heartbeat, node: NodeId, timing: Timing) -> bool:
+    """Return whether the sender has recently received heartbeats from ``node``, allowing time after a start."""
+    timeout_ms = max(NO_HEARTBEAT_MS // 2, 2 * timing.lease_ms)
+    return all(each.node != node or each.silent_ms <= timeout_ms for each in heartbeat.reports)
+
+
+def diagnose_self(
+    me: NodeLabel, fault: HealthFault, probe: NodeProbeResult, leader: NodeId | None
+) -> LinkProblem | None:
+    """Describe this node's own fault, with the remedy if one is known."""
+    if fault is HealthFault.NONE:
+        return None
+    reason = probe.unwritable if fault in (HealthFault.UNWRITABLE, HealthFault.STUCK) else ""
+    if fault is HealthFault.DEAF:
+        reason = f"its TCP port {me.port} must be open to all other nodes"
+    elif fault is HealthFault.MUTE and leader is not None:
+        reason = probe.unreachable.get(leader, "")
+    return LinkProblem(
+        kind=fault.value, text=f"{me.name} is unhealthy: {fault.value}{f' ({reason})' if reason else ''}"
+    )
+
+
+class LinkDiagnosis:
+    """Tracks all problems that one node sees, including its own. Evaluated once a second; each is reported once."""
+
+    def __init__(self) -> None:
+        self.problems: Mapping[NodeId, str] = {}
+        """The current problems, by node."""
+        self._next_ms = 0
+        self._from_ms: dict[tuple[NodeId, str], int] = {}
+        """When each problem began."""
+        self._reported: dict[tuple[NodeId, str], int] = {}
+        """The problems already reported, and when each was last seen."""
+
+    def due(self, now_ms: int) -> bool:
+        """Return whether the next evaluation is due."""
+        return now_ms >= self._next_ms
+
+    def evaluate(
+        self,
+        nodes: Mapping[NodeId, NodeLabel],
+        me: NodeId,
+        own: LinkProblem | None,
+        table: HeartbeatTable,
+        probe: NodeProbeResult,
+        timing: Timing,
+        now_ms: int,
+    ) -> None:
+        """Re-evaluate all ``nodes``, which include this one (``me``). ``own`` is the result of diagnose_self."""
+        self._next_ms = now_ms + CHECK_INTERVAL_MS
+        found = {me: own} if own else {}
+        for peer, label in nodes.items():
+            if peer != me:
+                problem = diagnose_peer(peer, label, me, nodes[me].name, table, probe, timing, now_ms)
+                found |= {peer: problem} if problem else {}
+        present = {(node, problem.kind): problem for node, problem in found.items()}
+        self._from_ms = {each: self._from_ms.get(each, now_ms) for each in present}
+        self._reported = {
+            each: now_ms if each in present else at_ms
+            for each, at_ms in self._reported.items()
+            if each[0] in nodes and (each in present or now_ms - at_ms < FORGET_AFTER_MS)
+        }
+        # Brief problems are normal while a node starts or a connection is re-established.
+        lasting = {each: problem for each, problem in present.items() if now_ms - self._from_ms[each] >= SHOW_AFTER_MS}
+        self.problems = {node: problem.text for (node, _), problem in lasting.items()}
+
+    def take_unreported(self, now_ms: int) -> dict[NodeId, str]:
+        """Return the lasting problems that have not been reported yet, and mark them as reported."""
+        fresh = [each for each, since_ms in self._from_ms.items() if now_ms - since_ms >= REPORT_AFTER_MS]
+        fresh = [each for each in fresh if each not in self._reported]
+        self._reported |= dict.fromkeys(fresh, now_ms)
+        return {node: self.problems[node] for node, _ in fresh}
+
+    def summary(self) -> str:
+        """Summarize the problems in one sentence, for the status of a node that is not a member."""
+        first = list(self.problems.values())[:SUMMARY_MAX]
+        more = len(self.problems) - len(first)
+        return "; ".join([*first, *([f"and {more} more with problems"] if more else [])])
+
+
+class LogLag:
+    """Detects nodes that lag behind the replicated log, by remembering the coordinator's index of some seconds ago."""
+
+    def __init__(self) -> None:
+        self._marks = (0, 0), (0, 0)
+        """The older and the newer sample, each as time and index."""
+
+    def record(self, index: int, timing: Timing, now_ms: int) -> None:
+        """Record the applied index while this node is the leader."""
+        _, newer = self._marks
+        if now_ms - newer[0] >= max(LAG_MS, timing.lease_ms):
+            self._marks = newer, (now_ms, index)
+
+    def reset(self) -> None:
+        """Discard the samples, because this node is not the leader."""
+        self._marks = (0, 0), (0, 0)
+
+    def behind(self, index: int) -> bool:
+        """Return whether ``index`` is lower than this node's index of at least LAG_MS ago."""
+        return index < self._marks[0][1]
+
+
+def unhealthy_nodes(
+    config: Config,
+    node: NodeId,
+    table: HeartbeatTable,
+    probe: NodeProbeResult,
+    lag: LogLag,
+    own: HealthFault,
+    now_ms: int,
+) -> Mapping[NodeId, str]:
+    """Return the nodes that the coordinator, ``node``, sees as unable to take groups, each with the reason.
+
+    ``own`` is the coordinator's own fault.
+    """
+    found: dict[NodeId, str] = {}
+    for member in config.nodes.values():
+        if member.id == node:
+            if own is not HealthFault.NONE:
+                found[node] = f"{member.name} is unhealthy: {own.value}"
+            continue
+        heartbeat = table.last(member.id)
+        if heartbeat is None:
+            continue
+        if heartbeat.fault is not HealthFault.NONE:
+            found[member.id] = _describe_fault(member.name, heartbeat.fault, probe.unreachable.get(member.id))
+        elif member.id in probe.unreachable and not heartbeat.healthy:
+            found[member.id] = f"{member.name} is unreachable: {probe.unreachable[member.id]}"
+        elif lag.behind(heartbeat.index):
+            found[member.id] = f"{member.name} lags behind the replicated log"
+    return found

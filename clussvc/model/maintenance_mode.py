@@ -1,0 +1,57 @@
+"""Maintenance mode (``/hold``): for a limited time, the cluster takes no automatic action on a group.
+
+It can be set on the cluster, a node or a group. Commands and rules R1 to R4 still apply.
+
+Pacemaker calls resources in this state unmanaged. The duration is meant to cover a maintenance window.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc.model.config import Config, Group, Node
+from clussvc.model.ids import GroupId
+from clussvc.model.service_log.lines import format_duration, format_time
+from clussvc.model.tags import tag_of
+
+MAINTENANCE_S_MAX: Final = 7 * 86_400
+NOT_IN_MAINTENANCE: Final = "The {kind} {name} is not in maintenance mode itself, so nothing was changed."
+
+
+def maintenance_key(target: Config | Node | Group) -> str:
+    """Return the object's key in ``Config.holds``."""
+    return "cluster" if isinstance(target, Config) else f"{tag_of(type(target)).lower()}/{target.id}"
+
+
+def maintenance_target(config: Config, key: str) -> Config | Node | Group | None:
+    """Return the object that a key of ``Config.holds`` refers to, or None if it no longer exists."""
+    kind, _, identifier = key.partition("/")
+    if kind == "node":
+        return next((each for each in config.nodes.values() if str(each.id) == identifier), None)
+    return config if key == "cluster" else config.groups.get(GroupId(identifier))
+
+
+def maintenance_reason(config: Config, group: Group) -> str:
+    """Describe the maintenance mode that applies to the group. Empty if there is none."""
+    if not config.holds:
+        return ""
+    keys = ("cluster", f"node/{group.owner}", maintenance_key(group), f"group/{group.instance_of}")
+    return next((describe_maintenance(config, key) for key in keys if key in config.holds), "")
+
+
+def describe_maintenance(config: Config, key: str) -> str:
+    """Describe one maintenance period. Empty if its object no longer exists."""
+    target = maintenance_target(config, key)
+    left = (
+        f" (about {format_duration(config.holds_left[key])} more)" if config.holds_left.get(key, 0) >= 120_000 else ""
+    )
+    return (
+        f"{key.partition('/')[0]} {target.name} is in maintenance mode until {format_time(config.holds[key])}{left}"
+        if target
+        else ""
+    )
+
+
+def describe_all_maintenance(config: Config) -> list[str]:
+    """Return one sentence for each maintenance period."""
+    return [f"The {description}." for key in sorted(config.holds) if (description := describe_maintenance(config, key))]

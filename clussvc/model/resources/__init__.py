@@ -1,0 +1,1 @@
+"""Values that describe resources: type declarations, dependencies, replicas, probes and configuration checks."""

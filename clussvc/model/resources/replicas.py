@@ -1,0 +1,67 @@
+"""Values for replicated services with a replica on each node and one primary
+(docs/decisions/copies-with-one-leader.md).
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+PROMOTION_SCORE_MAX: Final = 2**63 - 1
+STATUS_TEXT_MAX: Final = 400
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReplicaStatus:
+    """The last known status of the replica on one node."""
+
+    node: str
+    fitness: int
+    """The promotion score. Among the eligible replicas, one with the highest score is promoted."""
+    until_ms: int = 0
+    """The replica has everything written up to this time on the primary's wall clock, and ``fitness`` is that position
+    in bytes. 0 if both are unknown.
+    """
+    words: str = ""
+    """The status as text for the administrator."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Primary:
+    """The current primary, as announced to the replicas."""
+
+    node: str
+    address: str
+    """The first address of that node."""
+    term: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WalPosition:
+    """A position in the write-ahead log (WAL) of a replicated database."""
+
+    system: str
+    """The identifier of the database system."""
+    timeline: int
+    offset: int
+    """In bytes from the start of the WAL."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WalHistory:
+    """The recorded WAL position and timelines of a replicated database. It needs functional level 2."""
+
+    position: WalPosition | None = None
+    """The position that every in-sync node has reached. A replica is promoted only if its WAL contains this
+    position.
+    """
+    allotted: int = 0
+    """The highest timeline that was reserved for a promotion."""
+    started: int = 0
+    """The highest timeline on which a primary reported a position."""
+    awaited: tuple[str, ...] = ()
+    """After a start with force quorum: the names of the nodes that must report the end of their WAL before the next
+    promotion.
+    """
+    forced_start: int = 0
+    """Identifies the last start with force quorum. It is reset to 0 when an administrator chooses the primary."""

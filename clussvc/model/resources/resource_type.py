@@ -1,0 +1,229 @@
+"""Resource type declarations, as values that the replicated log distributes to every node.
+
+``apply`` must decide identically on all nodes, whichever release or packages they have installed. It therefore reads
+types from the configuration (:attr:`clussvc.model.config.Config.types`), where updates register them, and never from
+the installed code. Checks that need a type's code run earlier, on the node that receives the command.
+
+Type and property names are case-insensitive, as in MSCS. The declaration's spelling is stored and displayed.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any, Final, Literal
+
+from clussvc.model.ids import NAME_LENGTH_MAX
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.settings import TYPE_PROPERTIES_MAX
+
+PropertyKind = Literal["D", "S", "M"]
+"""DWORD (a number), string, multi-string: the letters that ``cluster res /priv`` prints."""
+
+DWORD_MAX: Final = 2**32 - 1
+ADDRESS_TYPE: Final = "IP Address"
+"""Other types can substitute for this one; see :func:`stands_for`."""
+
+_KIND_NAMES: Final[Mapping[str, str]] = {"D": "a number", "S": "a text", "M": "a list of texts"}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PropertyInfo:
+    """The declaration of one private property of a type."""
+
+    name: str
+    kind: PropertyKind
+    required: bool = False
+    """The resource cannot be brought online without it."""
+    default: PropertyValue | None = None
+    """The value used when the property is not set; None if there is no default."""
+    minimum: int = 0
+    """Smallest allowed number (kind D only)."""
+    maximum: int = DWORD_MAX
+    """Largest allowed number (kind D only)."""
+    secret: bool = False
+    """The value is a password or key and is never displayed."""
+    doc: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ExclusiveClaim:
+    """Declares that properties of a resource name something that only one resource in the cluster may use."""
+
+    kind: str
+    """``address``, ``disk``, ``name`` or ``port``. Only claims of the same kind can conflict. A port is claimed on the
+    addresses that the resource depends on, and only while the resource should be online.
+    """
+    properties: tuple[str, ...]
+    """The private properties that name the claimed item: strings or lists of strings, or numbers for a port."""
+    everywhere: bool = False
+    """All nodes that run the resource use the item at once, like the virtual addresses of an NLB cluster. It then also
+    conflicts with the nodes' own addresses. For a port, it means that the port is claimed on every address of the node.
+    """
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TypeDeclaration:
+    """One resource type as administrators see it."""
+
+    name: str
+    description: str
+    private: tuple[PropertyInfo, ...] = ()
+    looks_alive_interval_ms: int = 5_000
+    """0 means that failures are reported by events alone."""
+    is_alive_interval_ms: int = 60_000
+    required_dependencies: tuple[str, ...] = ()
+    """Type names. A resource must depend on one resource of each."""
+    resource_class: str = "Unknown"
+    """The MSCS resource class: Unknown, Storage or Network."""
+    extensible: bool = False
+    """Resources may have undeclared private properties. True for scripts."""
+    quorum_capable: bool = False
+    """The type has the entry points ``arbitrate`` and ``release`` and can be a cluster's quorum (quorum-capable in
+    MSCS).
+    """
+    claims: tuple[ExclusiveClaim, ...] = ()
+    leads: str = ""
+    """For a primary resource, the name of the property that identifies the replicated resource in a parallel group. The
+    primary resource receives the replica on its own node as if it were a dependency.
+    """
+    travels: bool = False
+    """The type supports live migration. The next owner is prepared through the entry point ``expect``."""
+    version: int = 1
+    """Incremented with every change of the declaration, so that nodes can tell which is newer."""
+    package: str = ""
+    """The installed package that provides the type; empty for a built-in type."""
+
+    def property_named(self, name: str) -> PropertyInfo | None:
+        """Find a property by name (case-insensitive)."""
+        wanted = name.casefold()
+        return next((known for known in self.private if known.name.casefold() == wanted), None)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RegisteredType:
+    """A registered resource type: its declaration and the administrators' overrides."""
+
+    declaration: TypeDeclaration
+    description: str | None = None
+    """In this field and the two intervals, None means the declared value."""
+    looks_alive_interval_ms: int | None = None
+    is_alive_interval_ms: int | None = None
+    private: Mapping[str, PropertyValue] = field(default_factory=dict)
+
+    @property
+    def name(self) -> str:
+        """The declared name of the type."""
+        return self.declaration.name
+
+    @property
+    def effective(self) -> TypeDeclaration:
+        """The declaration with the overrides applied."""
+        overrides = {
+            "description": self.description,
+            "looks_alive_interval_ms": self.looks_alive_interval_ms,
+            "is_alive_interval_ms": self.is_alive_interval_ms,
+        }
+        changed: dict[str, Any] = {name: value for name, value in overrides.items() if value is not None}
+        return replace(self.declaration, **changed) if changed else self.declaration
+
+
+def stands_for(info: TypeDeclaration, wanted: str) -> bool:
+    """Return whether a resource of this type satisfies a request for the type ``wanted``.
+
+    Any address that one node has at a time, such as an IPv6 Address, satisfies a request for an *IP Address*.
+    """
+    if wanted.casefold() == info.name.casefold():
+        return True
+    address = any(claim.kind == "address" and not claim.everywhere for claim in info.claims)
+    return address and wanted.casefold() == ADDRESS_TYPE.casefold()
+
+
+# --- Checking values against a declaration ----------------------------------------------------------------------------
+
+
+def complete_private(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
+    """Return ``values`` with the type's spelling of each name and with the type's defaults filled in."""
+    complete = {known.name: known.default for known in info.private if known.default is not None}
+    for name, value in values.items():
+        known = info.property_named(name)
+        complete[known.name if known else name] = value
+    return complete
+
+
+def missing_values(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
+    """Return a message for each required property that is missing or empty."""
+    complete = complete_private(info, values)
+    missing = [known.name for known in info.private if known.required and complete.get(known.name, "") in ("", ())]
+    return tuple(f"{name} is required by the type {info.name} and is not set" for name in missing)
+
+
+def check_kinds(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
+    """Return a message for each unknown name, wrong kind or number out of range."""
+    problems = []
+    for name, value in values.items():
+        known = info.property_named(name)
+        if known is None:
+            if not info.extensible:
+                names = ", ".join(other.name for other in info.private)
+                problems.append(f"{name} is not a property of the type {info.name}, which has: {names}")
+        elif not _has_kind(value, known.kind):
+            problems.append(f"{known.name} is {value!r}; it must be {_KIND_NAMES[known.kind]}")
+        elif isinstance(value, int) and not known.minimum <= value <= known.maximum:
+            problems.append(f"{known.name} is {value}; it must lie in {known.minimum}..{known.maximum}")
+    return tuple(problems)
+
+
+def _has_kind(value: PropertyValue, kind: PropertyKind) -> bool:
+    if kind == "D":
+        return isinstance(value, int) and not isinstance(value, bool)
+    if kind == "S":
+        return isinstance(value, str)
+    return isinstance(value, tuple) and all(isinstance(item, str) for item in value)
+
+
+def claimed(info: TypeDeclaration, values: Mapping[str, PropertyValue]) -> Iterable[tuple[ExclusiveClaim, str]]:
+    """Yield every item that a resource with these values claims, in normalised form."""
+    complete = complete_private(info, values)
+    for claim in info.claims:
+        for name in claim.properties:
+            value = complete.get(name, ())
+            texts = (value,) if isinstance(value, str) else value if isinstance(value, tuple) else ()
+            for text in filter(None, (_normalized(claim.kind, text) for text in texts)):
+                yield claim, text
+
+
+def _normalized(kind: str, text: str) -> str:
+    """Normalise a claimed item so that equivalent spellings compare equal. Empty if it cannot be parsed yet."""
+    text = text.strip()
+    if kind != "address":
+        return text.casefold() if kind == "name" else text
+    try:
+        return str(ipaddress.ip_address(text.partition("/")[0].partition("%")[0]))
+    except ValueError:
+        return ""
+
+
+# --- Checking a declaration -------------------------------------------------------------------------------------------
+
+
+def declaration_problem(info: TypeDeclaration) -> str:
+    """Return why the declaration cannot be registered, or an empty string if it can."""
+    if not 0 < len(info.name) <= NAME_LENGTH_MAX or info.name != info.name.strip():
+        return f"a name has 1 to {NAME_LENGTH_MAX} characters and no blank at either end"
+    if len(info.private) > TYPE_PROPERTIES_MAX:
+        return f"it has {len(info.private)} properties; at most {TYPE_PROPERTIES_MAX} are allowed"
+    seen: set[str] = set()
+    for known in info.private:
+        if not known.name or known.name.casefold() in seen:
+            return f"it has two properties {known.name!r}" if known.name else "one of its properties has no name"
+        seen.add(known.name.casefold())
+        if known.default is not None and check_kinds(info, {known.name: known.default}):
+            return f"the default of {known.name} does not fit: {check_kinds(info, {known.name: known.default})[0]}"
+    unknown = [name for claim in info.claims for name in claim.properties if name.casefold() not in seen]
+    if unknown:
+        return f"it claims something by {unknown[0]}, which is none of its properties"
+    if info.looks_alive_interval_ms < 0 or info.is_alive_interval_ms <= 0:
+        return "its intervals are no numbers of milliseconds"
+    return ""

@@ -1,0 +1,1 @@
+"""Detection and redaction of secrets, and certificate expiry."""

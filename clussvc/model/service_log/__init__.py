@@ -1,0 +1,1 @@
+"""The service log: parsing its lines, log levels and trace components."""

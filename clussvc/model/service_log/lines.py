@@ -1,0 +1,68 @@
+"""Parsing of service log lines, and formatting of times for messages."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Any, Final
+
+_FIELD: Final = re.compile(r'(\w+)=("(?:[^"\\]|\\.)*"|\S+)')
+LAST_MS: Final = 253_402_300_799_000
+"""The end of the year 9999."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LogLine:
+    """A parsed line of the service log. ``at_ms`` is converted to the clock of the node that collected the logs."""
+
+    at_ms: int
+    node: str
+    level: str
+    event: str
+    rest: str
+
+    @property
+    def fields(self) -> dict[str, str]:
+        """The fields of the line, except one that was truncated."""
+        found = {}
+        for name, value in _FIELD.findall(self.rest):
+            with contextlib.suppress(ValueError):
+                found[name] = json.loads(value) if value.startswith('"') else value
+        return found
+
+    @property
+    def message(self) -> str:
+        """The human-readable text of the line."""
+        fields = self.fields
+        return (fields.get("message") or fields.get("because") or self.event).rstrip(".")
+
+
+def parse_log_lines(node: str, answer: Mapping[str, Any]) -> Iterator[LogLine]:
+    """Parse a node's reply to a query for its service log. Incomplete lines are skipped."""
+    for text in answer.get("lines", ()):
+        with contextlib.suppress(ValueError):
+            stamp, level, event, rest = text.split(None, 3)
+            at_ms = round(datetime.fromisoformat(stamp).timestamp() * 1000) - answer["ahead_ms"]
+            yield LogLine(at_ms=at_ms, node=node, level=level, event=event, rest=rest)
+
+
+def stamp(at_ms: int) -> str:
+    """Format a time like the timestamp at the start of a log line."""
+    return datetime.fromtimestamp(min(max(at_ms, 0), LAST_MS) / 1000, UTC).isoformat(timespec="milliseconds")[:23]
+
+
+def format_time(at_ms: int) -> str:
+    """Format a time for use in a sentence."""
+    return f"{stamp(at_ms)[:19].replace('T', ' ')} UTC"
+
+
+def format_duration(ms: int) -> str:
+    """Format a duration for use in a sentence."""
+    for unit, size_ms in (("days", 86_400_000), ("h", 3_600_000), ("min", 60_000)):
+        if ms >= 2 * size_ms:
+            return f"{ms // size_ms} {unit}"
+    return f"{max(ms, 0) / 1000:.1f} s"

@@ -1,0 +1,1 @@
+"""Checks and normalisation of what users type: settings, names and Unicode text."""

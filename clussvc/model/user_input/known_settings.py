@@ -1,0 +1,185 @@
+"""Validation of the private properties of clusters, nodes and networks that the product itself reads.
+
+These objects accept any private property, so a mistyped name or value would be stored and silently ignored. The checks
+run before a change is proposed and during validation. They never run in ``apply``, so stored values stay readable.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from clussvc.model.config import PING_TARGETS, Config, Group, Network, Node, Resource
+from clussvc.model.properties import find_property, kind_of
+from clussvc.model.service_log.tracing import COMPONENTS, LOG_LEVELS
+from clussvc.model.user_input import notification
+from clussvc.model.user_input.spelling import closest_name
+
+PropertyOwner = Config | Node | Group | Network | Resource
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SettingProblem:
+    """A problem with one property. If ``certain``, it refuses the change and fails validation; otherwise it is a
+    warning.
+    """
+
+    name: str
+    reason: str
+    certain: bool = True
+
+
+def _number(minimum: int, maximum: int) -> Callable[[str], None]:
+    def check(text: str) -> None:
+        if not (text.isascii() and text.isdecimal() and len(text) < 10 and minimum <= int(text) <= maximum):
+            raise ValueError(f"{text[:60]!r} is not a number from {minimum} to {maximum}")
+
+    return check
+
+
+def _one_of(*choices: str) -> Callable[[str], None]:
+    def check(text: str) -> None:
+        if text not in choices:
+            raise ValueError(f"{text[:60]!r} is not one of {', '.join(choices)}")
+
+    return check
+
+
+def _absolute(text: str) -> None:
+    if not text.startswith("/"):
+        raise ValueError("it must be the absolute path of a file")
+
+
+def _web_hook(text: str) -> None:
+    if not text.startswith("/"):
+        notification.check_web_hook_url(text)
+
+
+def _program(text: str) -> None:
+    if reason := command_line_problem(text):
+        raise ValueError(reason)
+
+
+def _system_logs(text: str) -> None:
+    for token in notification.event_patterns(text):
+        _one_of("journald", "syslog", "none")(token)
+
+
+def _traces(text: str) -> None:
+    for token in text.split(","):
+        _one_of(*COMPONENTS, "off")(token)
+
+
+SETTINGS: Final[Mapping[str, Mapping[str, Callable[[str], object]]]] = {
+    "cluster": {
+        "ClusterLogLevel": _one_of(*LOG_LEVELS),
+        "ClusterLogSize": _number(1, 1_024),
+        "ClusterLogTrace": _traces,
+        "ConsoleCertificate": _absolute,
+        "ConsolePasswords": _one_of("0", "1"),
+        "ConsolePort": _number(0, 65_535),
+        "EventLog": _system_logs,
+        "MetricsPort": _number(0, 65_535),
+        "NotifyEvents": notification.check_event_patterns,
+        "NotifyMail": notification.mail_recipients,
+        "NotifyMailServer": notification.mail_relay,
+        "NotifyProgram": _program,
+        "NotifyWebhook": _web_hook,
+    },
+    "node": {"Site": str},
+    "network": {PING_TARGETS: str},  # Its addresses are checked by ``apply``.
+}
+"""The settings of each kind of object, each with a function that raises ValueError for a bad value."""
+
+_PREFIXES: Final = ("notify", "clusterlog", "console", "metrics")
+_PORTS: Final = ("ConsolePort", "MetricsPort")
+_SHELL_WORDS: Final = frozenset({"|", "||", "&", "&&", ";", "<", ">", ">>", "2>", "2>>", "&>", "2>&1"})
+
+
+def command_line_problem(line: str) -> str:
+    """Return why a command line will not work as intended without a shell, or an empty string."""
+    try:
+        argv = shlex.split(line)
+    except ValueError as error:
+        return f"it cannot be split into words: {str(error).lower()}"
+    if not argv:
+        return "it names no program"
+    remedy = "no shell is run, so write sh -c '...' or quote it"
+    if argv[0].partition("=")[0].isidentifier() and "=" in argv[0]:
+        return "it starts with a variable, but no shell is run; put env in front of it"
+    found = next(
+        (token for token in _unquoted_words(line) if token in _SHELL_WORDS or token.startswith((">/", "2>/"))), ""
+    )
+    return f"{found.partition('/')[0]!r} would be passed to the program as an argument; {remedy}" if found else ""
+
+
+def _unquoted_words(line: str) -> Iterator[str]:
+    """The words of a valid command line that contain no quotation mark or backslash."""
+    token, quote, escaped = "", "", False
+    for char in f"{line} ":
+        if char.isspace() and not quote and not escaped:
+            if token and not {*token} & {*"'\"\\"}:
+                yield token
+            token = ""
+            continue
+        token += char
+        if not escaped and char in "'\"" and quote in ("", char):
+            quote = "" if quote else char
+        escaped = char == "\\" and not escaped and quote != "'"
+
+
+def setting_problems(config: Config, owner: PropertyOwner, names: Iterable[str]) -> Iterator[SettingProblem]:
+    """Yield the problems with these private properties of an object."""
+    kind = kind_of(owner)
+    known = {name.casefold(): (name, check) for name, check in SETTINGS.get(kind, {}).items()}
+    values = {name.casefold(): value for name, value in owner.private.items()}
+    for name in names:
+        value = values.get(name.casefold())
+        if value is None:
+            continue
+        if name.casefold() not in known:
+            yield from _name_problems(kind, name)
+            continue
+        spelled, check = known[name.casefold()]
+        text = ",".join(value) if isinstance(value, tuple) else str(value).strip()
+        try:
+            doubtful = check(text) if text else None
+        except ValueError as error:
+            yield SettingProblem(name=spelled, reason=str(error))
+            continue
+        if spelled == "NotifyEvents" and isinstance(doubtful, list) and doubtful:
+            yield SettingProblem(
+                name=spelled, reason=f"{', '.join(doubtful)} matches none of the usual events", certain=False
+            )
+        if spelled in _PORTS and text.strip("0") and (user := _user_of_port(config, spelled, int(text))):
+            yield SettingProblem(name=spelled, reason=f"port {text} is used by {user}; choose another one")
+
+
+def _user_of_port(config: Config, name: str, port: int) -> str:
+    if any(port in (node.port, node.admin_port) for node in config.nodes.values()):
+        return "the cluster service itself"
+    return next((other for other in _PORTS if other != name and config.setting(other) == str(port)), "")
+
+
+def _name_problems(kind: str, name: str) -> Iterator[SettingProblem]:
+    """Yield the problems with a name that the product does not read on this kind of object."""
+    common = find_property(kind, name)
+    elsewhere = [other for other, names in SETTINGS.items() if name.casefold() in map(str.casefold, names)]
+    if common is not None and not common.read_only:
+        reason = f"it has no effect as a private property; set the common property with /prop {common.name}=..."
+        yield SettingProblem(name=name, reason=reason, certain=kind != "resource" and common.name != "Description")
+    elif kind == "resource":
+        return
+    elif suggestion := closest_name(name, SETTINGS.get(kind, ())):
+        reason = f"there is no such setting; use {suggestion}. A property of your own needs a less similar name"
+        yield SettingProblem(
+            name=name, reason=reason, certain=name.rstrip("0123456789").casefold() != suggestion.casefold()
+        )
+    elif elsewhere:
+        reason = f"it has no effect on a {kind}; it is a setting of the {elsewhere[0]}"
+        yield SettingProblem(name=name, reason=reason, certain=elsewhere[0] != "node")
+    elif kind == "cluster" and (prefix := next((each for each in _PREFIXES if name.casefold().startswith(each)), "")):
+        similar = ", ".join(each for each in SETTINGS[kind] if each.casefold().startswith(prefix))
+        yield SettingProblem(name=name, reason=f"the cluster does not read it; it reads {similar}", certain=False)

@@ -1,0 +1,79 @@
+"""Unicode handling for text that users type, paste and save: encodings, normalisation and sanitising.
+
+Names that differ only in Unicode composition, kind of space or invisible characters become equal, and no input can
+forge a line of output. Use this only at the product's boundaries (commands, remote administration, files). Unicode
+tables differ between Python versions, so the deterministic :func:`~clussvc.global_update.apply.entry.apply` must not
+depend on them.
+"""
+
+from __future__ import annotations
+
+import unicodedata
+
+_BYTE_ORDER_MARKS = (
+    (b"\xff\xfe\x00\x00", "utf-32"),
+    (b"\x00\x00\xfe\xff", "utf-32"),
+    (b"\xef\xbb\xbf", "utf-8-sig"),
+    (b"\xff\xfe", "utf-16"),
+    (b"\xfe\xff", "utf-16"),
+)
+"""Byte order marks and their encodings, longest first."""
+
+QUOTES = (('"', '"'), ("“", "”"), ("„", "“"), ("„", "”"), ("«", "»"), ("»", "«"), ("”", "”"))
+"""Pairs of quotation marks that word processors substitute for plain ones."""
+DASHES = "‐‑‒–—―−"
+"""Characters that word processors substitute for a hyphen."""
+
+_INVISIBLE = frozenset("\u200b\u2060\ufeff\u00ad")
+"""Invisible characters that are removed from names. Joiners are not among them, because some scripts need them."""
+_DIRECTIONS = frozenset("\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
+"""Bidirectional control characters."""
+
+
+def read_text(data: bytes) -> str:
+    """Decode a file as UTF-8, or as its byte order mark indicates. Raises ValueError with the line and the remedy."""
+    encoding = next((encoding for mark, encoding in _BYTE_ORDER_MARKS if data.startswith(mark)), "utf-8")
+    try:
+        return data.decode(encoding)
+    except UnicodeDecodeError as error:
+        line = data.count(b"\n", 0, error.start) + 1
+        raise ValueError(f"line {line} is not UTF-8; save the file as UTF-8") from None
+
+
+def normalize_name(text: str) -> str:
+    """Normalise a name for storage: NFC, ordinary spaces, no spaces at the ends and no invisible characters."""
+    text = "".join(char for char in unicodedata.normalize("NFC", text) if char not in _INVISIBLE)
+    return "".join(" " if unicodedata.category(char) == "Zs" else char for char in text).strip()
+
+
+def without_quotes(text: str) -> str:
+    """Remove a pair of quotation marks that encloses the whole text, unless there are more inside."""
+    for first, last in QUOTES:
+        if len(text) >= 2 and text[0] == first and text[-1] == last and not {first, last} & {*text[1:-1]}:
+            return text[1:-1]
+    return text
+
+
+def sanitize(text: str, *, keep: str = "\n") -> str:
+    """Replace the characters that would control a terminal or affect the surrounding text."""
+    if text.isascii() and text.isprintable():
+        return text
+    return "".join(char if char in keep or not is_control(char) else "\N{REPLACEMENT CHARACTER}" for char in text)
+
+
+def is_control(char: str) -> bool:
+    """Return whether the character is a control character, line separator, bidirectional control or surrogate."""
+    return char in _DIRECTIONS or unicodedata.category(char) in ("Cc", "Zl", "Zp", "Cs")
+
+
+def width(text: str) -> int:
+    """Return the width of a text in terminal columns. Wide characters take two, combining marks none."""
+    if text.isascii():
+        return len(text)
+    return sum(map(_columns, text))
+
+
+def _columns(char: str) -> int:
+    if unicodedata.category(char) in ("Mn", "Me", "Cf"):
+        return 0
+    return 2 if unicodedata.east_asian_width(char) in "WF" else 1

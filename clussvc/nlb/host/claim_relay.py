@@ -1,0 +1,151 @@
+"""Relays the arbitration claims of this node's NLB hosts to other nodes, and reports hosts that have lost heartbeats.
+
+The host process has no connection to other nodes. For each host, a thread of the service waits for its claims
+(:mod:`clussvc.nlb.protocol.arbitration`), sends them as queries over the cluster's own port, and returns the verdicts.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any, Final
+
+import structlog
+
+from clussvc.global_update.format_versions import allowed_at_level
+from clussvc.global_update.updates import ReportNodeFault, SetResourceWarning
+from clussvc.model.config import Node
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import ResourceId
+from clussvc.nlb.host.control_socket import HostConnection
+from clussvc.nlb.protocol.messages import ClaimVerdict
+from clussvc.ports import ClusterAccess
+
+TOPIC: Final = "nlb"
+"""The topic of node queries that are addressed to an NLB host."""
+WARNING_KEY: Final = "heartbeats"
+RECONNECT_S: Final = 0.2
+POLL_S: Final = 0.02
+"""How often the target node's reachability is checked while its answer is awaited."""
+LATE_MS_MAX: Final = 250
+"""A node counts as unreachable when its cluster heartbeat is late by two intervals or by this time, whichever is
+shorter.
+"""
+
+log = structlog.get_logger()
+
+
+def verdict_of_local_host(directory: Path, resource: ResourceId, request: Mapping[str, Any]) -> ClaimVerdict:
+    """Ask the host process on this node to judge a claim."""
+    try:
+        with contextlib.closing(HostConnection(directory, resource, limit_s=request["limit_ms"] / 1000)) as connection:
+            answer = connection.request(request)
+    except ClusterError as error:
+        # If there is no host process, there is no filter, so the claim is granted. If the process is stalled, the
+        # deadman timer has stopped its filter by now.
+        gone = isinstance(error.__cause__, FileNotFoundError | ConnectionRefusedError)
+        return ClaimVerdict.GRANTED if gone else ClaimVerdict.UNREACHABLE
+    return _verdict_in(answer)
+
+
+def _verdict_in(answer: Mapping[str, Any]) -> ClaimVerdict:
+    """Extract the verdict. A node or host process of an earlier release gives none, which counts as unreachable."""
+    if answer.get("busy"):
+        return ClaimVerdict.RETRY
+    return next((each for each in ClaimVerdict if each.value == answer.get("verdict")), ClaimVerdict.UNREACHABLE)
+
+
+class ClaimRelay:
+    """The relay of one host on this node. It runs at most one job for each other node, and one report."""
+
+    def __init__(self, access: ClusterAccess, directory: Path, resource: ResourceId, base: ResourceId) -> None:
+        """Start the relay. ``base`` identifies the NLB cluster on all nodes, and ``resource`` its local instance."""
+        self._access, self._directory, self._resource, self._base = access, directory, resource, base
+        self._stopping = threading.Event()
+        self._jobs: dict[str, threading.Thread] = {}
+        self._reported: str | None = None
+        """The warning that is currently set in the cluster, or None if unknown."""
+        threading.Thread(target=self._run, name="nlb-claims", daemon=True).start()
+
+    def stop(self) -> None:
+        """Stop relaying. Returns immediately."""
+        self._stopping.set()
+
+    def _run(self) -> None:
+        while not self._stopping.wait(RECONNECT_S):
+            with (
+                contextlib.suppress(ClusterError),
+                contextlib.closing(HostConnection(self._directory, self._resource)) as connection,
+            ):
+                while not self._stopping.is_set() and "claims" in (answer := connection.request({"ask": "outbox"})):
+                    self._process_outbox(answer)
+            # A restarted host starts without a warning.
+            self._reported = None
+
+    def _process_outbox(self, outbox: Mapping[str, Any]) -> None:
+        for sent in outbox["claims"]:
+            node = self._access.config().node_named(sent["node"])
+            if node is None or self._is_unreachable(node):
+                self._return_verdict(sent, ClaimVerdict.UNREACHABLE)
+            else:
+                self._start(f"claim to {node.id}", self._deliver, node, sent)
+        if outbox["isolation"] != self._reported:
+            self._start("report", self._report, outbox["isolation"])
+
+    def _start(self, name: str, job: Callable[..., None], *arguments: object) -> None:
+        """Start a job, unless the previous job of that name is still running. The host process resends anything that is
+        dropped here.
+        """
+        if name not in self._jobs or not self._jobs[name].is_alive():
+            self._jobs[name] = threading.Thread(target=job, args=arguments, name="nlb-claims", daemon=True)
+            self._jobs[name].start()
+
+    def _is_unreachable(self, node: Node) -> bool:
+        peer, interval_ms = self._access.view().peers.get(node.id), self._access.config().timing.heartbeat_interval_ms
+        limit_ms = interval_ms + min(2 * interval_ms, LATE_MS_MAX)
+        return peer is None or peer.silent_ms is None or peer.silent_ms > limit_ms
+
+    def _deliver(self, node: Node, sent: Mapping[str, Any]) -> None:
+        request = {"topic": TOPIC, "resource": self._base, "question": sent["question"]}
+        answers: dict[str, Mapping[str, Any]] = {}
+        thread = threading.Thread(
+            target=lambda: answers.update(self._access.inquire(request, (node.name,))), name="nlb-claims", daemon=True
+        )
+        thread.start()
+        while thread.is_alive() and not self._is_unreachable(node):
+            thread.join(POLL_S)
+        verdict = _verdict_in(answers.get(node.name, {}))
+        if verdict is ClaimVerdict.RETRY:
+            # The next claim follows immediately, and must find this job finished.
+            self._jobs.pop(f"claim to {node.id}", None)
+        self._return_verdict(sent, verdict)
+        thread.join()
+
+    def _return_verdict(self, sent: Mapping[str, Any], verdict: ClaimVerdict) -> None:
+        with (
+            contextlib.suppress(ClusterError),
+            contextlib.closing(HostConnection(self._directory, self._resource)) as connection,
+        ):
+            connection.request({"ask": "verdict", "verdict": verdict.value, **sent["receipt"]})
+
+    def _report(self, text: str) -> None:
+        """Raise or clear the resource's warning. Below functional level 2, record a node event instead."""
+        config, node = self._access.config(), self._access.node_id()
+        resource = config.resources.get(self._resource)
+        if resource is None:
+            return
+        warning = SetResourceWarning(resource=resource.id, node=node, key=WARNING_KEY, text=text)
+        event = ReportNodeFault(node=node, because=f"Resource {resource.name} on {config.node_name(node)}: {text[:-1]}")
+        refusal = None
+        if allowed_at_level(config, warning):
+            refusal = (
+                self._access.execute(warning) if text or WARNING_KEY in resource.warnings or self._reported else None
+            )
+        elif text and allowed_at_level(config, event):
+            refusal = self._access.execute(event)
+        if refusal is None:
+            self._reported = text
+        else:
+            log.warning("balancer.report_failed", resource=resource.name, because=refusal.message)

@@ -1,0 +1,115 @@
+"""The load-balanced network interface of a running NLB host: link state, virtual addresses and ARP responder."""
+
+from __future__ import annotations
+
+import contextlib
+import selectors
+from collections.abc import Callable
+from pathlib import Path
+
+from clussvc.linux.net import rtnetlink
+from clussvc.linux.net.mtu import require_mtu
+from clussvc.linux.syscalls import boottime_ms
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import ResourceId
+from clussvc.nlb.config.parameters import ClusterParameters
+from clussvc.nlb.mac import OperationMode, igmp_group
+from clussvc.nlb.nic import interface
+from clussvc.nlb.nic.arp_responder import ArpResponder
+from clussvc.nlb.nic.sysctl import acquire_settings, settings_for
+from clussvc.nlb.protocol.heartbeat import MTU_MIN
+
+RENEW_INTERVAL_MS = int(interface.EXTENSION_INTERVAL_S * 1000)
+
+
+class ClusterInterface:
+    """Makes one interface answer for the cluster between :meth:`open` and :meth:`close`."""
+
+    def __init__(
+        self,
+        name: str,
+        cluster: ClusterParameters,
+        *,
+        selector: selectors.BaseSelector,
+        directory: Path,
+        resource: ResourceId,
+    ) -> None:
+        """Find the interface. Raises ClusterError if it is missing, unsuitable or down."""
+        self._selector = selector
+        self._directory = directory
+        self._resource = resource
+        self.link = interface.find_link(name, cluster.address.address, cluster.mode)
+        self._known_links = frozenset((each.index, each.name) for each in rtnetlink.links())
+        self.up = True
+        self.mtu_problem = ""
+        self.renew_ms = 0
+        """When the virtual addresses must be renewed next."""
+
+    def open(self, cluster: ClusterParameters) -> None:
+        """Join the cluster's groups, add its virtual addresses, and start answering for them."""
+        mac, vips = cluster.link_address(), cluster.all_vips
+        with contextlib.ExitStack() as undo:
+            self._memberships = interface.MacMemberships(self.link, mac, vips)
+            undo.callback(self._memberships.close)
+            self._solicited_node = interface.SolicitedNodeMemberships(self.link, vips)
+            undo.callback(self._solicited_node.close)
+            self._igmp = None
+            if cluster.mode is OperationMode.IGMP:
+                self._igmp = interface.IgmpMembership(self.link, igmp_group(cluster.address.address))
+                undo.callback(self._igmp.close)
+            interface.renew_addresses(vips)
+            self.renew_ms = boottime_ms() + RENEW_INTERVAL_MS
+            self._responder = ArpResponder(self.link, vips, mac)
+            undo.pop_all()
+        self._selector.register(self._responder, selectors.EVENT_READ, self._responder.serve)
+        self._responder.announce()
+
+    def close(self) -> None:
+        """Stop answering and leave the groups. The virtual addresses stay until they are removed or expire."""
+        self._selector.unregister(self._responder)
+        self._responder.close()
+        if self._igmp is not None:
+            self._igmp.close()
+        self._solicited_node.close()
+        self._memberships.close()
+
+    def reconfigure(self, old: ClusterParameters, new: ClusterParameters) -> None:
+        """Apply a change of the virtual addresses, the MAC address or the mode, if there is one."""
+        if (old.all_vips, old.link_address(), old.mode) != (new.all_vips, new.link_address(), new.mode):
+            self.close()
+            interface.remove_addresses(set(old.all_vips) - set(new.all_vips))
+            self.open(new)
+
+    def renew_addresses(self, cluster: ClusterParameters, now: int) -> str:
+        """Renew the virtual addresses, or restore them after a long stall. Return the error, or an empty string."""
+        self.renew_ms = now + RENEW_INTERVAL_MS
+        try:
+            interface.renew_addresses(cluster.all_vips)
+        except OSError as error:
+            return f"the virtual addresses cannot be renewed: {error.strerror}"
+        return ""
+
+    def refresh(self, cluster: ClusterParameters, link_changed: Callable[[bool], None]) -> str:
+        """Read the links after the kernel has reported a change. Return an error to log, or an empty string."""
+        links = rtnetlink.links()
+        up = any(each.index == self.link.index and each.works for each in links)
+        if up != self.up:
+            self.up = up
+            link_changed(up)
+        self._check_mtu()
+        known, self._known_links = self._known_links, frozenset((each.index, each.name) for each in links)
+        if self._known_links - known:
+            # A new interface may be on the same segment, and must not answer for the cluster either.
+            try:
+                acquire_settings(self._directory, self._resource, settings_for(self.link, links, cluster))
+            except OSError as error:
+                return f"The kernel settings of the network interfaces cannot be changed: {error.strerror}."
+        return ""
+
+    def _check_mtu(self) -> None:
+        self.mtu_problem = ""
+        try:
+            with contextlib.suppress(OSError):
+                require_mtu(self.link.name, MTU_MIN, "load balancing")
+        except ClusterError as error:
+            self.mtu_problem = error.message

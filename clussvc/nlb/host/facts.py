@@ -1,0 +1,67 @@
+"""Parsing of the *facts*: the configuration and cluster state that the service pushes to an NLB host process.
+
+See :mod:`clussvc.nlb.host.manager`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import HostId
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.nlb.config.parameters import ClusterParameters, HostParameters
+from clussvc.nlb.config.properties import NlbProperties, properties_digest, read_properties
+from clussvc.nlb.control import AdminState, HostAdminState
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HostConfig:
+    """The validated configuration of this host."""
+
+    properties: NlbProperties
+    host: HostParameters
+    private: Mapping[str, PropertyValue]
+    """The unparsed private properties."""
+
+    @property
+    def cluster(self) -> ClusterParameters:
+        """The cluster parameters."""
+        return self.properties.cluster
+
+    @property
+    def desired(self) -> AdminState:
+        """The desired state of this host and its rules."""
+        return self.properties.desired_state_of(self.host.node)
+
+    @property
+    def digest(self) -> str:
+        """The digest of the private properties, which shows whether this host uses the current ones."""
+        return properties_digest(self.private)
+
+    def hosts_on(self, nodes: Iterable[object], *, only_started: bool = False) -> frozenset[HostId]:
+        """Return the hosts on the named nodes, optionally only those that no administrator has stopped."""
+        names = {str(name).casefold() for name in nodes}
+        return frozenset(
+            one.host
+            for one in self.properties.hosts
+            if one.node.casefold() in names
+            and (not only_started or self.properties.desired_state_of(one.node).host is HostAdminState.STARTED)
+        )
+
+
+def read_config(facts: Mapping[str, Any]) -> HostConfig:
+    """Return this host's configuration. Raises ClusterError if it is invalid or has no host on this node."""
+    private: dict[str, PropertyValue] = {
+        str(name): tuple(map(str, value)) if isinstance(value, list) else value
+        for name, value in facts["private"].items()
+    }
+    properties, problems = read_properties(private)
+    if properties is None:
+        raise ClusterError("bad-property", " ".join(problems))
+    host = properties.host(str(facts["node"]))
+    if host is None:
+        raise ClusterError("not-a-host", f"{facts['node']} is not named in HostParameters any more")
+    return HostConfig(properties=properties, host=host, private=private)

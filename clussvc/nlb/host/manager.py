@@ -1,0 +1,283 @@
+"""The service's manager of the NLB host processes on its node: pushes facts to them and forwards queries.
+
+A host process needs *facts* that only the service knows: the current properties (parameters, rules and desired states),
+which nodes are up, and which resources are online on this node. One thread pushes the facts whenever they change, from
+the moment that this node owns the resource's group. Safety does not depend on this module: a host without facts takes
+no traffic, and if the node loses quorum the resource monitor terminates the host like any other resource. Arbitration
+claims are relayed by :mod:`clussvc.nlb.host.claim_relay`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import hashlib
+import operator
+import threading
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+import structlog
+
+from clussvc.model.config import Config, Resource
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.states import ResourceState
+from clussvc.nlb.config.properties import TYPE_NAME, claimed_addresses, team_id, with_profile
+from clussvc.nlb.host.claim_relay import ClaimRelay, verdict_of_local_host
+from clussvc.nlb.host.control_socket import HostConnection
+from clussvc.nlb.mac import address_octets
+from clussvc.nlb.protocol.messages import ClaimVerdict
+from clussvc.ports import ClusterAccess
+from clussvc.resources.known_types import find_type
+
+IDLE_MS: Final = 500
+"""How long the thread waits for a change when all hosts are up to date."""
+GAP_MS: Final = 20
+RETRY_MS: Final = 50
+"""Retry interval for a host that is not listening yet."""
+
+log = structlog.get_logger()
+
+
+def facts_of(config: Config, resource: Resource, node: NodeId) -> dict[str, Any]:
+    """Return the facts for the host of ``resource`` on ``node``. The result is equal as long as no fact has changed."""
+    online = [
+        each
+        for each in config.resources.values()
+        if each.state is ResourceState.ONLINE and config.groups[each.group].owned == node
+    ]
+    # A port rule names the resource of a parallel group without the instance number.
+    names = {each.name for each in online} | {_base_of(config, each).name for each in online}
+    private, info = (
+        with_profile(_base_of(config, resource).private, config.timing.profile),
+        find_type(config, TYPE_NAME),
+    )
+    assert info is not None, "the type is built in and cannot be deleted"
+    return {
+        "ask": "facts",
+        "node": config.node_name(node),
+        "private": dict(complete_private(info, private)),
+        "up": sorted(each.name for each in config.nodes.values() if each.up),
+        "online": sorted(names),
+        "sharing": _sharing(config, resource),
+        "team": _team_of(config, resource, node),
+    }
+
+
+def _sharing(config: Config, resource: Resource) -> list[str]:
+    """Return the nodes on which any instance of the resource is online."""
+    base = _base_of(config, resource).id
+    owners = [
+        config.groups[each.group].owned
+        for each in config.resources.values()
+        if each.type == TYPE_NAME and each.state is ResourceState.ONLINE and _base_of(config, each).id == base
+    ]
+    return sorted(config.node_name(owner) for owner in owners if owner is not None)
+
+
+def _team_of(config: Config, resource: Resource, node: NodeId) -> dict[str, Any] | None:
+    """Return the configuration of the resource's bi-directional affinity team, and its other members on this node."""
+    team = team_id(_base_of(config, resource).private)
+    if not team:
+        return None
+    mates = [
+        each
+        for each in config.resources.values()
+        if each.type == TYPE_NAME and each.instance_of is None and team_id(each.private) == team
+    ]
+    addresses = [address for mate in mates for address in claimed_addresses(mate.private, primary=True)]
+    here = [each for each in local_nlb_resources(config, node) if each.id != resource.id]
+    return {
+        "participants": len(mates),
+        "masters": sum(1 for mate in mates if mate.private.get("Master") == 1),
+        "xor": functools.reduce(
+            operator.xor, (int.from_bytes(address_octets(each)[2:], "big") for each in addresses), 0
+        ),
+        "mates": [
+            {"resource": each.id, "master": _base_of(config, each).private.get("Master") == 1}
+            for each in here
+            if team_id(_base_of(config, each).private) == team
+        ],
+    }
+
+
+def _base_of(config: Config, resource: Resource) -> Resource:
+    """Return the parallel group's resource if this is one of its instances, and otherwise the resource itself."""
+    return config.resources[resource.instance_of] if resource.instance_of is not None else resource
+
+
+def local_nlb_resources(config: Config, node: NodeId) -> list[Resource]:
+    """Return the NLB resources whose groups this node owns."""
+    return [
+        each for each in config.resources.values() if each.type == TYPE_NAME and config.groups[each.group].owned == node
+    ]
+
+
+@dataclass(slots=True)
+class _HostConnection:
+    """The connection to a host process, and the facts last sent to it."""
+
+    connection: HostConnection
+    facts: dict[str, Any]
+    last_event: int
+    """The number of the host's newest event that has been copied to the service log."""
+    refused: str
+    """Why the host refused the facts, or an empty string."""
+
+
+class NlbHostManager:
+    """Manages the connections to this node's host processes. ``ask`` may be called from any thread."""
+
+    def __init__(self, access: ClusterAccess, directory: Path, secret: bytes) -> None:
+        """Create the manager. ``directory`` holds the hosts' sockets, and ``secret`` is the cluster's secret from
+        before any key rotation.
+        """
+        self._access = access
+        self._directory = directory
+        self._first_secret, self._secrets = secret, (secret, b"")
+        self._lock = threading.Lock()
+        self._stopping = threading.Event()
+        self._hosts: dict[ResourceId, _HostConnection] = {}
+        self._relays: dict[ResourceId, ClaimRelay] = {}
+        self._thread = threading.Thread(target=self._run, name="balancers", daemon=True)
+
+    def start(self) -> None:
+        """Start pushing facts."""
+        self._thread.start()
+
+    def stop(self) -> None:
+        """Stop the thread and the relays, and close all connections."""
+        self._stopping.set()
+        if self._thread.is_alive():
+            self._thread.join(5)
+        for host in self._hosts.values():
+            host.connection.close()
+        self._hosts.clear()
+        for relay in self._relays.values():
+            relay.stop()
+
+    def use_secrets(self, secret: bytes, other: bytes) -> None:
+        """Make the hosts sign with ``secret`` and also accept ``other``, if given. Raises ClusterError if a host is not
+        ready.
+        """
+        with self._lock:
+            self._secrets = secret, other
+            if self._thread.is_alive() and not self._push_all(self._access.config()):
+                raise ClusterError("balancer-mute", "a load-balancing host does not answer yet", retryable=True)
+
+    def ask(self, resource: ResourceId, question: Mapping[str, object]) -> Mapping[str, Any]:
+        """Send a request to the local host process of an NLB resource, and return its reply. Raises ClusterError."""
+        config, node = self._access.config(), self._access.node_id()
+        for each in local_nlb_resources(config, node):
+            if resource in (each.id, each.instance_of):
+                connection = HostConnection(self._directory, each.id)
+                try:
+                    return connection.request(dict(question))
+                finally:
+                    connection.close()
+        name = config.resources[resource].name if resource in config.resources else resource
+        raise ClusterError("balancer-not-here", f"{name!r} is not online on {config.node_name(node)}")
+
+    def answer(self, inquiry: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Answer another node's query to a host on this node: an arbitration claim or a status request."""
+        resource, question = ResourceId(inquiry["resource"]), inquiry["question"]
+        if question["ask"] != "claim":
+            try:
+                status = self.ask(resource, {"ask": "status"})
+                return {"status": {key: value for key, value in status.items() if key not in ("events", "history")}}
+            except ClusterError as error:
+                return {"status": {}, "detail": error.message}
+        here = local_nlb_resources(self._access.config(), self._access.node_id())
+        own = next((each for each in here if resource in (each.id, each.instance_of)), None)
+        verdict = ClaimVerdict.GRANTED if own is None else verdict_of_local_host(self._directory, own.id, question)
+        return {"verdict": verdict.value}
+
+    def _run(self) -> None:
+        last_config: Config | None = None
+        due = False
+        while not self._stopping.is_set():
+            # Read the index first, so that a change made meanwhile ends the wait below.
+            index = self._access.view().index
+            try:
+                config = self._access.config()
+            except ClusterError:
+                # There is nothing to push before the first configuration.
+                self._stopping.wait(IDLE_MS / 1000)
+                continue
+            if config is not last_config or due:
+                last_config = config
+                with self._lock:
+                    due = not self._push_all(self._access.config())
+                # During a burst of changes, push at most fifty times a second.
+                self._stopping.wait(GAP_MS / 1000)
+            with self._lock:
+                self._collect_events()
+            if due:
+                self._stopping.wait(RETRY_MS / 1000)
+            else:
+                self._access.wait_for_index(index + 1, IDLE_MS)
+
+    def _collect_events(self) -> None:
+        """Copy the new events of this node's hosts to the service log."""
+        for resource, host in self._hosts.items():
+            # An unresponsive host is detected by the next push, or by its monitor.
+            with contextlib.suppress(ClusterError):
+                answer = host.connection.request({"ask": "notes", "after": host.last_event})
+                for note in answer.get("notes", ()):
+                    host.last_event = int(note["number"])
+                    log.info("balancer.note", resource=resource, event_id=note["id"], message=note["text"])
+
+    def _push_all(self, config: Config) -> bool:
+        """Bring every host on this node up to date. Return False if one must be retried."""
+        node = self._access.node_id()
+        wanted = {each.id: each for each in local_nlb_resources(config, node)}
+        for gone in self._hosts.keys() - wanted.keys():
+            self._hosts.pop(gone).connection.close()
+        for gone in self._relays.keys() - wanted.keys():
+            self._relays.pop(gone).stop()
+        for new in wanted.keys() - self._relays.keys():
+            self._relays[new] = ClaimRelay(self._access, self._directory, new, _base_of(config, wanted[new]).id)
+        host = [self._push(config, resource, node) for resource in wanted.values()]
+        return all(host)
+
+    def _push(self, config: Config, resource: Resource, node: NodeId) -> bool:
+        base = _base_of(config, resource)
+        secret, other = self._secrets
+        facts = facts_of(config, resource, node) | {
+            "relays_claims": True,
+            "key": _derive_key(secret, base.id),
+            "other_key": _derive_key(other, base.id) if other else "",
+            # The members of a team must use the same hash.
+            "seed": _derive_key(self._first_secret, f"seed {team_id(base.private) or base.id}"),
+        }
+        known = self._hosts.get(resource.id)
+        if known is not None and known.facts == facts and resource.state is ResourceState.ONLINE:
+            return True
+        connection = known.connection if known is not None else None
+        try:
+            connection = connection or HostConnection(self._directory, resource.id)
+            answer = connection.request(facts)
+        except ClusterError:
+            self._hosts.pop(resource.id, None)
+            if connection is not None:
+                connection.close()
+            # Retry only if the resource is online or starting. In other states no host process is expected.
+            return resource.state not in (ResourceState.ONLINE_PENDING, ResourceState.ONLINE)
+        refused = str(answer.get("refused", ""))
+        if refused and (known is None or known.refused != refused):
+            log.warning("balancer.refused", resource=resource.name, because=refused)
+        self._hosts[resource.id] = _HostConnection(
+            connection, facts, known.last_event if known is not None else 0, refused
+        )
+        # Retry after a refusal, whose cause may be temporary, such as a link that is down. A host that is already
+        # online keeps its previous settings instead.
+        return not refused or resource.state is ResourceState.ONLINE
+
+
+def _derive_key(secret: bytes, resource: str) -> str:
+    """Derive a secret key, for heartbeats or for the hash, that is equal on all hosts of one NLB cluster."""
+    return hashlib.blake2b(resource.encode(), key=secret[:64], person=b"nlb heartbeats", digest_size=32).hexdigest()

@@ -1,0 +1,162 @@
+"""Replies of an NLB host process to the queries ``status``, ``connections`` and ``explain``, as JSON values."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import asdict
+from typing import Any, Final
+
+from clussvc.linux.syscalls import boottime_ms
+from clussvc.nlb.bucket_map import bucket_counts
+from clussvc.nlb.control import HostAdminState, RuleAdminState
+from clussvc.nlb.filter.binding import ESP, FLOWS_DEFAULT, GRE, TCP, UDP, NativeFilter
+from clussvc.nlb.host.facts import HostConfig
+from clussvc.nlb.host.host_filter import HostFilter
+from clussvc.nlb.host.probes import ProbeRunner
+from clussvc.nlb.mac import Address
+from clussvc.nlb.packets.filter_table import FilterTable
+from clussvc.nlb.packets.synthetic_frames import PacketQuery
+from clussvc.nlb.protocol.messages import HostStatus, HostView, PeerHostView, RuleState
+
+FLOWS_SHOWN_MAX: Final = 1_000
+"""Maximum number of connections in one reply."""
+
+_EXPLAINED_BY_KERNEL: Final = {"tcp": TCP, "udp": UDP, "gre": GRE}
+_PROTOCOLS: Final = {TCP: "TCP", UDP: "UDP", GRE: "GRE", ESP: "IPsec"}
+_STATES: Final = {
+    HostStatus.DEFAULT: "default",
+    HostStatus.CONVERGED: "converged",
+    HostStatus.CONVERGING: "converging",
+    HostStatus.DRAINING: "draining",
+    HostStatus.SUSPENDED: "suspended",
+    HostStatus.MEDIA_DISCONNECTED: "disconnected",
+}
+
+
+def status(view: HostView, config: HostConfig, host_filter: HostFilter, probes: ProbeRunner) -> dict[str, Any]:
+    """Return the hosts, rules, counters and history of a ``status`` reply."""
+    accepted, dropped = host_filter.totals()
+    xdp = host_filter.xdp
+    counters = {reason.value: count for reason, count in xdp.counters().items() if count}
+    wall_ms = time.time_ns() // 1_000_000 - boottime_ms()
+    return {
+        "default_host": int(view.default_host),
+        "hosts": [_own_row(view), *(_peer_row(view, peer) for peer in view.peers)],
+        "rules": [_rule_row(view, index, config, probes) for index in range(len(view.rules))],
+        "packets": {
+            "accepted": accepted,
+            "dropped": dropped,
+            "by_reason": counters,
+            "by_rule": {title: asdict(packets) for title, packets in xdp.packets().items()},
+        },
+        "refused_frames": dict(view.counters),
+        "statistics": {"connections": len(xdp.flows(FLOWS_SHOWN_MAX)), "descriptors": FLOWS_DEFAULT},
+        "history": [
+            {"at_ms": wall_ms + line.at_ms, "state": line.state, "because": line.because} for line in view.history
+        ],
+    }
+
+
+def probe_findings(config: HostConfig, probes: ProbeRunner) -> list[str]:
+    """Return a sentence for each rule whose probe fails on this host."""
+    return [
+        f"Port rule '{rule.title}': the probe {rule.probe.target} of port {rule.probed_port} fails on"
+        f" {config.host.node} ({failure}), so it takes no new clients there."
+        for rule in config.cluster.rules
+        if rule.probe is not None and (failure := probes.failure(rule.title))
+    ]
+
+
+def connections(host_filter: HostFilter) -> dict[str, Any]:
+    """Return up to ``FLOWS_SHOWN_MAX`` tracked flows."""
+    flows = host_filter.xdp.flows(FLOWS_SHOWN_MAX)
+    return {
+        "count": len(flows),
+        "connections": [
+            {
+                "protocol": _PROTOCOLS.get(flow.protocol, str(flow.protocol)),
+                "client": _endpoint(flow.client, flow.client_port),
+                "server": _endpoint(flow.server, flow.server_port),
+                "state": flow.state.value,
+                "idle_ms": flow.idle_ms,
+            }
+            for flow in flows
+        ],
+    }
+
+
+def explain(query: PacketQuery, config: HostConfig, host_filter: HostFilter, table: FilterTable) -> dict[str, Any]:
+    """Return which host accepts the packet, and why."""
+    if query.protocol in _EXPLAINED_BY_KERNEL:
+        decision = host_filter.xdp.explain(
+            client=query.client,
+            server=query.server,
+            protocol=_EXPLAINED_BY_KERNEL[query.protocol],
+            client_port=query.client_port,
+            server_port=query.server_port,
+            opens=query.flags == "syn" or query.protocol != "tcp",
+        )
+    else:
+        # These protocols have no ports and no opening packets. Their tracked sessions are not consulted.
+        decision = NativeFilter(table, flows_max=0).decide(query.frame(table.cluster_mac))
+    host = config.host
+    owner = next((one for one in config.properties.hosts if one.host == decision.owner), None)
+    sentences = [f"Host {host.host} ({host.node}): {decision.verdict.value}. {decision.because(table)}"]
+    if owner is not None and owner.host != host.host:
+        sentences.append(f"Host {owner.host} ({owner.node}) takes it, according to this host's map.")
+    return {
+        "sentences": sentences,
+        "verdict": decision.verdict.value,
+        "reason": decision.reason.value,
+        "host": decision.owner,
+        "bucket": decision.bucket,
+    }
+
+
+def _own_row(view: HostView) -> dict[str, Any]:
+    return {
+        "id": int(view.host),
+        "state": _STATES.get(view.status, "stopped"),
+        "members": [int(member) for member in view.members],
+        "entered": view.convergences,
+        "because": "" if view.status in (HostStatus.DEFAULT, HostStatus.CONVERGED) else view.because,
+    }
+
+
+def _peer_row(view: HostView, peer: PeerHostView) -> dict[str, Any]:
+    state = "draining" if peer.draining else "converging"
+    if peer.state == "converged" and not peer.draining:
+        state = "default" if peer.host == view.default_host else "converged"
+    return {
+        "id": int(peer.host),
+        "state": state,
+        "members": [int(member) for member in view.members],
+        "entered": 0,
+        "because": "" if peer.member else "It is not admitted; run 'nlb diagnose' for the reason.",
+        "source": peer.source,
+        "silent_ms": peer.silent_ms,
+    }
+
+
+def _rule_row(view: HostView, index: int, config: HostConfig, probes: ProbeRunner) -> dict[str, Any]:
+    rule, state, desired = view.rules[index], view.passing[index], config.desired
+    because = ""
+    if state is RuleState.DRAINING and desired.of(rule) is RuleAdminState.ENABLED:
+        because = "The host is draining."
+        if rule.resource and desired.host is not HostAdminState.DRAINING:
+            because = f"It is bound to resource '{rule.resource}', which is not online on this node."
+        if probes.failure(rule.title) and desired.host is not HostAdminState.DRAINING:
+            because = f"Its probe fails on this node: {probes.failure(rule.title)}."
+    counts = bucket_counts(view.maps[index]) if view.maps else {}
+    return {
+        "title": rule.title,
+        "state": state.value,
+        "because": because,
+        "weight": view.weights[index],
+        "buckets": {str(host): count for host, count in sorted(counts.items())},
+    }
+
+
+def _endpoint(address: Address, port: int) -> str:
+    text = f"[{address}]" if address.version == 6 and port else str(address)
+    return f"{text}:{port}" if port else text

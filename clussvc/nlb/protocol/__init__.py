@@ -1,0 +1,1 @@
+"""The pure protocol between NLB hosts: heartbeats, convergence, bucket handover and arbitration."""

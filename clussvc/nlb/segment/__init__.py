@@ -1,1 +1,0 @@
-"""The segment on which load-balancing hosts hear each other: raw frames on an adapter."""

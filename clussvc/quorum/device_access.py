@@ -1,0 +1,69 @@
+"""Reports on this node's access to the quorum disk or the witness."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc.global_update.format_versions import allowed_at_level
+from clussvc.global_update.updates import ReportNodeFault, ReportQuorumAccess
+from clussvc.model.config import Config
+from clussvc.model.ids import NodeId
+from clussvc.model.reports import Severity
+
+REPORT_PAUSE_MS: Final = 10_000
+"""Minimum time between two reports of a problem, so that an unreliable device does not flood the event history."""
+PROBLEM_LENGTH_MAX: Final = 1_000
+
+LogEvent = tuple[str, str, int, Severity]
+"""Name, message, number and severity of an event for this node's service log."""
+
+
+class QuorumAccess:
+    """Device access state of one node. Times are on the node's own clock."""
+
+    def __init__(self, node: NodeId) -> None:
+        self._node = node
+        self.disk_problem: str | None = None
+        """Why this node cannot use the quorum disk; empty if it can; None if that has not been checked."""
+        self._next_report_ms = 0
+        self._reported = ""
+
+    def record_disk_check(self, problem: str, name: str) -> LogEvent | None:
+        """Record the result of a check by the node called ``name``, and return the event for a change."""
+        before, self.disk_problem = self.disk_problem, problem
+        if problem and not before:
+            return "quorum.disk-lost", f"{self.disk_advice(name)}.", 1034, Severity.ERROR
+        if before and not problem:
+            return "quorum.disk-reached", f"{name} can use the quorum disk again.", 0, Severity.INFORMATION
+        return None
+
+    def disk_advice(self, name: str) -> str:
+        """Describe the disk problem and its remedy, without a final period."""
+        problem = f"{name} cannot use the quorum disk: {self.disk_problem}"
+        if "/forcequorum" in problem:
+            return problem
+        return (
+            f"{problem}. If no node can use it, stop the service on all nodes and start this one with 'clussvc run "
+            f"/forcequorum:{name}'"
+        )
+
+    def to_report(
+        self, config: Config, witness_problem: str | None, now_ms: int
+    ) -> ReportQuorumAccess | ReportNodeFault | None:
+        """Return the update that reports a change, if one is due. Below functional level 2 it only records an event."""
+        me = config.nodes.get(self._node)
+        problem = ((self.disk_problem if config.quorum.on_disk else witness_problem) or "")[:PROBLEM_LENGTH_MAX]
+        stored = config.level >= 2
+        if me is None or problem == (me.quorum_trouble if stored else self._reported):
+            return None
+        if problem and now_ms < self._next_report_ms:
+            return None
+        self._reported = problem
+        if problem:
+            self._next_report_ms = now_ms + REPORT_PAUSE_MS
+        if stored:
+            return ReportQuorumAccess(node=me.id, trouble=problem)
+        event = ReportNodeFault(
+            node=me.id, because=f"{me.name} cannot use {config.quorum_device_description}: {problem}"
+        )
+        return event if problem and allowed_at_level(config, event) else None

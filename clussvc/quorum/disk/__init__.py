@@ -1,0 +1,1 @@
+"""Quorum disk log and disk ownership, without I/O. The device adapters are in ``clussvc.quorum.devices``."""

@@ -1,0 +1,174 @@
+"""File share witness client: when a node queries the witness, and how it uses the decision.
+
+The witness is a write-once register on a share. For each voters version it records whose vote is dropped. A node that
+has read the decision accepts a majority of the remaining voters as well as a majority of all voters. Any two such
+majorities share a voter, so it does not matter who has read the decision or when, and nothing depends on timing
+(docs/decisions/tie-breakers.md).
+
+A node queries the witness when it recently exchanged heartbeats with exactly half of the voters, counting itself. The
+half with the Raft leader queries at once and the other half one heartbeat later. An even split is therefore decided for
+the leader, provided that its half can reach the share.
+
+The witness has the role of an external arbitrator, like Corosync's qdevice.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from clussvc.membership.heartbeat import HeartbeatTable
+from clussvc.model.config import Config
+from clussvc.model.ids import NodeId
+from clussvc.model.witness import Witness
+from clussvc.quorum.virtual_voter import WitnessDecision
+
+FIRST_WAIT_MS = 3_000
+"""How long a newly started node waits for the others before requesting a decision, so that no node loses its vote for
+starting slightly later than the rest.
+"""
+
+RETRY_MS = 250
+"""Pause before querying again after the witness was unreachable or had no decision."""
+
+SILENT_HEARTBEATS = 2.2
+"""Intervals of silence after which a voter counts as being in the other partition. Two heartbeats are then missing."""
+
+FOLLOWER_HEARTBEATS = 3.0
+"""Intervals of silence after which the half without the leader queries the witness."""
+
+LEASE_SHARE = 0.2
+"""Fraction of a lease. When only this much of a lease is left, the voter that gave it counts as being in the other
+partition even if its heartbeats arrive, and either half queries the witness.
+"""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class QueryWitness:
+    """Read the witness's decision for a voters version. If there is none and ``drop`` is set, decide to drop that vote.
+
+    The result arrives as WitnessAnswered. A newer query replaces an older one.
+    """
+
+    witness: Witness
+    version: int
+    voters: frozenset[NodeId]
+    drop: NodeId | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WitnessAnswered:
+    """The result of a witness query."""
+
+    version: int
+    decision: WitnessDecision | None
+    """None if there is no decision or the query failed."""
+    problem: str = ""
+    """Why the query failed; empty if the witness was reached."""
+
+
+class WitnessClient:
+    """One node's knowledge of the witness. Times are on the node's own clock."""
+
+    def __init__(self, node: NodeId, now_ms: int) -> None:
+        self._node = node
+        self._decision: WitnessDecision | None = None
+        self._pending: QueryWitness | None = None
+        self._retry_ms = 0
+        self._not_before_ms = now_ms + FIRST_WAIT_MS
+        self.next_ms: int | None = None
+        """When to re-evaluate even if no event occurs."""
+
+    @property
+    def decision(self) -> WitnessDecision | None:
+        """The newest known decision, for any version."""
+        return self._decision
+
+    def dropped(self, config: Config | None) -> NodeId | None:
+        """Return the node whose vote does not count in this configuration, or None if all votes count."""
+        decision = self._decision
+        if config is None or decision is None or not config.witness_open:
+            return None
+        return decision.dropped if decision.version == config.voters_version else None
+
+    def voter_sets(self, config: Config | None, voters: frozenset[NodeId]) -> tuple[frozenset[NodeId], ...]:
+        """Return the voter sets. A majority of any of them gives quorum."""
+        dropped = self.dropped(config)
+        return (voters,) if dropped is None else (voters, voters - {dropped})
+
+    def record_answer(self, event: WitnessAnswered, now_ms: int) -> WitnessDecision | None:
+        """Record the result of a query, and return the decision if it is new."""
+        self._pending = None
+        self._retry_ms = now_ms + RETRY_MS
+        decision = event.decision
+        if decision is None or (self._decision is not None and decision.version <= self._decision.version):
+            return None
+        self._decision = decision
+        return decision
+
+    def next_query(
+        self,
+        config: Config | None,
+        table: HeartbeatTable,
+        *,
+        leader: NodeId | None,
+        until_ms: int,
+        now_ms: int,
+    ) -> QueryWitness | None:
+        """Return the query that is due now, if any.
+
+        ``until_ms`` is the expiry of this node's quorum lease. ``leader`` is the Raft leader, which may be this node.
+        """
+        self.next_ms = None
+        if config is None or not config.witness.configured or not config.witness.opened:
+            return None
+        # Query even a closed witness, because its virtual voter may still be in the log.
+        version = config.witness.opened
+        if self._decision is not None and self._decision.version >= version:
+            return None
+        holds = until_ms > now_ms
+        drop = None
+        at_ms = self._not_before_ms
+        if config.witness_open and version == config.voters_version:
+            partition = self._partition(config, table, now_ms)
+            if 2 * len(partition) == len(config.voters):
+                drop = max(config.voters - partition)
+            if holds:
+                at_ms = now_ms if leader in partition else self._follower_query_ms(config, table, partition, until_ms)
+        if holds and drop is None:
+            return None
+        at_ms = max(at_ms, self._retry_ms)
+        if now_ms < at_ms:
+            self.next_ms = min(at_ms, self.next_ms) if self.next_ms is not None else at_ms
+            return None
+        query = QueryWitness(witness=config.witness, version=version, voters=config.voters, drop=drop)
+        if self._pending is not None:
+            return None
+        self._pending = query
+        return query
+
+    def _partition(self, config: Config, table: HeartbeatTable, now_ms: int) -> frozenset[NodeId]:
+        """Return the voters, including this node, that recently exchanged heartbeats with it. Also update
+        ``next_ms``.
+        """
+        partition = {self._node} & config.voters
+        timing = config.timing
+        for voter in config.voters - partition:
+            quiet_ms = table.quiet_from_ms(voter)
+            if quiet_ms is None:
+                continue
+            silent_at_ms = quiet_ms + int(SILENT_HEARTBEATS * timing.heartbeat_interval_ms)
+            short_at_ms = table.lease_until_ms(voter) - int(LEASE_SHARE * timing.lease_ms)
+            off_ms = min(silent_at_ms, short_at_ms)
+            if off_ms > now_ms:
+                partition.add(voter)
+                self.next_ms = off_ms if self.next_ms is None else min(self.next_ms, off_ms)
+        return frozenset(partition)
+
+    def _follower_query_ms(
+        self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId], until_ms: int
+    ) -> int:
+        """Return when to query although the leader may be in the other half."""
+        timing = config.timing
+        quiet = [quiet_ms for each in config.voters - partition if (quiet_ms := table.quiet_from_ms(each)) is not None]
+        query_ms = max(quiet, default=0) + int(FOLLOWER_HEARTBEATS * timing.heartbeat_interval_ms)
+        return min(query_ms, until_ms - int(LEASE_SHARE * timing.lease_ms))

@@ -1,1 +1,0 @@
-"""The replicated log of a running node: which engine carries it, how it changes, and the configuration it yields."""

@@ -1,1 +1,0 @@
-"""Names of virtual servers at DNS servers. Import it when a name is published: the library takes its time."""

@@ -1,0 +1,79 @@
+"""Queries about Network Load Balancing (NLB) resources that the rest of the configuration needs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+
+from clussvc.model.config import Config, Group, Resource
+from clussvc.model.states import ResourceState
+from clussvc.nlb.config.port_rule import PortRule, parse_rule
+from clussvc.nlb.config.properties import TYPE_NAME
+from clussvc.nlb.control import AdminState, HostAdminState, parse_admin_states
+
+
+def has_balancer(resources: Iterable[Resource]) -> bool:
+    """Return whether one of the resources makes its node a load-balancing host."""
+    return any(each.type == TYPE_NAME for each in resources)
+
+
+def drains_connections(resource: Resource) -> bool:
+    """Return whether the resource is a load-balancing host that waits for open connections when it goes offline."""
+    return resource.type == TYPE_NAME and bool(resource.private.get("DrainSeconds"))
+
+
+def is_last_host(config: Config, instance: Group) -> bool:
+    """Return whether this instance of a parallel group is the only one that serves some load-balanced cluster."""
+    assert instance.instance_of is not None
+    serving = [each for group in config.instances_of(instance.instance_of) for each in _serving(config, group)]
+    elsewhere = {each.instance_of for each in serving if each.group != instance.id}
+    return any(each.instance_of not in elsewhere for each in serving)
+
+
+def _serving(config: Config, group: Group) -> Iterator[Resource]:
+    if group.owned is None or group.move is not None:
+        return
+    node = config.node_name(group.owned).casefold()
+    for each in config.resources_of(group.id):
+        if each.type == TYPE_NAME and each.state is ResourceState.ONLINE and each.persistent_state:
+            admin_states = {
+                name.casefold(): state for name, state in parse_admin_states(_texts(each, "HostStates"))[0].items()
+            }
+            if admin_states.get(node, AdminState()).host is HostAdminState.STARTED:
+                yield each
+
+
+def rules_following(config: Config, followed: Resource) -> list[tuple[Resource, PortRule]]:
+    """Return the port rules that name this resource or one of its instances, each with its load-balancing resource."""
+    return [
+        (balancer, rule)
+        for balancer in config.resources.values()
+        if balancer.type == TYPE_NAME and balancer.instance_of is None and balancer.id != followed.id
+        for rule in map(parse_rule, _texts(balancer, "PortRules"))
+        if isinstance(rule, PortRule) and _follows(config, rule, followed)
+    ]
+
+
+def rules_after_rename(config: Config, renamed: Resource, name: str) -> list[tuple[Resource, tuple[str, ...]]]:
+    """Return the load-balancing resources whose port rules name a renamed resource, each with its updated rules."""
+
+    def rewritten(text: str) -> str:
+        rule = parse_rule(text)
+        if isinstance(rule, str) or not _follows(config, rule, renamed):
+            return text
+        named = config.resource_named(rule.resource)
+        assert named is not None
+        return replace(rule, resource=name + named.name.removeprefix(renamed.name)).text()
+
+    balancers = {balancer.id: balancer for balancer, _ in rules_following(config, renamed)}
+    return [(each, tuple(map(rewritten, _texts(each, "PortRules")))) for each in balancers.values()]
+
+
+def _follows(config: Config, rule: PortRule, resource: Resource) -> bool:
+    named = config.resource_named(rule.resource) if rule.resource else None
+    return named is not None and resource.id in (named.id, named.instance_of)
+
+
+def _texts(resource: Resource, name: str) -> tuple[str, ...]:
+    value = resource.private.get(name, ())
+    return value if isinstance(value, tuple) else ()

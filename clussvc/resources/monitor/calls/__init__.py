@@ -1,0 +1,1 @@
+"""Execution of entry point calls: worker threads, throttling and timeouts."""

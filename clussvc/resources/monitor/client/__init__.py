@@ -1,0 +1,1 @@
+"""The service's side of the resource monitors: starting, commanding and supervising their processes."""

@@ -1,0 +1,56 @@
+"""Lease expiry in a few bytes of memory shared by the service and one monitor.
+
+Extending the lease over the connection would make the deadman depend on the monitor's main loop, which may have five
+hundred commands queued on a busy machine. It would also wake four threads ten times a second. Instead the service
+writes the expiry to shared memory, and the deadman reads it when its timer expires. A *gap* occurs when a lease expires
+before the next one is written. The first lease, a lease after a gap and a shortened lease are also sent as commands,
+because the timer has to be set.
+
+The 64-bit word that holds the expiry also counts the gaps, so that an interrupted lease does not appear continuous.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import mmap
+import os
+from typing import Final
+
+_GAP_BITS: Final = 16
+_UNTIL_BITS: Final = 64 - _GAP_BITS
+
+
+class SharedLease:
+    """The shared lease, mapped into this process. One process writes and one reads, each from any thread."""
+
+    def __init__(self, descriptor: int) -> None:
+        """Map the memory behind the descriptor, which stays open."""
+        memory = mmap.mmap(descriptor, mmap.PAGESIZE)
+        self._word = ctypes.c_uint64.from_buffer(memory)
+        self._budget = ctypes.c_uint64.from_buffer(memory, ctypes.sizeof(ctypes.c_uint64))
+
+    def write(self, gaps: int, until_ms: int) -> None:
+        """Store the expiry (CLOCK_BOOTTIME) and the number of gaps so far (modulo 65536)."""
+        # An aligned eight-byte store is atomic on every 64-bit machine.
+        self._word.value = (gaps % (1 << _GAP_BITS)) << _UNTIL_BITS | max(until_ms, 0)
+
+    def read(self) -> tuple[int, int]:
+        """Return the number of gaps and the expiry."""
+        word = self._word.value
+        return word >> _UNTIL_BITS, word & ((1 << _UNTIL_BITS) - 1)
+
+    @property
+    def budget_ms(self) -> int:
+        """The release budget: how long termination may take after the lease expires. 0 until it has been set."""
+        return self._budget.value
+
+    @budget_ms.setter
+    def budget_ms(self, value: int) -> None:
+        self._budget.value = max(value, 0)
+
+
+def make_lease_memory() -> int:
+    """Return the descriptor of new shared memory that holds no lease."""
+    descriptor = os.memfd_create("clussvc-lease", os.MFD_CLOEXEC)
+    os.ftruncate(descriptor, mmap.PAGESIZE)
+    return descriptor

@@ -1,0 +1,77 @@
+"""File descriptors that the main loop watches on behalf of resources."""
+
+from __future__ import annotations
+
+import contextlib
+import selectors
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from clussvc.model.ids import ResourceId
+from clussvc.resources.monitor.calls.workers import Latch
+from clussvc.resources.monitor.main_loop import MainLoop
+
+
+@dataclass(slots=True)
+class _Watch:
+    resource: ResourceId
+    fd: int
+    handler: Callable[[], None]
+
+
+class FdWatcher:
+    """Dispatches readable descriptors to handlers. ``set`` may be called from any thread; the rest runs in the main
+    loop.
+    """
+
+    def __init__(self, loop: MainLoop, dispatch: Callable[[ResourceId, Callable[[], None]], bool]) -> None:
+        """``dispatch(resource, handler)`` runs a handler in a worker, and returns False if the resource is gone."""
+        self._loop = loop
+        self._dispatch = dispatch
+        self._watches: dict[int, _Watch] = {}
+
+    def set(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
+        """Call ``handler`` when ``fd`` is readable. None removes the watch."""
+        done = Latch()
+
+        def note() -> None:
+            self._set(resource, fd, handler)
+            done.set()
+
+        self._loop.post(note)
+        if handler is None:
+            # The caller is about to close the descriptor, and its number may be reused at once.
+            done.wait(1.0)
+
+    def _set(self, resource: ResourceId, fd: int, handler: Callable[[], None] | None) -> None:
+        if self._watches.pop(fd, None) is not None:
+            with contextlib.suppress(KeyError, OSError, ValueError):
+                self._loop.selector.unregister(fd)
+        if handler is not None:
+            watch = self._watches[fd] = _Watch(resource, fd, handler)
+            self._listen(watch)
+
+    def _listen(self, watch: _Watch) -> None:
+        try:
+            self._loop.selector.register(watch.fd, selectors.EVENT_READ, lambda: self._readable(watch))
+        except (OSError, ValueError, KeyError):
+            self._watches.pop(watch.fd, None)  # It was closed in the meantime.
+
+    def _readable(self, watch: _Watch) -> None:
+        if self._watches.get(watch.fd) is not watch:
+            return
+        # Unregister until the handler has run; otherwise the descriptor would fire continuously.
+        self._loop.selector.unregister(watch.fd)
+
+        def handle() -> None:
+            try:
+                watch.handler()
+            finally:
+                self._loop.post(again)
+
+        def again() -> None:
+            if self._watches.get(watch.fd) is watch:
+                self._listen(watch)
+
+        if not self._dispatch(watch.resource, handle):
+            self._watches.pop(watch.fd, None)

@@ -1,0 +1,1 @@
+"""Starting, tracking and reaping the processes of resources."""

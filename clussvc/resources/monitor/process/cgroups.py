@@ -1,0 +1,215 @@
+"""Control groups (cgroups) of one resource monitor, which keep track of every process that it has started.
+
+```
+  the cgroup of the service
+    clussvc-1f0c7a92         one monitor process
+      monitor                the monitor itself, and briefly its new children
+      resources
+        r-<resource>         all processes of the resource
+```
+
+A process starts in its parent's cgroup, so the monitor's children are *sorted*: moved to the cgroup of the resource
+whose tag they carry (:mod:`clussvc.resources.monitor.process.tags`). Sorting is not urgent. Until then the tag
+identifies the resource, and if the monitor crashes first, the process is found in ``monitor``, which by then contains
+nothing else. In theory a pid could be reused before it is sorted, but pids are assigned in sequence, so they would have
+to wrap around within milliseconds.
+
+The cgroups are listed in a file in the monitor's directory before they are created. The next monitor with that
+directory finds the cgroups of crashed monitors there, kills their processes and removes them. A systemd unit started by
+a resource is in none of these cgroups; it belongs to systemd.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import secrets
+import threading
+from pathlib import Path
+from typing import Final
+from urllib.parse import quote
+
+from clussvc.linux.files import replace_file
+from clussvc.linux.process.cgroups import ControlGroup, own_group
+from clussvc.linux.process.tree import KILL_ROUND_MS, RESOURCE_MARKER, marker_of
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import ResourceId
+from clussvc.resources.monitor.process.escaped_pids import EscapedPids
+from clussvc.resources.monitor.process.tags import ProcessTags
+
+SORT_AFTER_S: Final = 0.05
+"""Delay before sorting. Most commands have exited by then and need not be moved."""
+REMOVE_TIMEOUT_MS: Final = 200
+FORMER_MAX: Final = 1_000
+
+_FILE = "groups"
+
+
+class ResourceOrigin:
+    """Identifies the processes of one resource by cgroup, or by tag where there are no cgroups."""
+
+    def __init__(self, groups: MonitorCgroups, resource: ResourceId) -> None:
+        self._cgroups = groups
+        self._resource = resource
+
+    def members(self) -> set[int]:
+        """Return the processes in the resource's cgroup."""
+        group = self._cgroups.of(self._resource)
+        return group.members() if group is not None else set()
+
+    def has_tag(self, pid: int) -> bool | None:
+        """Return whether a descendant of the monitor belongs to the resource, or None if it has no tag."""
+        owner = self._cgroups.tags.owner(pid)
+        if owner != self._resource:
+            return None if owner is None else False
+        # The process may belong to a nested monitor that runs as another resource and assigns its own tags.
+        return not self._cgroups.is_elsewhere(pid, self._resource)
+
+    def kill(self) -> None:
+        """Kill the members atomically, if the kernel supports that."""
+        group = self._cgroups.of(self._resource)
+        if group is not None:
+            _kill(group)
+
+    def forget(self) -> None:
+        """Remove the cgroup if it is empty."""
+        group = self._cgroups.of(self._resource)
+        if group is not None:
+            group.remove()
+
+
+class MonitorCgroups:
+    """The cgroups of one monitor; see the module docstring. Does nothing without cgroup support. Thread-safe."""
+
+    def __init__(self, run_dir: Path, tags: ProcessTags) -> None:
+        self._file = run_dir / _FILE
+        self.tags = tags
+        self._lock = threading.Lock()
+        self._original: ControlGroup | None = None
+        """The cgroup in which this process started."""
+        self._base: ControlGroup | None = None
+        self._former = [ControlGroup(Path(line)) for line in self._read()]
+        self._escaped = EscapedPids(run_dir)
+        self._wanted = threading.Event()
+
+    def enter(self) -> None:
+        """Create this monitor's cgroups and move into them. Call it before starting anything; later calls do
+        nothing.
+        """
+        if self._base is not None:
+            return
+        try:
+            own = own_group()
+            base = ControlGroup(own.path / f"clussvc-{secrets.token_hex(4)}")
+            self._write([*self._former, base])
+            base.make()
+            monitor = ControlGroup(base.path / "monitor")
+            monitor.make()
+            ControlGroup(base.path / "resources").make()
+        except (ClusterError, OSError):
+            return  # The service has already logged a warning.
+        if not monitor.add(os.getpid()):
+            base.remove()
+            return
+        self._original, self._base = own, base
+        threading.Thread(target=self._sort_when_wanted, name="sorter", daemon=True).start()
+
+    def leave(self) -> None:
+        """Remove all cgroups just before the process exits, when nothing runs any more."""
+        self._escaped.record(())
+        if self._base is None or self._original is None or not self._original.add(os.getpid()):
+            return
+        self._write([group for group in (*self._former, self._base) if not group.remove(REMOVE_TIMEOUT_MS)])
+
+    def of(self, resource: ResourceId) -> ControlGroup | None:
+        """Return the cgroup of a resource, which may not exist yet; None without cgroup support."""
+        if self._base is None:
+            return None
+        return ControlGroup(self._base.path / "resources" / _name(resource))
+
+    def members(self) -> set[int]:
+        """Return the processes of this monitor's resources and those left by crashed monitors."""
+        return self._escaped.left().union(*(group.members() for group in self._all()))
+
+    def kill(self) -> None:
+        """Kill all members atomically, if the kernel supports that."""
+        for group in self._all():
+            _kill(group)
+
+    def _all(self) -> list[ControlGroup]:
+        own = [ControlGroup(self._base.path / "resources")] if self._base is not None else []
+        return own + self._former
+
+    def remove_stale(self) -> None:
+        """Remove the cgroups of crashed monitors after their processes were killed."""
+        if self._former:
+            self._former = [group for group in self._former if not group.remove(REMOVE_TIMEOUT_MS)]
+            self._write([*self._former, *([self._base] if self._base is not None else [])])
+
+    def sort_soon(self) -> None:
+        """Schedule sorting after this process has forked."""
+        self._wanted.set()
+
+    def sort(self) -> None:
+        """Move the monitor's children to the cgroups of their resources; see the module docstring."""
+        if self._base is None:
+            return
+        monitor = ControlGroup(self._base.path / "monitor")
+        for pid in monitor.direct_members() - {os.getpid()}:
+            resource = self.tags.owner(pid) or marker_of(pid, RESOURCE_MARKER)
+            group = self.of(ResourceId(resource)) if resource else None
+            if group is not None:
+                with contextlib.suppress(OSError):
+                    group.make()
+                    group.add(pid)
+
+    def record_escaped(self, orphans: set[int]) -> None:
+        """Record the adopted orphans that are outside these cgroups; see
+        :mod:`clussvc.resources.monitor.process.escaped_pids`.
+        """
+        if self._base is not None:
+            self._escaped.record(pid for pid in orphans if f"/{self._base.path.name}/" not in _group_of(pid))
+
+    def is_elsewhere(self, pid: int, resource: ResourceId) -> bool:
+        """Return whether a process is in the cgroup of another resource of this monitor."""
+        if self._base is None:
+            return False
+        _, here, below = _group_of(pid).partition(f"/{self._base.path.name}/resources/")
+        return bool(here) and below.split("/")[0] != _name(resource)
+
+    def _sort_when_wanted(self) -> None:
+        while True:
+            self._wanted.wait()
+            threading.Event().wait(SORT_AFTER_S)
+            self._wanted.clear()
+            self.sort()
+
+    def _read(self) -> list[str]:
+        with contextlib.suppress(OSError):
+            return [line for line in self._file.read_text().splitlines()[:FORMER_MAX] if "/clussvc-" in line]
+        return []
+
+    def _write(self, groups: list[ControlGroup]) -> None:
+        """Write the list of cgroups. Raises OSError."""
+        if not groups:
+            self._file.unlink(missing_ok=True)
+            return
+        replace_file(self._file, "".join(f"{group.path}\n" for group in groups).encode())
+
+
+def _kill(group: ControlGroup) -> None:
+    if group.populated() and group.kill():
+        group.wait_empty(KILL_ROUND_MS)
+
+
+def _group_of(pid: int) -> str:
+    with contextlib.suppress(OSError):
+        for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines():
+            if line.startswith("0::"):
+                return line
+    return ""
+
+
+def _name(resource: ResourceId) -> str:
+    # The prefix avoids collisions with the kernel's own files.
+    return f"r-{quote(resource, safe='')}"

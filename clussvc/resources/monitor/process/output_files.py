@@ -1,0 +1,139 @@
+"""Output capture: files for the stdout and stderr of resources, with a size limit that keeps the disk from filling.
+
+Programs write to files rather than pipes: a pipe would block them while unread, and kill them when the monitor dies.
+The files are watched with inotify, and one that grows too long is cut to its tail within a tenth of a second. All are
+opened for appending, so writers continue at the new end.
+
+The output of a command is an unnamed file that is discarded when the command exits. The command may leave a daemon that
+keeps writing, however. Such a file is kept until no process has it open, which is detected by requesting a file lease
+(F_SETLEASE).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import fcntl
+import mmap
+import os
+import select
+import signal
+import tempfile
+import threading
+import time
+from pathlib import Path
+from typing import IO, Any, Final
+
+from clussvc.linux.syscalls import make_inotify, watch_changes
+
+BYTES_MAX: Final = 1 << 20
+"""A file larger than this is cut to its last KEPT_BYTES."""
+KEPT_BYTES: Final = 1 << 16
+PAUSE_S: Final = 0.1
+"""Minimum interval between two size checks, even if the files change continuously."""
+UNWATCHED_S: Final = 1.0
+"""Polling interval for files that inotify does not watch."""
+
+
+class OutputFiles:
+    """The output files of one monitor. Thread-safe."""
+
+    def __init__(self, run_dir: Path) -> None:
+        self._directory = run_dir / "log"
+        self._own = run_dir / "monitor.log"
+        self._lock = threading.Lock()
+        self._commands: dict[int, IO[bytes]] = {}
+        """Output files of running commands and of their daemons, by descriptor."""
+        self._left: set[int] = set()
+        self._watch = -1
+
+    def start(self) -> None:
+        """Start the thread that watches the files."""
+        self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        with contextlib.suppress(OSError):
+            self._watch = make_inotify()
+            watch_changes(self._watch, str(self._directory))
+            watch_changes(self._watch, str(self._own))
+        threading.Thread(target=self._work, name="outputs", daemon=True).start()
+
+    def begin(self) -> tuple[IO[bytes], int]:
+        """Return a new output file, and a descriptor for the command that the caller must close."""
+        output = tempfile.TemporaryFile()  # noqa: SIM115 -- closed by ``end``, or when a daemon has let go of it
+        # Breaking the file lease of ``_is_held`` would send SIGIO, which is fatal. Have the kernel send SIGCHLD
+        # instead.
+        fcntl.fcntl(output, fcntl.F_SETSIG, signal.SIGCHLD)
+        # A separate open file description, so that the kernel can tell whether another process has the file open.
+        theirs = os.open(f"/proc/self/fd/{output.fileno()}", os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC)
+        with self._lock:
+            self._commands[output.fileno()] = output
+        if self._watch >= 0:
+            with contextlib.suppress(OSError):
+                watch_changes(self._watch, f"/proc/self/fd/{output.fileno()}")
+        return output, theirs
+
+    def end(self, output: IO[bytes]) -> None:
+        """Release the output file of a finished command after it has been read."""
+        with self._lock:
+            if _is_held(output):
+                self._left.add(output.fileno())
+            else:
+                del self._commands[output.fileno()]
+                output.close()
+
+    def trim(self) -> None:
+        """Cut the files that have grown too long, and close those that have no writer any more."""
+        with self._lock:
+            for descriptor in [each for each in self._left if not _is_held(self._commands[each])]:
+                self._left.discard(descriptor)
+                self._commands.pop(descriptor).close()
+            for descriptor in self._commands:
+                (_truncate if descriptor in self._left else _punch_hole)(descriptor)
+        for path in (self._own, *(Path(entry) for entry in os.scandir(self._directory))):
+            with contextlib.suppress(OSError):
+                if path.stat().st_size > BYTES_MAX:
+                    with open(path, "rb+") as log:
+                        _truncate(log.fileno())
+
+    def _work(self) -> None:
+        poller = select.poll()
+        if self._watch >= 0:
+            poller.register(self._watch, select.POLLIN)
+        while True:
+            # Poll while a daemon holds an output file, in order to notice when it closes it.
+            poller.poll(None if self._watch >= 0 and not self._left else UNWATCHED_S * 1000)
+            if self._watch >= 0:
+                with contextlib.suppress(BlockingIOError):
+                    os.read(self._watch, 1 << 16)
+            self.trim()
+            time.sleep(PAUSE_S)
+
+
+def _is_held(output: IO[Any]) -> bool:
+    """Return whether another process has the file open; False if that cannot be determined."""
+    try:
+        fcntl.fcntl(output, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+    except OSError as error:
+        return error.errno == errno.EAGAIN
+    fcntl.fcntl(output, fcntl.F_SETLEASE, fcntl.F_UNLCK)
+    return False
+
+
+def _punch_hole(descriptor: int) -> None:
+    """Deallocate all but the tail of a command's output. Unlike truncation, this loses no concurrent writes."""
+    found = os.fstat(descriptor)
+    if found.st_size > BYTES_MAX and found.st_blocks * 512 > BYTES_MAX:
+        try:
+            with mmap.mmap(descriptor, (found.st_size - KEPT_BYTES) // mmap.PAGESIZE * mmap.PAGESIZE) as beginning:
+                beginning.madvise(mmap.MADV_REMOVE)
+        except (OSError, ValueError):  # The file system does not support holes.
+            _truncate(descriptor)
+
+
+def _truncate(descriptor: int) -> None:
+    """Cut a file that has grown too long to its tail."""
+    with contextlib.suppress(OSError):
+        size = os.fstat(descriptor).st_size
+        if size > BYTES_MAX:
+            end = os.pread(descriptor, KEPT_BYTES, size - KEPT_BYTES)
+            os.ftruncate(descriptor, 0)
+            os.pwrite(descriptor, end, 0)

@@ -1,0 +1,127 @@
+"""Per-resource record in the monitor's state table: its state, its running call, and its pending work."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Protocol, runtime_checkable
+
+from clussvc.model.monitor_messages import BringOnline, LiveMigration, ResourceSpec
+from clussvc.model.resources.replicas import Primary
+from clussvc.model.states import ResourceState
+from clussvc.resources.monitor.calls.workers import Call
+from clussvc.resources.monitor.handle import ResourceHandle
+
+
+class TypeInstance(Protocol):
+    """An instance of a resource type. ``clussvc.resources.types.base.ResourceType`` documents the interface."""
+
+    @property
+    def knows_its_service(self) -> bool: ...
+
+    def check_again(self) -> None: ...
+
+    def open(self) -> None: ...
+
+    def close(self) -> None: ...
+
+    def online(self) -> None: ...
+
+    def expect(self, migration: LiveMigration) -> None: ...
+
+    def prepare_offline(self) -> None: ...
+
+    def reload(self, changed: Sequence[str]) -> bool | None: ...
+
+    def offline(self) -> None: ...
+
+    def terminate(self) -> None: ...
+
+    def promotion_obstacle(self) -> str: ...
+
+    def promote(self) -> None: ...
+
+    def demote(self) -> None: ...
+
+    def follow(self, leader: Primary) -> None: ...
+
+    def fitness(self) -> int | None: ...
+
+    def service_runs(self) -> bool: ...
+
+    def looks_alive(self) -> bool: ...
+
+    def is_alive(self) -> bool: ...
+
+
+@runtime_checkable
+class Announcing(Protocol):
+    """Additional method of types whose resources are announced on the network."""
+
+    def network_healed(self) -> None:
+        """Repeat the announcement; see NetworkHealed. Must not block."""
+
+
+class TypeRegistry(Protocol):
+    """Looks up resource types by name."""
+
+    def preload(self, names: Sequence[str]) -> None:
+        """Import these types ahead of need."""
+
+    def create(self, name: str, resource: Any) -> TypeInstance:
+        """Create an instance for ``resource``. Raises ClusterError if the type is not installed."""
+
+    def clean(self, name: str, record: Mapping[str, Any]) -> None:
+        """Undo the changes in an undo record."""
+
+
+@dataclass(slots=True)
+class Termination:
+    """A termination in progress, and what to report when it is done."""
+
+    call: Call
+    report: ResourceState | None
+    """OFFLINE, FAILED, or None to report nothing, as when cleaning up after a call that returned late."""
+    detail: str
+    swept: bool = False
+    """True if ``terminate`` hung, so that the processes are being killed without waiting for it."""
+
+
+@dataclass(slots=True)
+class ResourceSlot:
+    """The monitor's record of one resource. Only the main loop changes it, except where noted."""
+
+    spec: ResourceSpec
+    handle: ResourceHandle
+    state: ResourceState = ResourceState.OFFLINE
+    epoch: int = 0
+    instance: TypeInstance | None = None
+    """Set by the worker that opens the resource."""
+    call: Call | None = None
+    """The running entry point, other than terminate."""
+    hung: int = 0
+    """Number of timed-out calls that have not returned. The resource is in hang mode while there are any."""
+    termination: Termination | None = None
+    queued: BringOnline | None = None
+    """A start that waits for the current call to return."""
+    want_open: bool = False
+    want_close: bool = False
+    want_is_alive: bool = False
+    want_reload: bool = False
+    """The properties changed while the resource was online or coming online."""
+    expected: LiveMigration | None = None
+    """The incoming live migration for which the offline resource is prepared. Processes started for it are kept until
+    the resource is online.
+    """
+    want_expect: int | None = None
+    """The start permit for an ``expect`` call that is still pending."""
+    ignored_failure: str = ""
+    """The latest failure that was ignored in maintenance mode."""
+    entry_lock: threading.Lock = field(default_factory=threading.Lock)
+    """Serialises entry point calls during one run, because a Leadership resource calls ``promote`` and ``demote`` from
+    its own thread. Also guards the fields below.
+    """
+    is_primary: bool = False
+    upstream: Primary | None = None
+    score_due_ms: int = 0

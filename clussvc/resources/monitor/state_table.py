@@ -1,0 +1,344 @@
+"""State table of a resource monitor: the state of each resource, and how the outcomes of calls change it.
+
+:mod:`clussvc.resources.monitor.runner` describes the states and invariants. Commands from the service are applied by
+:mod:`clussvc.resources.monitor.commands`. Stop timeouts and other call timeouts are handled in ``_handle_timeout``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Final
+
+from clussvc.linux.syscalls import monotonic_ms
+from clussvc.model.ids import ResourceId
+from clussvc.model.monitor_messages import BringOnline, LogLevel, MonitorReport, ResourceLogged, ResourceReported
+from clussvc.model.states import ResourceState, StateChangeReason
+from clussvc.resources.monitor.calls.timeouts import CallTracker, short_timeout_ms
+from clussvc.resources.monitor.calls.workers import Call, CallKind, CallOutcome, CallPool
+from clussvc.resources.monitor.entry_points import TERMINATE_TIMEOUT_MS, EntryPoints, describe_error
+from clussvc.resources.monitor.failsafe.terminator import ABORTABLE
+from clussvc.resources.monitor.poll_schedule import Poll, PollKind, PollSchedule
+from clussvc.resources.monitor.process.tags import ProcessTags
+from clussvc.resources.monitor.resource_slot import ResourceSlot, Termination
+
+_BEFORE_OFFLINE: Final = frozenset({CallKind.OFFLINE, CallKind.POLL, CallKind.RELOAD})
+"""Calls that may be running while a resource is OFFLINE_PENDING, including the offline call itself."""
+
+
+class StateTable:
+    """The states of all resources in one monitor. Used only by the main loop."""
+
+    def __init__(
+        self,
+        *,
+        pool: CallPool,
+        entry: EntryPoints,
+        schedule: PollSchedule,
+        marks: ProcessTags,
+        report: Callable[[MonitorReport], None],
+        is_terminating_all: Callable[[], bool],
+        bring_online: Callable[[ResourceSlot, BringOnline], None],
+    ) -> None:
+        """``is_terminating_all`` reports whether a terminate-all is in progress. ``bring_online`` executes a command
+        that had to wait for a call to return.
+        """
+        self.slots: dict[ResourceId, ResourceSlot] = {}
+        self.calls = CallTracker(pool, self._handle_timeout)
+        self.schedule = schedule
+        self._entry = entry
+        self._marks = marks
+        self._report = report
+        self._is_terminating_all = is_terminating_all
+        self._bring_online = bring_online
+
+    def begin_online(self, slot: ResourceSlot, permit: int, reason: StateChangeReason) -> None:
+        """Start a resource under a permit from the start gate."""
+        slot.state = ResourceState.ONLINE_PENDING
+        slot.want_open = False
+        expected = slot.expected is not None and slot.want_expect is None
+        slot.expected = slot.want_expect = None
+        slot.handle.begin_run(slot.spec, permit, reason)
+        self.report_state(slot)
+        work = partial(self._entry.arrive if expected else self._entry.online, slot)
+        self.calls.begin(slot, CallKind.ONLINE, work, slot.spec.pending_timeout_ms)
+
+    # --- Outcomes of calls --------------------------------------------------------------------------------------------
+
+    def finish(self, call: Call, outcome: CallOutcome) -> None:
+        """Handle a call that has returned."""
+        slot = self.calls.returned(call)
+        if slot is None:
+            return
+        if call.kind is CallKind.TERMINATE:
+            self._terminated(slot, call, outcome)
+        elif call.kind is CallKind.EVENT:
+            if isinstance(outcome, Exception):
+                self.log(slot, LogLevel.ERROR, f"an event handler failed: {describe_error(outcome)}")
+        elif call.kind is CallKind.CLOSE:
+            # Accept the result of close even after its timeout; calling close again would not help.
+            self._closed(slot, outcome)
+        elif call.aborted or call.timed_out:
+            # Undo whatever the call's last step created. A termination in progress either waited for the call or is
+            # repeated.
+            if call.started and call.kind is not CallKind.OPEN and slot.state is not ResourceState.ONLINE:
+                self.terminate(slot, None, "")
+        else:
+            self._finished[call.kind](self, slot, outcome)
+        self.advance(slot)
+
+    def _opened(self, slot: ResourceSlot, outcome: CallOutcome) -> None:
+        if isinstance(outcome, Exception):
+            self.log(slot, LogLevel.ERROR, f"open failed: {describe_error(outcome)}")
+
+    def _came_online(self, slot: ResourceSlot, outcome: CallOutcome) -> None:
+        if slot.state is not ResourceState.ONLINE_PENDING:
+            return  # An event has failed the resource meanwhile, and that was reported.
+        if isinstance(outcome, Exception):
+            slot.handle.end_run()
+            slot.state = ResourceState.FAILED
+            self.report_state(slot, f"online failed: {describe_error(outcome)}")
+        else:
+            slot.state = ResourceState.ONLINE
+            # The poll makes a replica start replicating.
+            slot.want_is_alive = slot.want_is_alive or bool(slot.spec.copies)
+            self.start_polling(slot)
+            self.report_state(slot)
+
+    def _went_offline(self, slot: ResourceSlot, outcome: CallOutcome) -> None:
+        if slot.state is not ResourceState.OFFLINE_PENDING:
+            return
+        if isinstance(outcome, Exception):
+            self.terminate(
+                slot, ResourceState.OFFLINE, f"offline failed, so it was terminated: {describe_error(outcome)}"
+            )
+        else:
+            slot.state = ResourceState.OFFLINE
+            self.report_state(slot)
+
+    def _polled(self, slot: ResourceSlot, outcome: CallOutcome) -> None:
+        if isinstance(outcome, Exception):
+            self.fail(slot, describe_error(outcome))
+        elif outcome is not True:
+            self.fail(slot, "is_alive returned false")
+
+    def _reloaded(self, slot: ResourceSlot, outcome: CallOutcome) -> None:
+        if isinstance(outcome, Exception):
+            text = f"{describe_error(outcome)}; it keeps running with the previous values"
+            self.log(slot, LogLevel.ERROR, f"reload failed: {text}")
+        # The change may be wrong, so check the resource now rather than at the next poll.
+        slot.want_is_alive = True
+
+    def _closed(self, slot: ResourceSlot, outcome: CallOutcome) -> None:
+        if isinstance(outcome, Exception):
+            self.log(slot, LogLevel.WARNING, f"close failed: {describe_error(outcome)}")
+        if slot.want_close and self.slots.get(slot.spec.resource) is slot:
+            self.schedule.forget(slot.spec.resource)
+            self._marks.forget(slot.spec.resource)
+            del self.slots[slot.spec.resource]
+
+    _finished: Final = {
+        CallKind.OPEN: _opened,
+        CallKind.ONLINE: _came_online,
+        CallKind.OFFLINE: _went_offline,
+        CallKind.POLL: _polled,
+        CallKind.RELOAD: _reloaded,
+    }
+
+    def advance(self, slot: ResourceSlot) -> None:
+        """Start the most urgent pending work once the current call and termination have finished."""
+        if self.slots.get(slot.spec.resource) is not slot:
+            return  # The resource was closed, so it has no pending work.
+        if slot.call is not None or slot.termination is not None:
+            if slot.hung and slot.queued is not None:
+                self.refuse_hung(slot)
+            return
+        if slot.want_close:
+            self.calls.begin(slot, CallKind.CLOSE, lambda: self._entry.close(slot), short_timeout_ms(slot))
+        elif slot.state is ResourceState.OFFLINE_PENDING:
+            self.calls.begin(slot, CallKind.OFFLINE, lambda: self._entry.offline(slot), slot.spec.pending_timeout_ms)
+        elif slot.queued is not None:
+            command, slot.queued = slot.queued, None
+            self._bring_online(slot, command)
+        elif slot.want_expect is not None and slot.expected is not None:
+            permit, slot.want_expect, slot.want_open = slot.want_expect, None, False
+            slot.handle.begin_run(slot.spec, permit, StateChangeReason.MOVE)
+            work = partial(self._entry.expect, slot, slot.expected)
+            self.calls.begin(slot, CallKind.OPEN, work, short_timeout_ms(slot))
+        elif slot.want_open and slot.state is ResourceState.OFFLINE:
+            slot.want_open = False
+            slot.handle.renew(slot.spec)
+            self.calls.begin(slot, CallKind.OPEN, lambda: self._entry.open(slot), short_timeout_ms(slot))
+        elif slot.want_reload and slot.state is ResourceState.ONLINE:
+            slot.want_reload = False
+            if changed := slot.handle.changed_in(slot.spec):
+                work = partial(self._entry.reload, slot, slot.spec, changed)
+                self.calls.begin(slot, CallKind.RELOAD, work, short_timeout_ms(slot))
+            elif slot.want_is_alive:
+                self._poll(slot.spec.resource, PollKind.IS_ALIVE)
+        elif slot.want_is_alive and slot.state is ResourceState.ONLINE:
+            self._poll(slot.spec.resource, PollKind.IS_ALIVE)
+
+    # --- Terminating one resource -------------------------------------------------------------------------------------
+
+    def terminate(self, slot: ResourceSlot, report: ResourceState | None, detail: str) -> None:
+        """Terminate a resource at once. ``report`` is the state to report afterwards, or None to report nothing."""
+        self.schedule.forget(slot.spec.resource)
+        slot.handle.end_run()
+        slot.expected = slot.want_expect = None
+        aborted = slot.call if slot.call is not None and slot.call.kind in ABORTABLE else None
+        if aborted is not None:
+            aborted.abort()
+        if slot.termination is not None:
+            slot.termination.report, slot.termination.detail = (
+                report or slot.termination.report,
+                detail or slot.termination.detail,
+            )
+            return
+        call = self.calls.begin(
+            slot, CallKind.TERMINATE, lambda: self._entry.terminate(slot, aborted), TERMINATE_TIMEOUT_MS
+        )
+        slot.termination = Termination(call=call, report=report, detail=detail)
+
+    def _terminated(self, slot: ResourceSlot, call: Call, outcome: CallOutcome) -> None:
+        termination = slot.termination
+        if termination is None or termination.call is not call:
+            return  # A hung terminate has returned late; the resource was already swept without it.
+        slot.termination = None
+        if isinstance(outcome, Exception):
+            slot.state = ResourceState.FAILED
+            self.report_state(slot, f"it could not be terminated: {describe_error(outcome)}")
+        elif termination.report is not None:
+            slot.state = termination.report
+            self.report_state(slot, termination.detail, terminated=termination.report is ResourceState.FAILED)
+        elif slot.state is ResourceState.FAILED:
+            slot.state = ResourceState.OFFLINE
+
+    def handle_all_terminated(self, reason: str, left: Sequence[ResourceId]) -> None:
+        """Update the states after a terminate-all, which bypasses this table. ``left`` could not be terminated."""
+        for slot in self.slots.values():
+            slot.queued = slot.expected = slot.want_expect = None
+            if slot.state is not ResourceState.OFFLINE:
+                self.schedule.forget(slot.spec.resource)
+                slot.handle.end_run()
+                slot.state = ResourceState.FAILED if slot.spec.resource in left else ResourceState.OFFLINE
+                self.report_state(slot, f"terminated: {reason}")
+            if slot.termination is not None:
+                slot.termination.report = None
+
+    # --- Failures and timeouts ----------------------------------------------------------------------------------------
+
+    def fail(self, slot: ResourceSlot, reason: str) -> None:
+        """Mark a resource as failed. The service decides what happens next."""
+        if slot.termination is not None or self._is_terminating_all():
+            return  # The failure is caused by the termination in progress.
+        if slot.state is ResourceState.ONLINE_PENDING:
+            if slot.call is not None:
+                slot.call.abort()
+        elif slot.state is not ResourceState.ONLINE:
+            return
+        elif slot.spec.maintenance:
+            if slot.ignored_failure != reason:
+                slot.ignored_failure = reason
+                self.log(slot, LogLevel.WARNING, f"it has failed, which is ignored in maintenance mode: {reason}")
+            return
+        self.schedule.forget(slot.spec.resource)
+        slot.handle.end_run()
+        slot.state = ResourceState.FAILED
+        self.report_state(slot, reason)
+
+    def refuse_hung(self, slot: ResourceSlot) -> None:
+        """Refuse a request because the resource is in hang mode."""
+        slot.queued = None
+        slot.state = ResourceState.FAILED
+        self.report_state(
+            slot,
+            "the request was refused because an earlier call of the resource has not returned (event 1233);"
+            " it is accepted again when the call returns",
+        )
+
+    def _handle_timeout(self, slot: ResourceSlot, call: Call) -> None:
+        text = f"{call.kind.value} did not return within its limit of {call.timeout_ms} ms (event 1232)"
+        self.log(slot, LogLevel.ERROR, text)
+        if call.kind is CallKind.TERMINATE and slot.termination is not None and slot.termination.call is call:
+            sweep = self.calls.begin(slot, CallKind.TERMINATE, lambda: self._entry.sweep(slot), TERMINATE_TIMEOUT_MS)
+            slot.termination.call, slot.termination.detail = sweep, slot.termination.detail or text
+        elif call.kind is CallKind.ONLINE and slot.state is ResourceState.ONLINE_PENDING:
+            self.terminate(slot, ResourceState.FAILED, text)
+        elif slot.state is ResourceState.OFFLINE_PENDING and call.kind in _BEFORE_OFFLINE:
+            self.terminate(slot, ResourceState.OFFLINE, f"{text}, so it was terminated")
+        elif call.kind in (CallKind.POLL, CallKind.RELOAD, CallKind.EVENT):
+            call.abort()
+            self.fail(slot, text)
+        elif call.kind is CallKind.OPEN:
+            call.abort()
+        if slot.queued is not None:
+            self.refuse_hung(slot)
+
+    # --- Health checks ------------------------------------------------------------------------------------------------
+
+    def start_polling(self, slot: ResourceSlot) -> None:
+        """Schedule the looks-alive and is-alive polls of a resource."""
+        spec = slot.spec
+        self.schedule.watch(spec.resource, spec.looks_alive_interval_ms, spec.is_alive_interval_ms)
+
+    def poll_all(self, polls: Sequence[Poll]) -> None:
+        """Run the polls that are due."""
+        for resource, kind in polls:
+            self._poll(resource, kind)
+
+    def _poll(self, resource: ResourceId, kind: PollKind) -> None:
+        slot = self.slots.get(resource)
+        if slot is None or slot.state is not ResourceState.ONLINE or slot.termination is not None or slot.want_close:
+            return
+        if slot.call is not None:
+            slot.want_is_alive = slot.want_is_alive or kind is PollKind.IS_ALIVE
+            return
+        if kind is PollKind.IS_ALIVE:
+            slot.want_is_alive = False
+        self.calls.begin(slot, CallKind.POLL, lambda: self._entry.poll(slot, kind), short_timeout_ms(slot))
+
+    # --- Reports from resource types ----------------------------------------------------------------------------------
+
+    def run_event_handler(self, resource: ResourceId, handler: Callable[[], None]) -> bool:
+        """Run an event handler of a resource. Returns False if the resource is no longer known."""
+        slot = self.slots.get(resource)
+        if slot is None:
+            return False
+        self.calls.begin(slot, CallKind.EVENT, handler, short_timeout_ms(slot))
+        return True
+
+    def progressed(self, resource: ResourceId, checkpoint: int, call: Call | None) -> None:
+        """Restart the pending timeout after a progress report. ``call`` is the call that reported, if any."""
+        slot = self.slots.get(resource)
+        if slot is None or not slot.state.pending or slot.call is None or slot.call.timed_out:
+            return
+        if call is not None and call is not slot.call:
+            return  # The report comes from an aborted call of an earlier request.
+        slot.call.since_ms = monotonic_ms()
+        self.report_state(slot, f"checkpoint {checkpoint}")
+
+    def failed(self, resource: ResourceId, run: int, reason: str) -> None:
+        """Handle a failure reported for the run with this number."""
+        slot = self.slots.get(resource)
+        if slot is not None and slot.handle.run_number == run:
+            self.fail(slot, reason)
+
+    # --- Reporting to the service -------------------------------------------------------------------------------------
+
+    def report_state(self, slot: ResourceSlot, detail: str = "", *, terminated: bool = False) -> None:
+        """Report the state of a resource."""
+        self._report(
+            ResourceReported(
+                resource=slot.spec.resource,
+                epoch=slot.epoch,
+                state=slot.state,
+                detail=detail,
+                terminated=terminated,
+                exited=slot.state is ResourceState.FAILED and slot.handle.exited_in_run == slot.handle.run_number,
+            )
+        )
+
+    def log(self, slot: ResourceSlot, level: LogLevel, text: str) -> None:
+        """Write to the service log on behalf of a resource."""
+        self._report(ResourceLogged(resource=slot.spec.resource, level=level, text=text))

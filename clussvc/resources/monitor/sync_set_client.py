@@ -1,0 +1,56 @@
+"""Client through which a primary reads and changes the synchronous set in the replicated log.
+
+See :mod:`clussvc.resources.replicas.sync_set`.
+"""
+
+from __future__ import annotations
+
+import itertools
+import queue
+from collections.abc import Callable, Iterable
+from typing import Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import ResourceId
+from clussvc.model.monitor_messages import SyncSetAnswered
+from clussvc.resources.types.base import Copies
+
+REPLY_TIMEOUT_S: Final = 10.0
+"""Timeout for the reply; far longer than a Raft election."""
+
+
+class SyncSetClient:
+    """Blocking requests for one monitor. Call ``request`` from any thread except the main loop, which delivers the
+    replies.
+    """
+
+    def __init__(self, send: Callable[[ResourceId, int, int, tuple[str, ...] | None, int], None]) -> None:
+        """``send`` forwards resource, ticket, term, nodes and timeline to the service."""
+        self._send = send
+        self._tickets = itertools.count(1)
+        self._waiting: dict[int, queue.SimpleQueue[SyncSetAnswered]] = {}
+
+    def request(self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0) -> Copies:
+        """Send a request and wait for the reply; see ``Resource.tell_copies``."""
+        ticket, answers = next(self._tickets), queue.SimpleQueue[SyncSetAnswered]()
+        self._waiting[ticket] = answers
+        self._send(resource, ticket, term, None if nodes is None else tuple(sorted(nodes)), timeline)
+        try:
+            answer = answers.get(timeout=REPLY_TIMEOUT_S)
+        except queue.Empty:
+            raise ClusterError(
+                "outcome-unknown", f"the replicated log has not replied for {REPLY_TIMEOUT_S:.0f} s", retryable=True
+            ) from None
+        finally:
+            del self._waiting[ticket]
+        if answer.refusal:
+            raise ClusterError("copies-refused", answer.refusal)
+        return Copies(
+            nodes=frozenset(answer.nodes), term=answer.term, down=frozenset(answer.down), history=answer.history
+        )
+
+    def handle_reply(self, answer: SyncSetAnswered) -> None:
+        """Deliver a reply from the service to the waiting request."""
+        waiting = self._waiting.get(answer.ticket)
+        if waiting is not None:
+            waiting.put(answer)

@@ -1,0 +1,220 @@
+"""State of this node's resource monitors as the core sees it: which are ready, and which have a reply outstanding.
+
+A monitor is *clean* once it has replied to the latest TerminateEverything. A new monitor gets that command at once,
+because a predecessor of the same name may have left processes or addresses behind, and it gets no other command until
+it has replied. While the node is a member, the reply may arrive before the cleanup is complete and name the resources
+that are still being cleaned up; only those must wait. If all monitors are clean, nothing of an earlier incarnation runs
+on this node. The node asserts this when it asks to be admitted (rule R2).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator
+from dataclasses import dataclass, field
+
+from clussvc.model.ids import ResourceId
+from clussvc.model.monitor_messages import EverythingTerminated, MonitorDied, ResourceSpec
+
+DEFAULT_MONITOR = ""
+"""Name of the monitor shared by all resources that do not have a separate one."""
+
+RESTARTS_AT_ONCE_MAX = 5
+RESTART_PAUSE_MS = 1_000
+"""Restart delay of a monitor that has crashed more than RESTARTS_AT_ONCE_MAX times, each soon after its start. It keeps
+a crash loop from occupying the machine.
+"""
+
+STABLE_AFTER_MS = 60_000
+"""The crash count is reset when a monitor has run this long."""
+
+TERMINATE_RETRY_MS = 1_000
+"""Delay before a failed termination is retried."""
+
+
+SUSPICIONS_MAX = 2
+"""A resource that had a call in progress during this many crashes of the shared monitor gets a separate monitor."""
+
+SUSPICION_MS = 1_800_000
+"""A crash older than this no longer counts against the resources that had calls in progress."""
+
+ISOLATED_MAX = 100
+"""Maximum number of resources that get a separate monitor after crashes. Each monitor is a process of about 40 MB."""
+
+
+@dataclass(slots=True)
+class MonitorState:
+    """State of one monitor.
+
+    ``owes`` is the ticket (request number) of an unanswered TerminateEverything. ``fed_until_ms`` is the lease expiry
+    that was last sent to the monitor.
+    """
+
+    name: str
+    started: bool = False
+    started_ms: int = 0
+    owes: int | None = None
+    opened: dict[ResourceId, ResourceSpec] = field(default_factory=dict)
+    fed_until_ms: int = -1
+    deaths: int = 0
+    start_at_ms: int | None = 0
+    """When to start the process; None if it is starting or running."""
+    ask_again_ms: int | None = None
+    died_because: str = ""
+    """The reason for a crash. Set until the next monitor has cleaned up and the resources have been marked failed."""
+    left: tuple[ResourceId, ...] = ()
+    undoing: set[ResourceId] = field(default_factory=set)
+    """Resources whose leftovers from a predecessor are still being cleaned up. The monitor accepts commands for the
+    others.
+    """
+    may_run: bool = False
+    """This monitor or a crashed predecessor was given something to run, and no cleanup has been confirmed since.
+
+    A monitor that never got a command runs nothing that could require fencing.
+    """
+
+    @property
+    def ready(self) -> bool:
+        """True if the monitor accepts commands."""
+        return self.started and self.owes is None and self.ask_again_ms is None
+
+    @property
+    def is_recovering(self) -> bool:
+        """True while the monitor cleans up after a crashed predecessor. Like all work, that needs the node's lease."""
+        return self.started and bool(self.died_because) and self.ask_again_ms is None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SavedMonitors:
+    """The state of all monitors, as handed over in an in-place restart."""
+
+    states: tuple[MonitorState, ...]
+    ticket: int
+    isolated: frozenset[ResourceId]
+
+
+class MonitorPool:
+    """State of all monitors of one node. The owner of the pool turns it into actions."""
+
+    def __init__(self) -> None:
+        self._monitors: dict[str, MonitorState] = {}
+        self._ticket = 0
+        self.isolated: set[ResourceId] = set()
+        """Resources that were given a separate monitor because they disrupted the shared one."""
+        self._suspected: dict[ResourceId, list[int]] = {}
+
+    def save(self) -> SavedMonitors:
+        """Return the state to hand over in an in-place restart."""
+        return SavedMonitors(states=tuple(self), ticket=self._ticket, isolated=frozenset(self.isolated))
+
+    def resume(self, saved: SavedMonitors) -> None:
+        """Restore the state returned by :meth:`save`."""
+        self._monitors, self._ticket = {each.name: each for each in saved.states}, saved.ticket
+        self.isolated |= saved.isolated
+
+    def __len__(self) -> int:
+        return len(self._monitors)
+
+    def __iter__(self) -> Iterator[MonitorState]:
+        return iter(self._monitors.values())
+
+    def get(self, name: str) -> MonitorState | None:
+        """Return the monitor of that name, or None."""
+        return self._monitors.get(name)
+
+    def ensure(self, name: str, now_ms: int) -> MonitorState:
+        """Return the monitor of that name. A missing one is created and started at the next opportunity."""
+        if name not in self._monitors:
+            self._monitors[name] = MonitorState(name=name, start_at_ms=now_ms)
+        return self._monitors[name]
+
+    def inherit(self, name: str, now_ms: int) -> None:
+        """Request a monitor whose predecessor, under an earlier service process, may have left something running."""
+        self.ensure(name, now_ms).may_run = True
+
+    def drop(self, name: str) -> None:
+        """Forget a monitor that was stopped."""
+        self._monitors.pop(name, None)
+
+    def due_to_start(self, now_ms: int) -> list[MonitorState]:
+        """Return the monitors whose process should be started now, and mark them as starting."""
+        due = [m for m in self if m.start_at_ms is not None and now_ms >= m.start_at_ms]
+        for monitor in due:
+            monitor.start_at_ms = None
+        return due
+
+    def handle_started(self, name: str, now_ms: int) -> MonitorState:
+        """Record that the process is ready. It now owes a reply to the TerminateEverything that the caller sends."""
+        monitor = self._monitors.setdefault(name, MonitorState(name=name, start_at_ms=None))
+        monitor.started, monitor.started_ms = True, now_ms
+        monitor.opened.clear()
+        monitor.fed_until_ms = -1
+        self.new_ticket(monitor)
+        return monitor
+
+    def handle_died(self, name: str, reason: str, now_ms: int) -> None:
+        """Record a crash and schedule a restart: immediately at first, with a delay after repeated crashes."""
+        monitor = self._monitors.get(name)
+        if monitor is None:
+            return
+        if monitor.started and now_ms - monitor.started_ms >= STABLE_AFTER_MS:
+            monitor.deaths = 0
+        monitor.started = False
+        monitor.owes = monitor.ask_again_ms = None
+        monitor.opened.clear()
+        monitor.undoing.clear()
+        monitor.died_because = reason
+        monitor.deaths += 1
+        monitor.start_at_ms = now_ms + (0 if monitor.deaths <= RESTARTS_AT_ONCE_MAX else RESTART_PAUSE_MS)
+
+    def isolate(self, name: str, died: MonitorDied, now_ms: int) -> list[ResourceId]:
+        """Choose the resources that get a separate monitor after this crash, to protect the others.
+
+        A resource that held the GIL is chosen at once. Otherwise every resource that had a call in progress during
+        several crashes is chosen.
+        """
+        if name != DEFAULT_MONITOR:
+            return []
+        found = [died.culprit] if died.held and died.culprit is not None else []
+        for suspect in () if found else died.running:
+            recent = [at_ms for at_ms in self._suspected.get(suspect, ()) if now_ms - at_ms < SUSPICION_MS]
+            self._suspected[suspect] = [*recent, now_ms]
+            if len(recent) + 1 >= SUSPICIONS_MAX:
+                found.append(suspect)
+        found = [each for each in found if each not in self.isolated][: max(0, ISOLATED_MAX - len(self.isolated))]
+        self.isolated.update(found)
+        return found
+
+    def retain_resources(self, known: Container[ResourceId]) -> None:
+        """Forget all resources except these."""
+        self.isolated &= {each for each in self.isolated if each in known}
+        self._suspected = {each: times for each, times in self._suspected.items() if each in known}
+
+    def new_ticket(self, monitor: MonitorState) -> int:
+        """Issue a ticket for a TerminateEverything to this monitor."""
+        self._ticket += 1
+        monitor.owes = self._ticket
+        monitor.ask_again_ms = None
+        return self._ticket
+
+    def handle_terminated(self, name: str, answer: EverythingTerminated, now_ms: int) -> bool:
+        """Record a reply, and schedule a retry if resources are left. Returns False if the reply is stale."""
+        monitor = self._monitors.get(name)
+        if monitor is None or monitor.owes != answer.ticket:
+            return False
+        monitor.owes = None
+        monitor.left = answer.left
+        monitor.undoing = set(answer.undoing)
+        monitor.may_run = bool(answer.left)
+        if answer.left:
+            monitor.ask_again_ms = now_ms + TERMINATE_RETRY_MS
+        return True
+
+    @property
+    def may_run(self) -> bool:
+        """True if something started by this node's monitors may still be running; see ``MonitorState.may_run``."""
+        return any(monitor.may_run or monitor.undoing for monitor in self)
+
+    @property
+    def clean(self) -> bool:
+        """True if every monitor runs and has confirmed that nothing of an earlier incarnation is left."""
+        return bool(self._monitors) and all(monitor.ready and not monitor.undoing for monitor in self)

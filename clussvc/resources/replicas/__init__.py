@@ -1,0 +1,1 @@
+"""Replicated databases: the synchronous set, replication lag, and promotion. Pure."""

@@ -1,0 +1,108 @@
+"""Replication lag and liveness of replicas, computed for :mod:`clussvc.resources.replicas.sync_set`.
+
+Commits wait for the synchronous replicas, so a disconnected replica counts as lost quickly. A connected replica that
+leaves writes unacknowledged counts as lost after a longer time. Both return to the synchronous set automatically.
+
+This module is pure: the caller supplies the time and the WAL positions.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass
+from typing import Final
+
+from clussvc.resources.replicas.sync_set import Names, ReplicationView
+
+DISCONNECTED_TIMEOUT_MS: Final = 400
+"""How long a replica may be disconnected."""
+STALLED_TIMEOUT_MS: Final = 700
+"""How long a connected replica may acknowledge nothing while writes are outstanding."""
+LAG_BYTES_MAX: Final = 16 * 1024 * 1024
+"""A replica with a larger replication lag is not added to the synchronous set yet, and so cannot be promoted."""
+SAMPLES_MAX: Final = 600
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReplicaConnection:
+    """A connected replica."""
+
+    name: str
+    confirmed: int
+    """The position up to which the replica has flushed everything to disk."""
+
+
+class ReplicaTracker:
+    """Tracks which replicas of one primary are usable, from the start of its term."""
+
+    def __init__(self, *, now_ms: int, down: Collection[str] = ()) -> None:
+        """``down`` names the nodes that the cluster knows to be down; they count as lost at once."""
+        self._started_ms = now_ms
+        self._down = set(down)
+        self._seen: dict[str, tuple[int, int]] = {}
+        """For each replica, when it last made progress and what it had acknowledged by then."""
+
+    def evaluate(
+        self,
+        *,
+        now_ms: int,
+        required: Names,
+        agreed: Names,
+        connected: Iterable[ReplicaConnection],
+        connecting: Collection[str] = (),
+        written: int,
+        mark: int,
+    ) -> ReplicationView:
+        """Classify the replicas after one poll.
+
+        ``connecting`` names replicas that are connected but do not count yet. ``written`` is the primary's position
+        now, and ``mark`` its position when ``required`` took effect.
+        """
+        confirmed = {each.name: each.confirmed for each in connected}
+        near = {name for name, at in confirmed.items() if written - at <= LAG_BYTES_MAX}
+        for name, at in confirmed.items():
+            _, before = self._seen.get(name, (0, -1))
+            if at > before or at >= written:
+                self._seen[name] = now_ms, at
+        self._down -= {*confirmed, *connecting}
+        lost = set()
+        for name in required | agreed | confirmed.keys():
+            since_ms = now_ms - self._seen.get(name, (self._started_ms, 0))[0]
+            if name in self._down or since_ms > (
+                STALLED_TIMEOUT_MS if name in confirmed or name in connecting else DISCONNECTED_TIMEOUT_MS
+            ):
+                lost.add(name)
+        streaming = frozenset(near - lost)
+        return ReplicationView(
+            required=required,
+            streaming=streaming,
+            caught_up=frozenset(name for name in streaming if confirmed[name] >= mark),
+            lost=frozenset(lost),
+        )
+
+
+class ReplicationProgress:
+    """Replication progress of the primary and of each replica: a position, and the wall time at which it was
+    written.
+    """
+
+    def __init__(self) -> None:
+        self.written = (0, 0)
+        self.replicas: dict[str, tuple[int, int]] = {}
+        """Position and write time of every replica that has connected in this term. The time may be too early, never
+        too late.
+        """
+        self.connected: Names = frozenset()
+        self._recent: deque[tuple[int, int]] = deque(maxlen=SAMPLES_MAX)
+
+    def sample(self, written: int, connected: Collection[ReplicaConnection], wall_ms: int) -> None:
+        """Record one poll. Positions and times do not change while nothing is written."""
+        if written > self.written[0]:
+            self.written = written, wall_ms
+            self._recent.append(self.written)
+        self.connected = frozenset(each.name for each in connected)
+        for each in connected:
+            before_ms = self.replicas.get(each.name, (0, 0))[1]
+            if at_ms := next((ms for at, ms in reversed(self._recent) if at <= each.confirmed), before_ms):
+                self.replicas[each.name] = min(each.confirmed, written), at_ms

@@ -1,0 +1,86 @@
+"""Synchronous replica set: the safe order in which replicas are added and removed.
+
+A replicated database has a set of replicas whose acknowledgement every commit waits for: the *required* set
+(``synchronous_standby_names`` in PostgreSQL). The replicated log has the set of nodes that may be promoted: the
+*agreed* set. A commit is lost if a node that lacks it is promoted. One invariant must therefore hold whenever a node
+fails:
+
+    Every node in the agreed set, other than the primary, is in the required set.
+
+A replica is therefore added to the required set first, and to the agreed set only once it has everything that was
+written before it became required. It is removed from the agreed set first and from the required set afterwards. While
+the outcome of a proposal is unknown, each step must be safe whether or not it was committed.
+
+This module is pure. The primary's manager polls its database, calls :func:`next_step`, performs that one step, and
+polls again.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from clussvc.model.config import Config, Resource
+from clussvc.model.ids import NodeId
+
+Names = frozenset[str]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReplicationView:
+    """The state of the replicas as the primary's database reports it, by node name."""
+
+    required: Names
+    """Replicas that every commit waits for. A change has taken effect once it shows here."""
+    streaming: Names
+    """Replicas that receive new writes and have nearly all of them."""
+    caught_up: Names
+    """Replicas that have everything written before ``required`` took effect."""
+    lost: Names = frozenset()
+    """Replicas that have not replicated for so long that commits should stop waiting for them."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetRequired:
+    """Step for the database: make every commit wait for exactly these replicas."""
+
+    replicas: Names
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetPromotable:
+    """Step for the replicated log: allow exactly these nodes to be promoted."""
+
+    nodes: Names
+
+
+def next_step(
+    primary: str, agreed: Names, proposed: Names | None, view: ReplicationView
+) -> SetRequired | SetPromotable | None:
+    """Return the next step, or None if there is nothing to do. ``proposed`` is a proposal without a known outcome."""
+    counted = agreed | (proposed or frozenset())
+    if missing := counted - {primary} - view.required:
+        # The database's settings were changed from outside.
+        return SetRequired(replicas=view.required | missing)
+    if proposed is not None:
+        return SetPromotable(nodes=proposed)
+    if gone := (agreed - {primary}) & view.lost:
+        return SetPromotable(nodes=agreed - gone)
+    if needless := (view.required - agreed) & view.lost:
+        return SetRequired(replicas=view.required - needless)
+    if ready := (view.required - agreed) & view.caught_up & view.streaming:
+        return SetPromotable(nodes=agreed | ready)
+    if newcomers := view.streaming - view.required - view.lost - {primary}:
+        return SetRequired(replicas=view.required | newcomers)
+    return None
+
+
+def out_of_sync_reason(config: Config, resource: Resource, node: NodeId) -> str | None:
+    """Return why a node must not become the primary, or None.
+
+    A replica that is outside the synchronous set, for example because of replication lag, is not promoted
+    automatically (compare Patroni's ``maximum_lag_on_failover``). ``apply`` can produce this text, so it is frozen.
+    """
+    if not resource.in_step or node in resource.in_step:
+        return None
+    able = ", ".join(config.node_name(each) for each in resource.in_step)
+    return f"the copy on {config.node_name(node)} may lack commits of {resource.name}; in step is {able}"

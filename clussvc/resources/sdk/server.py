@@ -1,0 +1,126 @@
+"""Base class for resource types whose service is a foreground server with a health check."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Mapping, Sequence
+from typing import ClassVar, Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.sdk.paths import addresses, remove_runtime_directory
+from clussvc.resources.type_info import complete_private
+from clussvc.resources.types.base import ResourceType
+from clussvc.resources.types.needs import missing
+
+POLL_INTERVAL_MS: Final = 25
+WILDCARD_TEST_ADDRESS: Final = "127.0.0.2"
+"""A second loopback address. A port that is in use there is assumed to be bound to the wildcard address."""
+
+Values = Mapping[str, PropertyValue]
+
+
+class ServerType(ResourceType):
+    """A server that is online once ``start`` has run and ``health_check`` succeeds. The exit of its process is a
+    failure.
+    """
+
+    programs: ClassVar[Mapping[str, str]] = {}
+    """The required programs, each with the package that provides it."""
+
+    @abstractmethod
+    def start(self) -> None:
+        """Start the server's processes."""
+
+    @abstractmethod
+    def health_check(self) -> object:
+        """Send a cheap request, as a client would. A false result or an exception means that the server is
+        unhealthy.
+        """
+
+    @classmethod
+    def ready(cls, values: Values) -> Sequence[str]:
+        """Check that the programs are installed, and that nothing listens on Port at the wildcard address."""
+        return cls._missing_prerequisites(values, WILDCARD_TEST_ADDRESS)
+
+    @classmethod
+    def _missing_prerequisites(cls, values: Values, address: str) -> list[str]:
+        problems = [
+            f"{reason}: install the package {package}"
+            for program, package in cls.programs.items()
+            for reason in missing(programs=[program])
+        ]
+        taken = missing(ports=[int(str(values["Port"]))], address=address) if values.get("Port") else ()
+        return problems + [
+            f"{reason}: stop the program that listens there ('ss -ltnp' shows it), or set another Port"
+            for reason in taken
+        ]
+
+    def online(self) -> None:
+        """Start the server, and wait until its health check succeeds."""
+        if problems := self._missing_prerequisites(self.values, self.address):
+            raise ClusterError("not-ready", "; ".join(problems))
+        self.start()
+        self.resource.wait_until(self.health_check, every_ms=POLL_INTERVAL_MS)
+
+    def offline(self) -> None:
+        """Send SIGTERM, and kill the server before this call times out."""
+        self.resource.stop_processes(self.resource.pending_timeout_ms * 3 // 4)
+        remove_runtime_directory(self.resource)
+
+    def terminate(self) -> None:
+        """Remove the generated configuration, which may hold passwords. The processes are killed afterwards."""
+        remove_runtime_directory(self.resource)
+
+    def looks_alive(self) -> bool:
+        """Run ``health_check``."""
+        return bool(self.health_check())
+
+    def is_alive(self) -> bool:
+        """Run ``health_check``."""
+        return bool(self.health_check())
+
+    @property
+    def values(self) -> dict[str, PropertyValue]:
+        """All private properties, with defaults filled in."""
+        return complete_private(self.info, {name: self.resource.properties[name] for name in self.resource.properties})
+
+    @property
+    def address(self) -> str:
+        """The nearest address on which the resource depends; loopback if there is none, as in a resource test."""
+        return addresses(self.resource, or_local=True)[0]
+
+    def text(self, name: str) -> str:
+        """Return a property as text."""
+        return str(self.values.get(name, ""))
+
+    def number(self, name: str) -> int:
+        """Return a property as a number."""
+        return int(self.text(name))
+
+    def run_checked(self, *argv: str) -> str:
+        """Run a command and return its output. Raises ClusterError(``command-failed``) with the output if it fails."""
+        done = self.resource.run(argv, environment={"LC_ALL": "C"})
+        if done.status:
+            raise ClusterError("command-failed", f"{argv[0]}: {done.output[-500:] or f'exit status {done.status}'}")
+        return done.output
+
+
+def items(values: Values, name: str) -> tuple[str, ...]:
+    """Return the non-empty entries of a list property."""
+    found = values.get(name)
+    return tuple(each.strip() for each in found if each.strip()) if isinstance(found, tuple) else ()
+
+
+def check_single_line(values: Values, *names: str) -> list[str]:
+    """Report properties that cannot be written into one line of a configuration file."""
+    return [
+        f"{name} must have no line breaks and no #"
+        for name in names
+        if not (text := "".join(items(values, name)) or str(values.get(name) or "")).isprintable() or "#" in text
+    ]
+
+
+def with_port(address: str, port: int | str) -> str:
+    """Join an address and a port as in a URL."""
+    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"

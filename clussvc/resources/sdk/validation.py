@@ -1,0 +1,81 @@
+"""Validation of properties (``check``) and readiness of a node (``ready``), without a running resource.
+
+The code of types and scripts may hang or crash, so it is called in a disposable process and never in the cluster
+service. Nothing here depends on a resource monitor.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.types.base import ResourceType
+from clussvc.resources.types.signatures import VALUES, has_parameters
+
+VALIDATION_TIMEOUT_MS: Final = 10_000
+PROBLEMS_MAX: Final = 20
+PROBLEM_LENGTH_MAX: Final = 1_000
+
+Values = Mapping[str, PropertyValue]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Readiness:
+    """The result of checking whether a node could run a resource now."""
+
+    problems: tuple[str, ...]
+    """The reasons why it could not; empty if it could."""
+    fingerprint: str
+    """Nodes with different fingerprints would run different services; see :meth:`ResourceType.fingerprint`."""
+
+
+def call_check(of_type: type[ResourceType], values: Values, limit_ms: int = VALIDATION_TIMEOUT_MS) -> tuple[str, ...]:
+    """Call the type's ``check`` with these complete values, and return the problems."""
+    if not has_parameters(of_type.check, VALUES):
+        return ()  # A method named ``check`` with other parameters is not this entry point.
+    return _call_with_timeout("check", lambda: of_type.check(values), limit_ms)
+
+
+def call_ready(of_type: type[ResourceType], values: Values, limit_ms: int = VALIDATION_TIMEOUT_MS) -> Readiness:
+    """Call the type's ``ready`` and ``fingerprint`` with the values for this node. Changes nothing."""
+    problems = (
+        _call_with_timeout("ready", lambda: of_type.ready(values), limit_ms)
+        if has_parameters(of_type.ready, VALUES)
+        else ()
+    )
+    found: list[str] = []
+    if has_parameters(of_type.fingerprint, VALUES):
+        fault = _call_with_timeout("fingerprint", lambda: found.append(of_type.fingerprint(values)), limit_ms)
+        problems += tuple(each for each in fault if each not in problems)
+    return Readiness(problems=problems, fingerprint=found[0] if found else "")
+
+
+def as_problems(answer: object) -> tuple[str, ...]:
+    """Convert the result of an entry point to a tuple of problems. None, True and 0 mean that there are none."""
+    if answer is None or answer is True or (answer == 0 and answer is not False):
+        return ()
+    if answer is False:
+        return ("the check returned False without a reason",)
+    items = [answer] if isinstance(answer, str) or not isinstance(answer, Iterable) else list(answer)
+    return tuple(str(each)[:PROBLEM_LENGTH_MAX] for each in items[:PROBLEMS_MAX] if each)
+
+
+def _call_with_timeout(name: str, question: Callable[[], object], limit_ms: int) -> tuple[str, ...]:
+    answers: list[tuple[str, ...]] = []
+
+    def work() -> None:
+        try:
+            answers.append(as_problems(question()))
+        except ClusterError as error:
+            answers.append((error.message,))
+        except Exception as error:  # noqa: BLE001 -- whatever it raises is its answer
+            answers.append((f"{type(error).__name__}: {error}"[:PROBLEM_LENGTH_MAX],))
+
+    thread = threading.Thread(target=work, name=name, daemon=True)
+    thread.start()
+    thread.join(limit_ms / 1000)
+    return answers[0] if answers else (f"{name} did not answer within {limit_ms / 1000:g} s",)

@@ -1,0 +1,271 @@
+"""Resource state machine on the owner node: how commands and monitor reports change the state of one resource.
+
+Every state transition in the lifecycle of a resource is decided here.
+
+```
+           bring online              online
+  OFFLINE --------------> ONLINE  ----------> ONLINE
+     ^                    PENDING               |  take offline
+     |                       | failed           |------------------> OFFLINE PENDING
+     |                       v          failed  |                          |
+     +<------------------ FAILED <--------------+                          |
+     |  terminated, restart                                        offline |
+     +<--------------------------------------------------------------------+
+```
+
+A FAILED resource is *dirty* until the monitor has terminated it. Only then may it be restarted, and only then does it
+count as stopped when its group is released. The restart policy decides as soon as a failure is reported. The decision
+is carried out once the dependents are down, the resource is terminated, and its restart backoff has passed.
+
+Invariant: ``state`` is OFFLINE, or FAILED without ``dirty``, exactly when no part of the resource can be running.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from clussvc.model.config import Resource
+from clussvc.model.monitor_messages import ResourceReported
+from clussvc.model.states import ResourceState, StateChangeReason
+from clussvc.resources import restart_policy
+from clussvc.resources.restart_policy import RestartBackoff, RestartVerdict
+
+TERMINATE_RETRY_MS = 5_000
+"""Delay before a failed termination (a stop failure) is retried. Until it succeeds, the group stays on this node and no
+dependent starts (rule R1).
+"""
+
+REPORTED_DELAY_MS_MIN = 1_000
+"""Shorter restart delays are not mentioned in messages, since they are not noticeable."""
+
+STABLE_AFTER_MS = 5_000
+"""A new or changed resource is *proven* (known to work) after being online this long. A program that exits sooner has
+failed to start.
+"""
+
+DETAIL_LENGTH_MAX = 300
+"""Maximum length of a failure's text, which is stored in the replicated log."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LocalFailure:
+    """One failure: its description, the restart policy's decision, and the time on this node's clock."""
+
+    detail: str
+    because: str
+    at_ms: int
+
+
+@dataclass(slots=True)
+class LocalResource:
+    """The owner node's state of one resource. It lives for one ownership epoch."""
+
+    epoch: int
+    """The epoch of the last command. Reports with another epoch are stale."""
+    online_ticket: int
+    fail_ticket: int
+    start_reason: StateChangeReason = StateChangeReason.UNKNOWN
+    """The reason passed to the resource at its next start."""
+    monitor: str = ""
+    """The name of the monitor in which it was last started."""
+    state: ResourceState = ResourceState.OFFLINE
+    detail: str = ""
+    dirty: bool = False
+    """FAILED and not yet terminated."""
+    terminating: bool = False
+    terminate_again_ms: int | None = None
+    """When to retry after a failed termination."""
+    stays_failed: bool = False
+    """The restart policy has given up. Only a command, the retry period or a move to another node clears this."""
+    wants_failover: str = ""
+    """Why the group should fail over; empty if it should not, or once the coordinator knows."""
+    escalated: str = ""
+    """The same reason, kept for as long as the resource stays failed."""
+    retry_at_ms: int | None = None
+    """When a resource that stays failed is retried."""
+    start_at_ms: int | None = None
+    """When a failed resource is restarted, if the restart is delayed by the backoff."""
+    outdated: bool = False
+    """Its settings have changed since it was last started."""
+    online_since_ms: int = 0
+    streak: RestartBackoff = field(default_factory=RestartBackoff)
+    """Restart backoff state. It is shared by all epochs of the resource on this node."""
+    last_failure: str = ""
+    untold: list[LocalFailure] = field(default_factory=list)
+    """Failures that the group's owner logic has not reported yet; it collects them after every input."""
+    restarts_ms: list[int] = field(default_factory=list)
+    unproven: bool = False
+    """It has not yet run with its current values. See :mod:`clussvc.groups.owner.unproven` for this field and the
+    following ones.
+    """
+    change: int = 0
+    """The latest change number that was seen in ``Resource.unproven``."""
+    change_told: int = 0
+    """The latest change number that was reported as proven."""
+    changed_running_ms: int | None = None
+    """When the properties were changed during the current run; None if they were not."""
+    was_changed_running: bool = False
+    joined_running: bool | None = None
+    """Whether another resource of the group was online when this one was due to start; None if it was not due yet."""
+
+    @property
+    def stopped(self) -> bool:
+        """True if no part of the resource can be running."""
+        return self.state is ResourceState.OFFLINE or (self.state is ResourceState.FAILED and not self.dirty)
+
+    @property
+    def reported_state(self) -> tuple[ResourceState, str]:
+        """The state and detail reported to the cluster. A resource that waits for its restart is ONLINE_PENDING."""
+        if self.state is ResourceState.OFFLINE and self.start_at_ms is not None:
+            return ResourceState.ONLINE_PENDING, f"it failed and is about to be restarted: {self.last_failure}"
+        return self.state, self.detail if self.state is ResourceState.FAILED else ""
+
+    def begin_online(self, epoch: int) -> None:
+        """Record that the monitor is told to bring the resource online."""
+        assert self.state is ResourceState.OFFLINE, self.state
+        self.epoch, self.start_at_ms, self.outdated = epoch, None, False
+        self.changed_running_ms = None
+        self.state, self.detail = ResourceState.ONLINE_PENDING, ""
+
+    def begin_offline(self, epoch: int) -> None:
+        """Record that the monitor is told to take the resource offline. A clean stop resets the fail count."""
+        assert self.state is ResourceState.ONLINE, self.state
+        self.streak.failures = 0
+        self.epoch = epoch
+        self.state, self.detail = ResourceState.OFFLINE_PENDING, ""
+
+    def begin_terminate(self, epoch: int) -> None:
+        """Record that the monitor is told to terminate the resource. A FAILED resource stays FAILED meanwhile."""
+        self.epoch = epoch
+        self.terminating, self.terminate_again_ms = True, None
+        if self.state is not ResourceState.FAILED:
+            self.state = ResourceState.OFFLINE_PENDING
+
+    def handle_report(self, report: ResourceReported, resource: Resource, now_ms: int, *, alone: bool = False) -> None:
+        """Apply a report from the monitor. With ``alone``, a failed start does not make the group fail over."""
+        if report.epoch != self.epoch:
+            return
+        match report.state:
+            case ResourceState.ONLINE if self.state is ResourceState.ONLINE_PENDING:
+                self.state, self.detail = ResourceState.ONLINE, report.detail
+                self.online_since_ms = now_ms
+            case ResourceState.ONLINE_PENDING if self.state is ResourceState.ONLINE_PENDING:
+                self.detail = report.detail
+            case ResourceState.OFFLINE:
+                self._stopped()
+            case ResourceState.FAILED:
+                if self.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
+                    exited_at_once = report.exited and now_ms - self.online_since_ms < STABLE_AFTER_MS
+                    started = self.state is ResourceState.ONLINE and not exited_at_once
+                    if started:
+                        self.mark_stable()
+                    self.fail(
+                        report.detail, resource, now_ms, terminated=report.terminated, alone=alone and not started
+                    )
+                elif report.terminated:
+                    # It failed while stopping; all that matters is that it is gone.
+                    self._stopped()
+                elif self.terminating or self.state is ResourceState.OFFLINE_PENDING:
+                    self.termination_failed(report.detail, now_ms)
+            case _:
+                pass
+
+    def mark_stable(self) -> None:
+        """Mark the resource as proven after a run that started successfully, unless it was changed during that run."""
+        self.unproven = self.unproven and self.changed_running_ms is not None
+
+    def fail(self, detail: str, resource: Resource, now_ms: int, *, terminated: bool, alone: bool = False) -> None:
+        """Record a failure and apply the restart policy."""
+        detail = detail[:DETAIL_LENGTH_MAX]
+        was_online = self.state is ResourceState.ONLINE
+        self.start_reason = StateChangeReason.RESTART
+        self.streak.fail(now_ms, online_ms=now_ms - self.online_since_ms if was_online else None)
+        self.state, self.detail, self.last_failure = ResourceState.FAILED, detail, detail
+        self.dirty = not terminated
+        self.terminating = False
+        decision = restart_policy.decide(
+            action=resource.restart_action,
+            threshold=resource.restart_threshold,
+            period_ms=resource.restart_period_ms,
+            restarts_ms=self.restarts_ms,
+            now_ms=now_ms,
+            alone=alone,
+        )
+        because = decision.because
+        if decision.verdict is RestartVerdict.RESTART:
+            self.restarts_ms = [t for t in self.restarts_ms if now_ms - t < resource.restart_period_ms] + [now_ms]
+            pause_ms = self.streak.delay_ms
+            if pause_ms:
+                self.start_at_ms = now_ms + pause_ms
+            if pause_ms >= REPORTED_DELAY_MS_MIN:
+                because = f"{because} after a pause of {round(pause_ms / 1000, 1):g} s"
+        else:
+            self.stays_failed = True
+            self.detail = f"{detail} ({because})" if detail else because
+            retry_ms = self.streak.retry_ms(resource.restart_action, resource.retry_period_on_failure_ms)
+            self.retry_at_ms = now_ms + retry_ms if retry_ms is not None else None
+            if self.outdated and self.streak.failures > 1:
+                self.shorten_retry()
+            if decision.verdict is RestartVerdict.FAIL_OVER:
+                self.wants_failover = f"{resource.name} failed: {detail or 'no detail'}; {because}"
+                self.escalated = self.wants_failover
+        self.untold.append(LocalFailure(detail=detail, because=because, at_ms=now_ms))
+        if not self.dirty:
+            self._after_failure()
+
+    def termination_failed(self, detail: str, now_ms: int) -> None:
+        """Record a stop failure. The resource counts as running, and termination is retried."""
+        detail = detail[:DETAIL_LENGTH_MAX]
+        if detail != self.detail:
+            because = (
+                f"termination is retried every {TERMINATE_RETRY_MS // 1000} s, and its group stays on this node until "
+                "that succeeds"
+            )
+            self.untold.append(LocalFailure(detail=detail, because=because, at_ms=now_ms))
+        self.state, self.detail, self.dirty = ResourceState.FAILED, detail, True
+        self.terminating, self.terminate_again_ms = False, now_ms + TERMINATE_RETRY_MS
+
+    def reset_failures(self) -> None:
+        """Forget all failures. Used when an administrator brings the resource online, and when it is no
+        longer wanted.
+        """
+        self.streak.failures = self.streak.retries = 0
+        self.start_at_ms = None
+        self.allow_restart()
+
+    def shorten_retry(self) -> None:
+        """Retry soon after a change of settings: wait no longer than the restart backoff.
+
+        This also applies if the attempt in progress fails like the previous ones.
+        """
+        self.outdated = True
+        if self.retry_at_ms is not None:
+            self.retry_at_ms = min(self.retry_at_ms, self.streak.last_ms + self.streak.delay_ms)
+
+    def request_failover_again(self) -> None:
+        """Request the failover again, because another node may now be able to take the group."""
+        if self.stays_failed:
+            self.wants_failover = self.escalated
+
+    def allow_restart(self) -> None:
+        """Clear the decision to give up and restore the full number of restarts. The fail count is kept."""
+        self.streak.retries += self.stays_failed
+        self.restarts_ms.clear()
+        self.retry_at_ms = None
+        self.wants_failover = self.escalated = ""
+        if self.stays_failed:
+            self.stays_failed = False
+            if self.state is ResourceState.FAILED and not self.dirty:
+                self.state, self.detail = ResourceState.OFFLINE, ""
+
+    def _stopped(self) -> None:
+        self.dirty = self.terminating = False
+        self.terminate_again_ms = None
+        if self.state is ResourceState.FAILED:
+            self._after_failure()
+        else:
+            self.state, self.detail = ResourceState.OFFLINE, ""
+
+    def _after_failure(self) -> None:
+        if not self.stays_failed:
+            self.state, self.detail = ResourceState.OFFLINE, ""

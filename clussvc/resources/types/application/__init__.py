@@ -1,0 +1,1 @@
+"""Types that run a program: Generic Application and Scheduled Task."""

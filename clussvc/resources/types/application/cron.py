@@ -1,0 +1,103 @@
+"""Cron schedules of Scheduled Tasks: five crontab fields, a nickname such as ``@daily``, or ``every 15m``.
+
+APScheduler computes the times, but its crontab parser is not used. It counts weekdays from Monday and requires both the
+day and the weekday to match, whereas cron counts from Sunday and accepts either.
+"""
+
+from __future__ import annotations
+
+import re
+from datetime import UTC, datetime, timedelta
+from typing import Any, Final
+from zoneinfo import ZoneInfo
+
+WEEKDAYS: Final = ("sun", "mon", "tue", "wed", "thu", "fri", "sat")
+MONTHS: Final = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
+NICKNAMES: Final = {
+    "@hourly": "0 * * * *",
+    "@daily": "0 0 * * *",
+    "@midnight": "0 0 * * *",
+    "@weekly": "0 0 * * 0",
+    "@monthly": "0 0 1 * *",
+    "@yearly": "0 0 1 1 *",
+    "@annually": "0 0 1 1 *",
+}
+SECONDS: Final = {"s": 1, "m": 60, "min": 60, "h": 3_600, "d": 86_400}
+ORIGIN: Final = datetime(2000, 1, 1, tzinfo=UTC)
+"""The origin of intervals, the same on every node."""
+
+
+class CronSchedule:
+    """A parsed schedule. Raises ValueError with a message for the user."""
+
+    def __init__(self, text: str, zone: str) -> None:
+        # Imported here, because the service loads every type to read its declaration.
+        from apscheduler.triggers.cron import CronTrigger
+        from apscheduler.triggers.interval import IntervalTrigger
+
+        try:
+            timezone = UTC if zone == "UTC" else ZoneInfo(zone)
+        except (KeyError, ValueError, OSError):
+            raise ValueError(f"there is no time zone {zone!r}; name one such as Europe/Berlin") from None
+        text = text.strip().lower()
+        fields = NICKNAMES.get(text, text).split()
+        self._triggers: list[Any] = []
+        if every := re.fullmatch(r"every +([1-9]\d{0,4}) *(s|m|min|h|d)", text):
+            self._triggers.append(
+                IntervalTrigger(seconds=int(every[1]) * SECONDS[every[2]], start_date=ORIGIN, timezone=UTC)
+            )
+        elif len(fields) == 5:
+            minute, hour, day, month, weekday = fields
+            months = re.sub("|".join(MONTHS), lambda name: str(MONTHS.index(name[0]) + 1), month)
+            both = day.startswith("*") or weekday.startswith("*")
+            for days, weekdays in [(day, weekday)] if both else [(day, "*"), ("*", weekday)]:
+                when = {
+                    "minute": _numbers(minute, "minutes", 0, 59),
+                    "hour": _numbers(hour, "hours", 0, 23),
+                    "day": _numbers(days, "days", 1, 31),
+                    "month": _numbers(months, "months", 1, 12),
+                    "day_of_week": _weekday_names(weekdays),
+                }
+                self._triggers.append(CronTrigger(timezone=timezone, **when))
+        else:
+            raise ValueError("write five fields as in a crontab ('30 2 * * *'), '@daily', or 'every 15m'")
+        self._daily = not every and "*" not in fields[1]
+        self.after(ORIGIN)
+
+    def after(self, moment: datetime) -> datetime:
+        """Return the first due time after ``moment``. A time of day that occurs twice when DST ends is due once."""
+        found = [each.get_next_fire_time(None, moment + timedelta(milliseconds=1)) for each in self._triggers]
+        first: datetime | None = min(filter(None, found), key=datetime.timestamp, default=None)
+        if first is None:
+            raise ValueError("there is no such day")
+        again = self._daily and first.utcoffset() != first.replace(fold=0).utcoffset()
+        return self.after(first.astimezone(UTC)) if again else first.astimezone(UTC)
+
+
+def _numbers(field: str, unit: str, low: int, high: int) -> str:
+    """Expand a field into a list. APScheduler ignores steps after names, and refuses some steps that cron allows."""
+    values: list[str] = []
+    for part in field.split(","):
+        if (unit, part) == ("days", "last"):
+            values.append(part)
+            continue
+        found = re.fullmatch(r"(?:\*|(\d{1,4})(?:-(\d{1,4}))?)(?:/(0*[1-9]\d{0,3}))?", part)
+        first = int(found[1] or low) if found else -1
+        last = int(found[2] or (found[1] if not found[3] else None) or high) if found else -1
+        if found is None or not low <= first <= last <= high:
+            raise ValueError(f"{part!r} names no {unit}; they are {low} to {high}")
+        values += map(str, range(first, last + 1, int(found[3] or 1)))
+    return ",".join(values)
+
+
+def _weekday_names(field: str) -> str:
+    """Convert cron's weekday field to a list of names."""
+    days = set()
+    for part in field.split(","):
+        numbers = re.sub("|".join(WEEKDAYS), lambda name: str(WEEKDAYS.index(name[0])), part).replace("*", "0-6")
+        found = re.fullmatch(r"([0-7])(?:-([0-7]))?(?:/([1-9]\d?))?", numbers)
+        if found is None:
+            raise ValueError(f"{part!r} names no weekdays; they are 0 to 7 from Sunday on, or mon to sun")
+        first, last = int(found[1]), int(found[2] or (7 if found[3] else found[1]))
+        days |= {day % 7 for day in range(first, (last if last >= first else last + 7) + 1, int(found[3] or 1))}
+    return ",".join(WEEKDAYS[day] for day in sorted(days))

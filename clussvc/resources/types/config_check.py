@@ -1,0 +1,162 @@
+"""Configuration check: runs ``check_config``, a server's own checker, on values that are not in effect yet."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import pwd
+import signal
+import subprocess
+import tempfile
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+from clussvc.model.aliases import resolve_alias
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
+from clussvc.model.resources.config_check import CANNOT_CHECK, ConfigCheck
+from clussvc.resources.types.signatures import CHECK_CONFIG, has_parameters
+
+if TYPE_CHECKING:
+    from clussvc.resources.types.base import ResourceType
+
+__all__ = ["CANNOT_CHECK", "ConfigCheck", "Trial", "has_checker", "run_check"]
+
+CHECK_TIMEOUT_S: Final = 8.0
+"""Total timeout for all commands of one check."""
+OUTPUT_BYTES_MAX: Final = 16_384
+PROBLEMS_MAX: Final = 20
+PROBLEM_LENGTH_MAX: Final = 1_000
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CheckerResult:
+    """The exit status of a command, and the end of its standard output and error."""
+
+    status: int
+    output: str
+
+
+class TrialProvider:
+    """A resource that the checked one depends on. Its properties are also attributes."""
+
+    def __init__(self, spec: ProviderSpec) -> None:
+        self.name, self.type, self.properties = spec.name, spec.type, spec.private
+
+    def __getattr__(self, name: str) -> PropertyValue:
+        for known, value in vars(self).get("properties", {}).items():
+            if known.casefold() == name.casefold():
+                return value  # type: ignore[no-any-return]
+        raise AttributeError(f"the {self.type} {self.name!r} has no property {name!r}")
+
+
+class Trial:
+    """A temporary directory, a way to run commands, and facts about the resource that is being checked."""
+
+    def __init__(self, check: ConfigCheck, folder: Path, limit_s: float = CHECK_TIMEOUT_S) -> None:
+        self.name, self.changed, self.online = check.name, check.changed, check.online
+        self.folder, self.node = folder, check.node
+        self._providers = check.providers
+        self._deadline_s = time.monotonic() + limit_s
+
+    def providers(self, type_name: str) -> tuple[TrialProvider, ...]:
+        """Return the dependencies of this type, nearest first. A new resource has none yet."""
+        wanted = resolve_alias("type", type_name, {each.type.casefold() for each in self._providers}).casefold()
+        exact = [each for each in self._providers if each.type.casefold() == wanted]
+        others = [each for each in self._providers if each.stands_for.casefold() == wanted and each not in exact]
+        return tuple(map(TrialProvider, exact + others))
+
+    def path_on_disk(self, path: str) -> Path | None:
+        """Resolve a relative path against the nearest disk. Return None if it is relative and there is no disk yet."""
+        if path.startswith("/"):
+            return Path(os.path.normpath(path))
+        point = next((each.properties.get("MountPoint") for each in self.providers("Physical Disk")), None)
+        return Path(os.path.normpath(os.path.join(str(point), path))) if point else None
+
+    def write(self, name: str, text: str) -> Path:
+        """Write a file into the temporary directory, readable only by its owner."""
+        path = self.folder / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.touch(0o600)
+        path.write_text(text, encoding="utf-8")
+        return path
+
+    def give_to(self, user: str) -> None:
+        """Make a user the owner of the temporary directory and of everything in it so far."""
+        account = _account(user)
+        for path in (self.folder, *self.folder.rglob("*")):
+            os.chown(path, account.pw_uid, account.pw_gid, follow_symlinks=False)
+
+    def run(
+        self, words: Sequence[str], *, user: str = "", environment: Mapping[str, str] | None = None, folder: str = ""
+    ) -> CheckerResult:
+        """Run a command and kill whatever it leaves in its process group.
+
+        Raises ClusterError(``cannot-check``) if it cannot be started or does not finish in time.
+        """
+        with tempfile.TemporaryFile() as output:
+            try:
+                process = subprocess.Popen(
+                    [str(each) for each in words],
+                    cwd=folder or self.folder,
+                    env={**os.environ, **(environment or {})},
+                    stdin=subprocess.DEVNULL,
+                    stdout=output,
+                    stderr=output,
+                    start_new_session=True,
+                    **_identity(user),
+                )
+            except OSError as error:
+                raise ClusterError(CANNOT_CHECK, f"{words[0]} cannot be run: {error.strerror}") from error
+            try:
+                status = process.wait(max(0.0, self._deadline_s - time.monotonic()))
+            except subprocess.TimeoutExpired as error:
+                raise ClusterError(CANNOT_CHECK, f"{words[0]} did not finish in time") from error
+            finally:
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(process.pid, signal.SIGKILL)
+                process.wait()
+            output.seek(max(0, output.seek(0, os.SEEK_END) - OUTPUT_BYTES_MAX))
+            return CheckerResult(status=status, output=output.read().decode(errors="replace").strip())
+
+
+def _account(user: str) -> pwd.struct_passwd:
+    try:
+        return pwd.getpwuid(int(user)) if user.isdecimal() else pwd.getpwnam(user)
+    except KeyError:
+        raise ClusterError(CANNOT_CHECK, f"there is no user {user}") from None
+
+
+def _identity(user: str) -> dict[str, Any]:
+    account = _account(user) if user else None
+    if account is None or account.pw_uid == os.geteuid():
+        return {}
+    groups = os.getgrouplist(account.pw_name, account.pw_gid)
+    return {"user": account.pw_uid, "group": account.pw_gid, "extra_groups": groups}
+
+
+def has_checker(of_type: type[ResourceType], values: Mapping[str, PropertyValue]) -> bool:
+    """Return whether the type has a ``check_config`` that applies to these values."""
+    return has_parameters(of_type.check_config, *CHECK_CONFIG) and of_type.has_config_checker(values)
+
+
+def run_check(of_type: type[ResourceType], check: ConfigCheck, limit_s: float = CHECK_TIMEOUT_S) -> tuple[str, ...]:
+    """Return the problems that the type's checker finds. Raises ClusterError(``cannot-check``) if it cannot judge."""
+    if not has_checker(of_type, check.values):
+        return ()
+    try:
+        with tempfile.TemporaryDirectory(prefix="clussvc-check-", ignore_cleanup_errors=True) as directory:
+            os.chmod(directory, 0o711)  # noqa: S103 -- a checker may run as the server's user; it cannot list the files
+            found = of_type.check_config(check.values, Trial(check, Path(directory), limit_s))
+    except ClusterError as error:
+        if error.code == CANNOT_CHECK:
+            raise
+        found = [error.message]
+    except Exception as error:
+        # A defect in a checker must not keep an administrator from changing the configuration.
+        raise ClusterError(CANNOT_CHECK, f"the checker failed: {type(error).__name__}: {error}") from error
+    problems = [found] if isinstance(found, str) else list(found or ())
+    return tuple(" ".join(str(each).split())[:PROBLEM_LENGTH_MAX] for each in problems[:PROBLEMS_MAX] if each)

@@ -1,0 +1,294 @@
+"""Container resource type: runs an image with podman. Only the data in its volumes persists.
+
+The container is created anew at each online. podman is told not to manage control groups, so the container's processes
+belong to the resource and are killed like any others. Two mounts then remain. They are unmounted without podman,
+because a node that has lost its lease has no time to run it.
+
+The container shares the network of its node, and finds the address of its group in CLUSSVC_ADDRESS.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import re
+import shlex
+import socket
+import subprocess
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from resource import getrlimit
+from typing import Any, ClassVar, Final
+
+from clussvc.linux.files import write_atomically
+from clussvc.linux.process.run_as import LIMITS
+from clussvc.linux.storage.mounts import mounts
+from clussvc.linux.storage.unmounting import unmount
+from clussvc.model.errors import ClusterError
+from clussvc.model.resources.probes import Activity, Evidence
+from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.resources.sdk.paths import private_run_directory
+from clussvc.resources.sdk.server import ServerType, Values, check_single_line, items
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, check_private
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.container import options as container_options
+from clussvc.resources.types.container import volumes as container_volumes
+from clussvc.resources.types.container.volumes import Volume
+
+PODMAN: Final = ("podman", "--cgroup-manager=cgroupfs", "--log-level=error")
+FORCED_OPTIONS: Final = (
+    "--cgroups=disabled",
+    "--network=host",
+    "--restart=no",
+    "--no-healthcheck",
+    "--sdnotify=ignore",
+)
+PROCESS_TAGS: Final = ("CLUSSVC_RESOURCE", "CLUSSVC_RUN", "CLUSSVC_NODE", "CLUSSVC_INSTANCE")
+LIMIT_MAX: Final = {"nofile": 1 << 20, "nproc": 1 << 15}
+QUERY_TIMEOUT_S: Final = 8.0
+
+
+class Container(ServerType):
+    """A podman container that moves with its group."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="Container",
+        description="A podman container on its node's network, with volumes on the group's disk.",
+        private=(
+            PropertyInfo(
+                name="Image",
+                kind="S",
+                required=True,
+                doc="The image. It must be present on every possible owner; it is never pulled.",
+            ),
+            PropertyInfo(name="CommandLine", kind="S", default="", doc="Replaces the image's default command."),
+            PropertyInfo(
+                name="Volumes",
+                kind="M",
+                default=(),
+                doc="Each DIRECTORY:TARGET[:ro]. A relative directory is on the disk on which the resource depends.",
+            ),
+            PropertyInfo(name="Environment", kind="M", default=(), secret=True, doc="Each NAME=VALUE."),
+            PropertyInfo(
+                name="Port",
+                kind="D",
+                default=0,
+                maximum=65_535,
+                doc="The port on which the container must listen; 0: none.",
+            ),
+            PropertyInfo(
+                name="HealthCommand",
+                kind="S",
+                default="",
+                doc="A command that is run in the container and must succeed.",
+            ),
+            PropertyInfo(
+                name="StopTimeout", kind="D", default=10, maximum=3_600, doc="Seconds before the container is killed."
+            ),
+            PropertyInfo(name="Options", kind="S", default="", doc="Further options of podman create."),
+        ),
+        claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
+        version=2,
+    )
+    programs: ClassVar[Mapping[str, str]] = {"podman": "podman"}
+
+    @classmethod
+    def check(cls, values: Values) -> Sequence[str]:
+        """Check the syntax, and that no option is ineffective or conflicts with the cluster."""
+        return cls._errors(values) or container_options.ineffective(str(values["Options"]))
+
+    def check_again(self) -> None:
+        """Validate the properties, but accept ineffective options. ``start`` only warns about them, so that a failover
+        succeeds.
+        """
+        given = {name: self.resource.properties[name] for name in self.resource.properties}
+        if problems := check_private(self.info, given) or self._errors(self.values):
+            raise ClusterError("bad-property", "; ".join(problems))
+
+    @staticmethod
+    def _errors(values: Values) -> list[str]:
+        problems = check_single_line(values, "Image")
+        for name in ("CommandLine", "HealthCommand", "Options"):
+            try:
+                shlex.split(str(values[name]))
+            except ValueError as error:
+                problems.append(f"{name} cannot be split into words: {error}")
+        problems += container_options.conflicting(str(values["Options"]))
+        problems += [
+            f"Volumes: {each!r} must be DIRECTORY:/TARGET" for each in items(values, "Volumes") if ":/" not in each
+        ]
+        if not all(re.fullmatch(r"\w+=.*", each) for each in items(values, "Environment")):
+            problems.append("Environment must each be NAME=VALUE, on one line")
+        return problems
+
+    @classmethod
+    def ready(cls, values: Values) -> Sequence[str]:
+        """Check that podman is installed and has the image."""
+        if missing := super().ready(values):
+            return missing
+        argv = [*PODMAN, "image", "exists", "--", str(values["Image"])]
+        done = subprocess.run(argv, capture_output=True, timeout=QUERY_TIMEOUT_S, check=False)
+        return [done.stderr.decode(errors="replace").strip() or _no_image_message(values)] if done.returncode else ()
+
+    @classmethod
+    def fingerprint(cls, values: Values) -> str:
+        """Return the id of the image, because one tag can name a different image on each node."""
+        return _inspect_image(values, "{{.Id}}")
+
+    @classmethod
+    def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:
+        """Report, in validation, the image's volumes whose data cannot move with the group because it has no disk."""
+        if trial.changed or trial.providers("Physical Disk"):
+            return ()
+        covered = [os.path.normpath(each.split(":")[1]) for each in items(values, "Volumes")]
+        options = str(values["Options"])
+        declared = json.loads(_inspect_image(values, "{{json .Config.Volumes}}") or "null") or ()
+        return [
+            _uncovered_volume_message(path)
+            for path in map(
+                os.path.normpath, () if re.search(r"--image-volume[= ](ignore|tmpfs)", options) else declared
+            )
+            if path not in options and not any(Path(path).is_relative_to(each) for each in covered)
+        ]
+
+    def find_running(self) -> str | Activity:
+        """Report an unmanaged container with the same image. It counts as the same service if it shares a writable
+        volume.
+        """
+        image = _inspect_image(self.values, "{{.Id}}")
+        running = self._podman("ps", "--quiet", "--no-trunc").split() if image else ()
+        found = json.loads(self._podman("container", "inspect", *running)) if running else ()
+        similar = [each for each in found if each["Image"] == image and not each["Name"].startswith("clussvc-")]
+        ours = {each.source.resolve() for each in self._volumes() if "ro" not in each.flags.split(",")}
+        for container in similar:
+            if shared := ours & {Path(each["Source"]).resolve() for each in container["Mounts"]}:
+                return f"the container {container['Name']} runs the same image on {min(shared)}"
+        texts = (f"the container {each['Name']} runs the same image" for each in similar)
+        return next((Activity(text=text, evidence=Evidence.SIMILAR) for text in texts), "")
+
+    def start(self) -> None:
+        """Create the container and start it in separate steps, so that the undo record precedes each mount."""
+        if ineffective := container_options.ineffective(self.text("Options")):
+            self.resource.raise_warning("options", "; ".join(ineffective))
+        volumes = self._volumes()
+        self._empty: list[Path] = []
+        self._create(volumes)
+        if more := self._relocate_anonymous_volumes(volumes):
+            self._podman("rm", "--force", "--volumes", self._id)
+            self._create([*volumes, *more])
+        layer = self._inspect('{{index .GraphDriver.Data "UpperDir"}}').removesuffix("diff")
+        self.resource.remember({"marks": [self._id, *([layer] if layer.startswith("/") else [])]})
+        self._attached = self.resource.start_process([*PODMAN, "start", "--attach", self._id])
+
+    def _volumes(self) -> list[Volume]:
+        return container_volumes.configured(self.resource, items(self.values, "Volumes"))
+
+    def _create(self, volumes: Sequence[Volume]) -> None:
+        # Remove the old container first, because "create --replace" of podman 5.4 fails once after a kill. "rm" may
+        # fail too, but still removes the container.
+        self.resource.run([*PODMAN, "rm", "--force", "--time=0", "--ignore", self._name])
+        try:
+            self._empty += container_volumes.create_missing(volumes, self.text("Image"), self._podman, self.run_checked)
+            argv = [*self._options(volumes), "--", self.text("Image"), *shlex.split(self.text("CommandLine"))]
+            self._id = self._podman("create", *argv).split()[-1]
+        except ClusterError as error:
+            if "image not known" in error.message:
+                raise ClusterError("not-ready", _no_image_message(self.values)) from error
+            raise
+
+    def _relocate_anonymous_volumes(self, volumes: Sequence[Volume]) -> list[Volume]:
+        """Choose a directory on the disk for each volume that podman would keep on this node, and report it."""
+        more, self._local_volumes = [], {}
+        for target, name in container_volumes.anonymous(json.loads(self._inspect("{{json .Mounts}}")) or ()).items():
+            volume = container_volumes.volume_on_disk(self.resource, target, volumes)
+            if volume is None:
+                self._local_volumes[target] = name
+                self.resource.raise_warning(f"volume {target}", _uncovered_volume_message(target))
+                continue
+            more.append(volume)
+            if container_volumes.IMAGE_VOLUMES in volume.source.parts:
+                self.resource.raise_warning(
+                    f"volume {target}",
+                    f"Volumes does not cover the volume {target} of the image, so its data is kept in {volume.source}."
+                    " To choose the directory, move the data while the resource is offline, and add it to Volumes",
+                )
+        return more
+
+    @property
+    def _name(self) -> str:
+        return re.sub(r"[^a-zA-Z0-9.-]", "_", f"clussvc-{self.resource.id}")
+
+    def _podman(self, *argv: str) -> str:
+        return self.run_checked(*PODMAN, *argv)
+
+    def _options(self, volumes: Sequence[Volume]) -> Iterator[str]:
+        variables = private_run_directory(self.resource) / "environment"
+        write_atomically(variables, "\n".join(items(self.values, "Environment")).encode(), mode=0o600)
+        yield from ("--replace", f"--name={self._name}", "--pull=never", f"--env-file={variables}")
+        for limit in ("nofile", "nproc"):  # podman's defaults may exceed this node's hard limits.
+            yield f"--ulimit={limit}={min(getrlimit(LIMITS[limit])[1] % 2**63, LIMIT_MAX[limit])}"
+        yield from (f"--env={each}" for each in (*PROCESS_TAGS, f"CLUSSVC_ADDRESS={self.address}"))
+        yield from (f"--hostname={each.Name}" for each in self.resource.providers("Network Name")[:1])
+        yield from (each.option(chown=each.source in self._empty) for each in volumes)
+        yield from (*shlex.split(self.text("Options")), *FORCED_OPTIONS)
+
+    def looks_alive(self) -> bool:
+        """Check that the container listens on its Port."""
+        if port := self.number("Port"):
+            socket.create_connection((self.address, port), QUERY_TIMEOUT_S).close()
+        return True
+
+    def health_check(self) -> bool:
+        """Check the port, and run HealthCommand or else query the container's state."""
+        self.looks_alive()
+        if health := shlex.split(self.text("HealthCommand")):
+            done = self.resource.run([*PODMAN, "exec", self._id, *health], limit_ms=20_000)
+            if done.status:
+                raise ClusterError("not-alive", f"HealthCommand exited with status {done.status}: {done.output[-500:]}")
+        return bool(health) or self._inspect("{{.State.Status}}") == "running"
+
+    def offline(self) -> None:
+        """Stop the container with the stop signal of its image, and remove it."""
+        limit_s = self.number("StopTimeout")
+        self.resource.start_process([*PODMAN, "stop", f"--time={limit_s}", self._id], essential=False)
+        self.resource.wait_until(lambda: self._attached.ended is not None, limit_ms=1000 * (limit_s + 20), every_ms=20)
+        self._podman("rm", "--force", self._id)
+        for target, name in self._local_volumes.items():
+            directory = self._podman("volume", "inspect", "--format={{.Mountpoint}}", name)
+            if os.listdir(directory):
+                self.resource.report_event(f"The data of the volume {target} stays on this node, in {directory}.")
+            else:
+                self._podman("volume", "rm", name)
+
+    @classmethod
+    def clean(cls, record: Mapping[str, Any]) -> None:
+        """Unmount the container's root and shared memory. podman's record of it is removed at the next online."""
+        for mount in reversed(mounts()):
+            if any(mark in mount.point for mark in record["marks"]):
+                # A busy mount is on the node's own disk, so it blocks no other node.
+                with contextlib.suppress(OSError):
+                    unmount(mount.point)
+
+    def _inspect(self, what: str) -> str:
+        return self.run_checked(*PODMAN, "container", "inspect", f"--format={what}", self._id)
+
+
+def _inspect_image(values: Values, template: str) -> str:
+    """Return a field of the image; empty if this node has no podman or no such image."""
+    argv = [*PODMAN, "image", "inspect", f"--format={template}", "--", str(values["Image"])]
+    with contextlib.suppress(FileNotFoundError):
+        done = subprocess.run(argv, capture_output=True, text=True, timeout=QUERY_TIMEOUT_S, check=False)
+        return "" if done.returncode else done.stdout.strip()
+    return ""
+
+
+def _uncovered_volume_message(target: str) -> str:
+    return (
+        f"the image declares the volume {target}, which Volumes does not cover, so the container finds it empty at each"
+        f" start. Let the resource depend on a disk, or add --tmpfs={target} to Options if the data is temporary"
+    )
+
+
+def _no_image_message(values: Values) -> str:
+    return f"there is no image {values['Image']} on this node: install it with 'podman pull' or 'podman load'"

@@ -1,0 +1,116 @@
+"""Container volumes: places them on the group's disk, including those that only the image declares."""
+
+from __future__ import annotations
+
+import os
+import posixpath
+import re
+import shutil
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import quote
+
+from clussvc.model.errors import ClusterError
+from clussvc.resources.sdk.paths import on_disk
+from clussvc.resources.types.base import Resource
+
+IMAGE_VOLUMES: Final = ".clussvc-volumes"
+"""The directory on the disk for volumes that the property Volumes does not cover."""
+
+Command = Callable[..., str]
+"""Runs a command and returns its output. Raises ClusterError if it fails."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Volume:
+    """A directory or file of the node that is mounted into the container."""
+
+    source: Path
+    target: str
+    flags: str = ""
+    on_disk: bool = True
+    """Whether the path was given relative to the group's disk. Such a directory is created if it is missing."""
+
+    def option(self, *, chown: bool) -> str:
+        """Return the option of ``podman create``. ``chown`` makes the container's user the owner of the directory."""
+        flags = dict.fromkeys(filter(None, (*self.flags.split(","), "U" if chown else "")))
+        return f"--volume={self.source}:{self.target}:{','.join(flags)}".removesuffix(":")
+
+
+def configured(resource: Resource, entries: Sequence[str]) -> list[Volume]:
+    """Parse the entries of the property Volumes. Raises ClusterError(``no-provider``)."""
+    found = []
+    for entry in entries:
+        source, target, flags = (*entry.split(":", 2), "")[:3]
+        path, inside = on_disk(resource, source), posixpath.normpath(target)
+        found.append(Volume(source=path, target=inside, flags=flags, on_disk=not source.startswith("/")))
+    return found
+
+
+def anonymous(mounts: Sequence[Mapping[str, Any]]) -> dict[str, str]:
+    """Return the names of a container's anonymous volumes by their path in it, given the Mounts of its inspection."""
+    return {
+        posixpath.normpath(each["Destination"]): each["Name"]
+        for each in mounts
+        if each["Type"] == "volume" and re.fullmatch(r"[0-9a-f]{64}", each["Name"])
+    }
+
+
+def volume_on_disk(resource: Resource, target: str, volumes: Sequence[Volume]) -> Volume | None:
+    """Return a volume that keeps an anonymous volume's data with the group; None if the resource depends on no disk."""
+    above = [each for each in volumes if target.startswith(f"{each.target}/")]
+    if parent := max(above, key=lambda each: len(each.target), default=None):
+        source = parent.source / posixpath.relpath(target, parent.target)
+        # The container can write there, so it could have left a link to anything on the node.
+        if "ro" not in parent.flags.split(",") and source.resolve().is_relative_to(parent.source.resolve()):
+            return Volume(source=source, target=target, flags=parent.flags)
+    if not resource.providers("Physical Disk"):
+        return None
+    directory = f"{IMAGE_VOLUMES}/{quote(resource.id, safe='')}/{quote(target.strip('/'), safe='')}"
+    return Volume(source=on_disk(resource, directory), target=target)
+
+
+def create_missing(volumes: Sequence[Volume], image: str, podman: Command, run: Command) -> list[Path]:
+    """Create missing volume directories on the disk, and copy the image's files into them as podman does for a new
+    volume.
+
+    Returns the directories that stay empty because the image has no directory at their target. A missing absolute path
+    is an error: it may belong to a disk that is not mounted.
+    """
+    missing = [each for each in volumes if not os.path.lexists(each.source)]
+    for volume in missing:
+        if not volume.on_disk:
+            raise ClusterError(
+                "folder-not-found",
+                f"Volumes: {volume.source} does not exist on this node. Create it, or give a path relative to the disk",
+            )
+    if not missing:
+        return []
+    root = Path(podman("image", "mount", "--", image).splitlines()[-1]).resolve()
+    try:
+        ordered = sorted(missing, key=lambda each: each.source)
+        return [each.source for each in ordered if _create(each, root, run)]
+    except OSError as error:
+        raise ClusterError("folder-not-found", f"Volumes: cannot create {error.filename}: {error.strerror}") from error
+    finally:
+        podman("image", "unmount", "--", image)
+
+
+def _create(volume: Volume, root: Path, run: Command) -> bool:
+    """Create a volume's directory. Return whether it is empty because the image has no directory at the target."""
+    source, original = volume.source, (root / volume.target.lstrip("/")).resolve()
+    if os.path.lexists(source):
+        return False  # It was copied with the volume above it.
+    source.parent.mkdir(parents=True, exist_ok=True)
+    if not (original.is_relative_to(root) and original.is_dir()):
+        source.mkdir()
+        return True
+    # An interrupted copy must not be taken for the data at the next start.
+    partial = source.with_name(f".{source.name}.clussvc-new")
+    shutil.rmtree(partial, ignore_errors=True)
+    run("cp", "--archive", "--no-target-directory", str(original), str(partial))
+    run("sync", "--file-system", str(partial))
+    partial.rename(source)
+    return False

@@ -1,0 +1,1 @@
+"""The Physical Disk type: file systems on shared storage."""

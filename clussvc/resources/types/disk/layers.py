@@ -1,0 +1,226 @@
+"""Storage layers between a disk and its file system (loop device, SCSI reservation, LVM, LUKS).
+
+Other nodes are kept from using the disk as follows:
+
+- A plain file: the kernel holds a lock for as long as the file is attached to a loop device.
+- A disk, or its only partition: a persistent reservation, if the disk supports them. Otherwise only the cluster's own
+  rules protect it.
+- A logical volume (VG/LV): the system ID of the volume group.
+
+An encrypted disk (LUKS) is opened on top of that. Each step is added to the undo record before it is taken, and
+``release_layers`` undoes the steps in reverse order.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import stat
+import time
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+from clussvc.linux.storage import holders, loop_devices, reserved_disks, volumes
+from clussvc.linux.storage.file_systems import (
+    ENCRYPTED,
+    KINDS,
+    UNKNOWN_KIND,
+    FileSystem,
+    Run,
+    is_free,
+    is_write_protected,
+    read_directly,
+    recognise,
+    rescan_size,
+    size_of,
+)
+from clussvc.linux.storage.mount_namespaces import describe_process
+from clussvc.linux.storage.mounts import mount_at, mounts
+from clussvc.linux.storage.unmounting import MountedDisk, release
+from clussvc.model.errors import ClusterError
+from clussvc.model.resources.probes import Activity, Evidence
+from clussvc.resources.types.base import Resource, text_property
+
+LOCK_TIMEOUT_MS: Final = 100_000
+"""Timeout for another node's lock. NFS keeps the lock of a dead node for up to 90 s."""
+
+GROWTH_BYTES_MIN: Final = 1 << 20
+"""Minimum increase in size that counts as growth. A smaller difference is due to rounding."""
+
+SEARCH_S: Final = 2.0
+"""How long a probe searches for processes that have the device open."""
+
+RecordStep = Callable[..., None]
+"""Adds keyword arguments to the undo record, before the step that they describe."""
+
+
+def acquire(
+    resource: Resource, disk: str, run: Run, record_step: RecordStep, until_mounted: contextlib.ExitStack
+) -> tuple[str, FileSystem]:
+    """Acquire the disk exclusively. Return the device that holds the file system, and the file system's identity.
+
+    Raises ClusterError: ``no-disk``, ``disk-in-use``, ``owned-elsewhere``, ``locked``, ``no-file-system``.
+    """
+    device = _device_of(resource, disk, record_step, until_mounted)
+    record_step(below=device)
+    if not is_free(device):
+        raise ClusterError("disk-in-use", f"{disk} is already in use on this node: {_use_of(device)}")
+    if is_write_protected(device) and "ro" not in text_property(resource, "MountOptions").split(","):
+        raise ClusterError(
+            "disk-read-only", f"{disk} is write-protected on this node; set MountOptions=ro to mount it read-only"
+        )
+    found = recognise(device, run)
+    if found.kind == ENCRYPTED:
+        name = f"clussvc-{resource.id}"
+        record_step(crypt=name)
+        device = volumes.unlock(device, name, text_property(resource, "Passphrase"))
+        found = recognise(device, run)
+    return device, found
+
+
+def _device_of(resource: Resource, disk: str, record_step: RecordStep, until_mounted: contextlib.ExitStack) -> str:
+    if names := volumes.split_name(disk):
+        record_step(volume=disk)
+        if warning := volumes.take_group(names[0], resource.id):
+            resource.log_warning(warning)
+        return volumes.activate(*names)
+    try:
+        kind = os.stat(disk).st_mode
+        if stat.S_ISREG(kind):
+            timeout_ms = min(LOCK_TIMEOUT_MS, resource.pending_timeout_ms)
+            device, descriptor = resource.wait_until(lambda: loop_devices.attach(disk), limit_ms=timeout_ms)
+            until_mounted.callback(os.close, descriptor)
+            if others := [each for each in loop_devices.devices_of(disk) if each != device]:
+                raise ClusterError("disk-in-use", f"{disk} is already in use on this node: {_use_of(others[0])}")
+            record_step(file=disk, attachment=loop_devices.attachment(device))
+            return device
+    except OSError as error:
+        raise ClusterError(
+            "no-disk", f"this node cannot access the disk {disk}: {error.strerror}{_renamed_disk_hint(resource)}"
+        ) from error
+    if not stat.S_ISBLK(kind):
+        raise ClusterError("no-disk", f"{disk} is neither a block device nor a plain file")
+    _reserve(resource, disk, record_step)
+    return os.path.realpath(disk)
+
+
+def _reserve(resource: Resource, disk: str, record_step: RecordStep) -> None:
+    whole = reserved_disks.whole_disk(disk)
+    key = reserved_disks.key_of(resource.id, resource.node_name)
+    if whole:
+        record_step(reserved=whole, key=key)
+        if reserved_disks.reserve(whole, key):
+            return
+        record_step(reserved="")
+    record_step(shared=True)
+    resource.log_information(f"{disk} has no SCSI reservation: only the cluster keeps other nodes from using it")
+
+
+def find_fault(record: Mapping[str, Any], size_before: int) -> str:
+    """Report a disk that has shrunk or lost its reservation; else return "". Raises OSError if it cannot be read."""
+    read_directly(record["device"])
+    size = size_of(record["below"])
+    if file := record.get("file"):
+        # A loop device keeps its size when its file is truncated, and returns zeros. The file may have been renamed.
+        with contextlib.suppress(FileNotFoundError):
+            size = min(size, os.stat(file).st_size)
+    if size < size_before:
+        return f"the disk has shrunk from {size_before} to {size} bytes"
+    disk = record.get("reserved")
+    if disk and not reserved_disks.is_reserved(disk, record["key"]):
+        return f"another machine has taken the reservation of {disk}"
+    return ""
+
+
+def follow_growth(resource: Resource, record: Mapping[str, Any], before: int) -> int:
+    """Grow all layers and the mounted file system if the disk has grown. Return the size of the disk.
+
+    ``before`` is the previous result, or 0 on the first call. Raises OSError.
+    """
+    below = record["below"]
+    if (file := record.get("file")) and os.stat(file).st_size - size_of(below) >= GROWTH_BYTES_MIN:
+        loop_devices.update_size(below)
+    rescan_size(below)
+    size = size_of(below)
+    if before and size - before >= GROWTH_BYTES_MIN:
+        resource.log_information(f"the disk has grown to {size >> 20} MB; growing the file system")
+        if name := record.get("crypt"):
+            try:
+                volumes.update_size(below, name, text_property(resource, "Passphrase"))
+            except ClusterError as error:
+                resource.log_warning(error.message)
+        mount = mount_at(record["point"])
+        tools = KINDS.get(mount.kind if mount else "", UNKNOWN_KIND)
+        if tools.grow:
+            resource.start_process((*tools.grow, record[tools.grows_by]), essential=False)
+    return size
+
+
+def release_layers(
+    record: Mapping[str, Any], *, grace_s: float, sync_s: float | None, warn: Callable[[str], None]
+) -> None:
+    """Unmount the disk and undo every layer. Raises ClusterError(``still-running``) if anything remains."""
+    if device := record.get("device"):
+        disk = MountedDisk(
+            device=device,
+            point=record["point"],
+            kind=record.get("kind", ""),
+            mount_id=record.get("mount_id"),
+            file="" if record.get("crypt") else record.get("file", ""),
+            attachment=record.get("attachment", ""),
+        )
+        release(disk, grace_s=grace_s, sync_s=sync_s, warn=warn)
+    if name := record.get("crypt"):
+        volumes.lock(name)
+    if names := volumes.split_name(record.get("volume", "")):
+        volumes.deactivate(*names)
+    if reserved := record.get("reserved"):
+        reserved_disks.release_reservation(reserved, record["key"])
+
+
+def find_use(disk: str) -> str | Activity:
+    """Return how this node uses the disk now; empty if it does not. The cluster never stops or adopts such a user."""
+    names = volumes.split_name(disk)
+    path = volumes.device_of(*names) if names else disk
+    if not os.path.exists(path):
+        return ""
+    for device in loop_devices.devices_of(path) if os.path.isfile(path) else [path]:
+        if points := [mount.point for mount in mounts() if mount.source.startswith("/") and mount.shows(device)]:
+            return Activity(text=f"{disk} is mounted at {points[0]}")
+        number = os.stat(device).st_rdev
+        if users := [*holders.kernel_users(number), *map(describe_process, holders.raw_writers(number, SEARCH_S))]:
+            return Activity(text=f"{disk} is used by {users[0]}")
+        if _stays_claimed(device):
+            text = f"{disk} is in use; it may be mounted in a container, or have been unmounted lazily"
+            return Activity(text=text, evidence=Evidence.CLAIMED)
+    return ""
+
+
+def _stays_claimed(device: str) -> bool:
+    """Return whether the device stays claimed over several tests. Each test claims the device briefly, so a single one
+    could be fooled by a concurrent test.
+    """
+    for _ in range(3):
+        if is_free(device):
+            return False
+        time.sleep(0.02)
+    return True
+
+
+def _use_of(device: str) -> str:
+    points = [mount.point for mount in mounts() if mount.shows(device)]
+    if points:
+        return f"it is mounted at {points[0]}"
+    return "another device is stacked on it, or it is mounted in another mount namespace"
+
+
+def _renamed_disk_hint(resource: Resource) -> str:
+    """Return a hint if the file system of a missing disk exists under another device name."""
+    known = text_property(resource, "Signature")
+    found = os.path.join("/dev/disk/by-uuid", known)
+    if not known or not os.path.exists(found):
+        return ""
+    return (
+        f". But its file system is on {os.path.realpath(found)}: if that is right, have the resource use that disk"
+        f' (cluster res "{resource.name}" /priv Disk=...)'
+    )

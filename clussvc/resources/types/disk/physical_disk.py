@@ -1,0 +1,272 @@
+"""Physical Disk resource type: a file system on shared storage, mounted on the node that owns the group.
+
+The disk is typically a LUN on a SAN (iSCSI or Fibre Channel). :mod:`.layers` describes how other nodes are kept from
+using it.
+
+Online finds the disk, acquires it exclusively, identifies and checks its file system, and mounts it. Offline kills the
+remaining users and unmounts it. The resource counts as offline only when the kernel confirms that the device is free;
+see :mod:`clussvc.linux.storage.unmounting`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar, Final
+
+from clussvc.linux.storage import file_systems, mounts, unmounting, volumes
+from clussvc.linux.storage.file_systems import FileSystem
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.probes import Activity
+from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.model.states import StateChangeReason
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.base import Resource, ResourceType, text_property
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.disk import layers, mount_point, properties
+from clussvc.resources.types.disk.fsck import (
+    CHECK_MODES,
+    check_before_mount,
+    check_identity,
+    diagnose_mount_failure,
+    run_with_progress,
+)
+from clussvc.resources.types.needs import missing
+
+GRACE_S: Final = 1.0
+"""Grace period for the remaining users of the disk in a clean stop."""
+SYNC_S: Final = 2.0
+"""Timeout for flushing written data when the resource is terminated."""
+RUNDOWN_SYNC_S: Final = 0.05
+"""Timeout for flushing after the node has lost its lease. Other nodes take over when its release budget expires."""
+
+
+class PhysicalDisk(ResourceType):
+    """A file system on a shared disk."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="Physical Disk",
+        description="A file system on a shared disk, mounted on the node that owns its group.",
+        private=(
+            PropertyInfo(
+                name="Disk",
+                kind="S",
+                required=True,
+                doc="/dev/disk/by-id/... (a disk or a partition), VG/LV, or a plain file on shared storage.",
+            ),
+            PropertyInfo(
+                name="MountPoint",
+                kind="S",
+                required=True,
+                doc="The mount point, the same on all nodes. It must be empty, and is created if it is missing.",
+            ),
+            PropertyInfo(
+                name="FileSystem", kind="S", default="", doc="ext4, xfs, btrfs, ... If empty, it is detected."
+            ),
+            PropertyInfo(
+                name="MountOptions", kind="S", default="", doc="Options as for mount(8), such as noatime,nodev."
+            ),
+            PropertyInfo(
+                name="SkipChkdsk", kind="D", default=0, maximum=1, doc="1: mount without any check. 0: check first."
+            ),
+            PropertyInfo(
+                name="ConditionalMount",
+                kind="D",
+                default=1,
+                maximum=1,
+                doc="1: mount only a clean or repaired file system. 0: mount a damaged one as well.",
+            ),
+            PropertyInfo(
+                name="DiskRunChkDsk",
+                kind="D",
+                default=0,
+                maximum=5,
+                doc="0: the usual check before a mount. 1, 2: a full check, which repairs ext2, ext3 and ext4 "
+                "and only reports damage of XFS and btrfs. 4: none. 5: a full check without repairs.",
+            ),
+            PropertyInfo(
+                name="Signature",
+                kind="S",
+                default="",
+                doc="The UUID of the file system, which identifies the disk. Set by the first online.",
+            ),
+            PropertyInfo(
+                name="Passphrase",
+                kind="S",
+                default="",
+                secret=True,
+                doc="The passphrase of an encrypted disk (LUKS) that no token in its header opens. It is stored "
+                "on all nodes.",
+            ),
+        ),
+        resource_class="Storage",
+        claims=(ExclusiveClaim(kind="disk", properties=("Disk", "Signature")),),
+        version=2,
+    )
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._undo_record: dict[str, str] | None = None
+        """The undo record of the layers and the mount; see :mod:`.layers`."""
+        self._size = 0
+        """The size of the disk in bytes at the last check."""
+
+    # --- validation and probing ---------------------------------------------------------------------------------------
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check the syntax of Disk and MountPoint, and the value of DiskRunChkDsk."""
+        problems = []
+        point, disk = str(values["MountPoint"]), str(values["Disk"])
+        if not os.path.isabs(point) or os.path.normpath(point) in ("/", "//"):
+            problems.append(
+                f"MountPoint is {point!r}; it must be the absolute path of a dedicated directory, such as /srv/data"
+            )
+        if not os.path.isabs(disk) and disk.count("/") != 1:
+            problems.append(f"Disk is {disk!r}; it must be the absolute path of a device or of a file, or VG/LV")
+        if values["DiskRunChkDsk"] not in CHECK_MODES:
+            problems.append(
+                f"DiskRunChkDsk is {values['DiskRunChkDsk']}; it must be one of {', '.join(map(str, CHECK_MODES))}"
+            )
+        return problems
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Compare the values with the disk and with the kernel's driver, without mounting."""
+        return list(properties.problems(values, trial))
+
+    @classmethod
+    def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that the node can access the disk, has the tools for its file system, and can use the mount point."""
+        disk, problem = str(values["Disk"]), mount_point.problem_with(os.path.realpath(str(values["MountPoint"])))
+        of_point = (problem,) if problem else ()
+        if volumes.split_name(disk):
+            return (*missing(programs=("lvm",)), *of_point)
+        if not os.path.exists(disk):
+            return (f"this node cannot access the disk {disk}", *of_point)
+        tools = file_systems.KINDS.get(str(values["FileSystem"]), file_systems.UNKNOWN_KIND)
+        return (*missing(programs=("mount", "blkid", *tools.quick[:1])), *of_point)
+
+    def find_running(self) -> str | Activity:
+        """Report any use of the disk on this node, at any mount point and under any name."""
+        return layers.find_use(text_property(self.resource, "Disk"))
+
+    # --- online ---------------------------------------------------------------------------------------------------
+
+    def online(self) -> None:
+        """Acquire the disk, check its file system, and mount it."""
+        disk, point = text_property(self.resource, "Disk"), os.path.realpath(text_property(self.resource, "MountPoint"))
+        if self.resource.instance:
+            raise ClusterError(
+                "one-node",
+                "a disk is mounted on one node at a time, but its group runs on several: use the nodes' local disks",
+            )
+        mount_point.prepare(self.resource, point)
+        self._record(point=point)
+        with contextlib.ExitStack() as until_mounted:
+            device, found = layers.acquire(self.resource, disk, self._run, self._record, until_mounted)
+            check_identity(self.resource, disk, found, exclusive=not (self._undo_record or {}).get("shared"))
+            check_before_mount(self.resource, disk, device, found, lambda: self._replay_log(disk, device, point, found))
+            self._mount(disk, device, point, found)
+        if not os.statvfs(point).f_bavail:
+            self.resource.log_warning(f"{disk} is full: programs that write to {point} will fail until space is freed")
+
+    def _record(self, **more: Any) -> None:
+        """Add the next step to the undo record."""
+        held = {**(self._undo_record or {}), **more}
+        self.resource.remember(held)
+        self._undo_record = held
+
+    def _replay_log(self, disk: str, device: str, point: str, found: FileSystem) -> None:
+        """Mount and unmount the file system, so that the kernel replays its journal after a crash."""
+        self._mount(disk, device, point, found)
+        mounted = unmounting.MountedDisk(device=device, point=point)
+        unmounting.release(mounted, grace_s=GRACE_S, warn=self.resource.log_warning)
+        # The device is unmounted again, so a stop must not kill its users: they did not get it from this resource.
+        self._record(device="", mount_id=None)
+
+    def _mount(self, disk: str, device: str, point: str, found: FileSystem) -> None:
+        self._record(device=device, kind=found.kind)
+        options = text_property(self.resource, "MountOptions")
+        if found.kind.startswith("ext") and "errors=" not in options:
+            # Otherwise the kernel would keep writing to a damaged file system unnoticed.
+            options = ",".join(filter(None, (options, "errors=remount-ro")))
+        wanted = () if "ro" in options.split(",") else ("-w",)
+        argv = ("mount", *wanted, "-t", found.kind, "-o", options or "defaults", device, point)
+        done = run_with_progress(self.resource, argv, device)
+        if done.status:
+            more = diagnose_mount_failure(self.resource, device, found, done.output)
+            raise ClusterError("not-mounted", f"{disk} cannot be mounted at {point}: {done.output}{more}")
+        if mount := mounts.mount_at(point, device):
+            self._record(mount_id=mount.number)
+
+    def _run(self, argv: Sequence[str]) -> tuple[int, str]:
+        done = self.resource.run(argv, environment={"LC_ALL": "C"})
+        return done.status, done.output
+
+    # --- health checks ------------------------------------------------------------------------------------------------
+
+    def looks_alive(self) -> bool:
+        """Check that the disk is mounted and has not become read-only."""
+        return self._find_fault() is None
+
+    def is_alive(self) -> bool:
+        """Also check that this node still owns the disk and can write to it. Raises an error with the fault."""
+        fault = self._find_fault()
+        if fault is None and self._undo_record is not None:
+            try:
+                file_systems.sync_mount_point(self._undo_record["point"])
+                fault = layers.find_fault(self._undo_record, self._size) or None
+                self._size = layers.follow_growth(self.resource, self._undo_record, self._size)
+            except OSError as error:
+                fault = f"the disk does not respond: {error.strerror}"
+        if fault is not None:
+            raise ClusterError("disk-lost", fault)
+        return True
+
+    def _find_fault(self) -> str | None:
+        held = self._undo_record
+        if held is None:
+            return "the disk is not mounted"
+        mount = mounts.mount_at(held["point"], held.get("device", ""))
+        if mount is None:
+            return f"{held['point']} was unmounted outside the cluster"
+        if mount.read_only and "ro" not in text_property(self.resource, "MountOptions").split(","):
+            return (
+                f"the kernel has made {held['point']} read-only, because the file system is damaged or the disk has "
+                "failed: see the kernel log (dmesg)"
+            )
+        return None
+
+    # --- stopping -----------------------------------------------------------------------------------------------------
+
+    def prepare_offline(self) -> None:
+        """Flush cached writes for as long as the disk makes progress, so that the unmount is quick."""
+        if self._undo_record is not None:
+            run_with_progress(self.resource, ("sync", "-f", self._undo_record["point"]), self._undo_record["device"])
+
+    def offline(self) -> None:
+        """Unmount the disk. Remaining users get SIGTERM and are then killed."""
+        self._release(GRACE_S, None)
+
+    def terminate(self) -> None:
+        """Unmount without a grace period. A node that has lost its lease has little time to flush."""
+        self._release(0, RUNDOWN_SYNC_S if self.resource.reason is StateChangeReason.RUNDOWN else SYNC_S)
+
+    def _release(self, grace_s: float, sync_s: float | None) -> None:
+        if self._undo_record is not None:
+            layers.release_layers(self._undo_record, grace_s=grace_s, sync_s=sync_s, warn=self.resource.log_warning)
+            self._undo_record = None
+            self.resource.forget()
+
+    def service_runs(self) -> bool:
+        """Return whether the mount that this resource made still exists."""
+        held = self._undo_record or {}
+        return bool(held.get("device")) and mounts.mount_at(held["point"], held["device"]) is not None
+
+    @classmethod
+    def clean(cls, record: Mapping[str, Any]) -> None:
+        """Release the disk that a dead monitor acquired."""
+        layers.release_layers(record, grace_s=0, sync_s=SYNC_S, warn=lambda text: None)

@@ -1,0 +1,1 @@
+"""The Message Queuing (RabbitMQ) and Message Trigger types."""

@@ -1,0 +1,216 @@
+"""Message Queuing resource type: a RabbitMQ broker at the group's address, with its messages on the group's disk.
+
+RabbitMQ ties its data to its node name, so that name is the same on every node. Each broker has its own Erlang port
+mapper (epmd) on loopback. The default one would be shared by all brokers of a node, and be killed with the first of
+them. RabbitMQ's tools reach the broker through the script ``rabbitmqctl`` in its data directory.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import shutil
+import signal
+import socket
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import ClassVar, Final
+
+from clussvc.linux.files import write_atomically
+from clussvc.model.errors import ClusterError
+from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.resources.sdk.paths import (
+    addresses,
+    data_directory,
+    link_from_disk,
+    remove_runtime_directory,
+    runtime_directory,
+)
+from clussvc.resources.sdk.server import ServerType, Values, check_single_line, items
+from clussvc.resources.sdk.server_checks import missing_directory, rejection
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
+
+PROGRAMS: Final = "/usr/lib/rabbitmq/bin"
+"""Directory of RabbitMQ's programs. The wrappers in /usr/sbin are only for the machine's own broker."""
+USER: Final = "rabbitmq"
+GREETING: Final = b"AMQP\0\0\x09\x01"
+QUERY_TIMEOUT_S: Final = 10.0
+FREE_BYTES_MIN: Final = 256 << 10
+NO_BUSY_WAIT: Final = "+sbwt none +sbwtdcpu none +sbwtdio none"
+"""Flags that keep Erlang from busy-waiting on a shared machine."""
+REJECTED: Final = 3
+CHECK: Final = f"""
+Reject = fun(Errors) ->
+    [io:format("~nrejected: ~ts~n", [cuttlefish_error:xlate(Error)]) || Error <- Errors], halt({REJECTED}) end,
+[_ | _] = Files = filelib:wildcard(os:getenv("ERL_LIBS") ++ "/*/priv/schema/*.schema"),
+case cuttlefish_conf:files(["rabbitmq.conf"]) of
+    {{errorlist, Errors}} -> Reject(Errors);
+    Settings ->
+        case cuttlefish_generator:map(cuttlefish_schema:files(Files), Settings) of
+            {{error, _, {{errorlist, Errors}}}} -> Reject(Errors);
+            [_ | _] -> halt(0)
+        end
+end.
+"""
+"""Erlang code that parses rabbitmq.conf as the broker does at its start, with the schemas of all installed plugins."""
+
+
+class MessageQueuing(ServerType):
+    """A RabbitMQ broker that moves with its group."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="Message Queuing",
+        description="A message broker (RabbitMQ) whose durable queues move with the group. Each group may have one.",
+        private=(
+            PropertyInfo(
+                name="Folder",
+                kind="S",
+                default="queues",
+                doc="The data directory: absolute, or relative to the mount point of the disk on which the "
+                "resource depends.",
+            ),
+            PropertyInfo(name="Port", kind="D", default=5672, minimum=1, maximum=65_535, doc="The TCP port."),
+            PropertyInfo(
+                name="Account", kind="S", default="admin", doc="The first account, created at the first start."
+            ),
+            PropertyInfo(
+                name="Password", kind="S", required=True, secret=True, doc="The initial password of that account."
+            ),
+            PropertyInfo(name="Settings", kind="M", default=(), doc="Further lines of rabbitmq.conf."),
+            PropertyInfo(
+                name="FailIfFull",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="If the broker refuses messages for lack of disk space or memory: 1 is a failure, 0 a warning.",
+            ),
+        ),
+        required_dependencies=("IP Address",),
+        claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
+        version=2,
+    )
+    programs: ClassVar[Mapping[str, str]] = {f"{PROGRAMS}/rabbitmq-server": "rabbitmq-server"}
+
+    @classmethod
+    def check(cls, values: Values) -> Sequence[str]:
+        """Check that the values can be written into the configuration file."""
+        return check_single_line(values, "Folder", "Settings")
+
+    @classmethod
+    def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:
+        """Parse Settings with RabbitMQ's own schemas. It has no command for that."""
+        if problems := missing_directory(trial, "Folder", str(values["Folder"]), is_created=True):
+            return problems
+        if not items(values, "Settings"):
+            return ()
+        trial.write("rabbitmq.conf", _settings(values, ["127.0.0.1"]))
+        plugins = Path(PROGRAMS, "rabbitmq-server").resolve().parents[1] / "plugins"
+        environment = {"ERL_LIBS": str(plugins), "ERL_CRASH_DUMP_SECONDS": "0", "ERL_FLAGS": NO_BUSY_WAIT}
+        done = trial.run(["erl", "-noshell", "-boot", "start_clean", "-eval", CHECK], environment=environment)
+        if done.status == REJECTED:
+            return rejection(trial, "RabbitMQ", "; ".join(re.findall(r"^rejected: (.*)", done.output, re.MULTILINE)))
+        if done.status:
+            raise ClusterError(CANNOT_CHECK, f"the schemas of RabbitMQ in {plugins} cannot be used")
+        return ()
+
+    def start(self) -> None:
+        """Write the configuration, and start epmd and the broker."""
+        directory = data_directory(self.resource, self.text("Folder"), user=USER)
+        if shutil.disk_usage(directory).free < FREE_BYTES_MIN:  # RabbitMQ would exit silently with status 0.
+            raise ClusterError(
+                "disk-full", f"the disk of {directory} is full, and RabbitMQ cannot start: free some space"
+            )
+        runtime = runtime_directory(self.resource)
+        runtime.chmod(0o755)
+        settings = _settings(self.values, addresses(self.resource, or_local=True))
+        write_atomically(runtime / "rabbitmq.conf", settings.encode(), mode=0o600)
+        # Written as byte values, because rabbitmq.conf cannot express every password.
+        user, password = (",".join(map(str, self.text(name).encode())) for name in ("Account", "Password"))
+        first = f"[{{rabbit, [{{default_user, <<{user}>>}}, {{default_pass, <<{password}>>}}]}}].\n"
+        write_atomically(runtime / "advanced.config", first.encode(), mode=0o600)
+        for name in ("rabbitmq.conf", "advanced.config"):
+            os.chown(runtime / name, directory.stat().st_uid, -1)
+            (directory / name).unlink(missing_ok=True)  # Release 0.2.0 wrote them there.
+        self._environment = _environment(directory, runtime)
+        variables = shlex.join(f"{name}={value}" for name, value in self._environment.items())
+        tool = f'#!/bin/sh\nexec env {variables} {PROGRAMS}/rabbitmqctl "$@"\n'
+        write_atomically(runtime / "rabbitmqctl", tool.encode(), mode=0o755)
+        link_from_disk(self.resource, directory / "rabbitmqctl", runtime / "rabbitmqctl")
+        self._just_started = True
+        for program in ("epmd", f"{PROGRAMS}/rabbitmq-server"):
+            self._broker = self.resource.start_process(
+                [program], user=USER, folder=str(directory), environment=self._environment
+            )
+
+    def health_check(self) -> bool:
+        """Check that the broker begins the AMQP handshake."""
+        with socket.create_connection((self.address, self.number("Port")), QUERY_TIMEOUT_S) as connection:
+            # The broker replies to an unknown version with its own, and does not count that as a lost client.
+            connection.sendall(b"AMQP\0\0\0\0")
+            return connection.recv(len(GREETING)).startswith(GREETING[:4])
+
+    def is_alive(self) -> bool:
+        """Also check for resource alarms. That takes a second, so it is skipped right after a start to keep failover
+        fast.
+        """
+        just_started, self._just_started = self._just_started, False
+        if just_started:
+            return self.health_check()
+        argv = [f"{PROGRAMS}/rabbitmq-diagnostics", "--quiet", "--timeout", "20", "check_local_alarms"]
+        done = self.resource.run(argv, user=USER, environment=self._environment)
+        if done.status and " alarm" in done.output:
+            reason = (
+                f"the broker is full and accepts no messages ({done.output.splitlines()[-1]}): free some space, "
+                "or let consumers drain it"
+            )
+            if self.number("FailIfFull"):
+                raise ClusterError("queue-full", f"{reason} with FailIfFull=0")
+            self.resource.raise_warning("full", reason)
+        elif not done.status:
+            self.resource.clear_warning("full")
+        return self.health_check()
+
+    def reload(self, changed: Sequence[str]) -> bool:
+        """Apply FailIfFull at once. All other changes take effect at the next start."""
+        return {name.casefold() for name in changed} == {"failiffull"}
+
+    def offline(self) -> None:
+        """Stop the broker first, because it needs its helper processes until it exits."""
+        if self._broker.ended is None:
+            os.kill(self._broker.pid, signal.SIGTERM)
+            self._broker.wait(self.resource.pending_timeout_ms * 3 // 4)
+        remove_runtime_directory(self.resource)
+
+
+def _settings(values: Values, where: Sequence[str]) -> str:
+    """Return the text of rabbitmq.conf."""
+    lines = [f"listeners.tcp.{at} = {each}:{values['Port']}" for at, each in enumerate(where, 1)]
+    return "\n".join([*lines, "distribution.listener.interface = 127.0.0.1", *items(values, "Settings"), ""])
+
+
+def _environment(directory: Path, runtime: Path) -> dict[str, str]:
+    with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as other:
+        free = [str(each.getsockname()[1]) for each in (one, other)]
+    paths = {
+        "CONF_ENV_FILE": "rabbitmq-env.conf",
+        "CONFIG_FILES": "conf.d",
+        "ENABLED_PLUGINS_FILE": "enabled_plugins",
+        "MNESIA_BASE": "data",
+        "LOG_BASE": "log",
+    }
+    return {
+        **{f"RABBITMQ_{name}": str(directory / path) for name, path in paths.items()},
+        "RABBITMQ_CONFIG_FILE": str(runtime / "rabbitmq.conf"),
+        "RABBITMQ_ADVANCED_CONFIG_FILE": str(runtime / "advanced.config"),
+        "HOME": str(directory),
+        "LC_ALL": "C.UTF-8",
+        "RABBITMQ_NODENAME": "rabbit@localhost",
+        "RABBITMQ_LOGS": "-",
+        "RABBITMQ_DIST_PORT": free[0],
+        "ERL_EPMD_PORT": free[1],
+        "ERL_EPMD_ADDRESS": "127.0.0.1",
+        "ERL_CRASH_DUMP_SECONDS": "0",
+        "ERL_FLAGS": NO_BUSY_WAIT,
+    }

@@ -1,0 +1,84 @@
+"""Message Trigger resource type: runs a program for each message of a queue (see :mod:`.trigger_main`)."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import ClassVar
+
+from clussvc.model.errors import ClusterError
+from clussvc.resources.sdk.paths import private_run_directory
+from clussvc.resources.sdk.server import ServerType, Values
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.needs import missing
+
+
+class MessageTrigger(ServerType):
+    """A queue consumer that moves with its broker."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="Message Trigger",
+        description="Runs a program for each message of a queue, one at a time, with the message on standard input.",
+        private=(
+            PropertyInfo(
+                name="Queue",
+                kind="S",
+                required=True,
+                doc="The queue. It is created as a durable queue if it does not exist.",
+            ),
+            PropertyInfo(
+                name="CommandLine",
+                kind="S",
+                required=True,
+                doc="The program; no shell is run. If it fails, the message goes to QUEUE.failed. If it is "
+                "interrupted, the message is redelivered with MESSAGE_REDELIVERED=1.",
+            ),
+            PropertyInfo(name="User", kind="S", default="nobody", doc="The user that runs the program."),
+            PropertyInfo(
+                name="TimeLimit",
+                kind="D",
+                default=600,
+                minimum=1,
+                doc="Seconds after which the program is killed and counts as failed.",
+            ),
+            PropertyInfo(name="Account", kind="S", default="admin", doc="The account at the broker."),
+            PropertyInfo(name="Password", kind="S", required=True, secret=True, doc="The password of the account."),
+            PropertyInfo(name="VirtualHost", kind="S", default="/", doc="The virtual host of the queue."),
+        ),
+        required_dependencies=("Message Queuing",),
+        version=2,
+    )
+
+    @classmethod
+    def check(cls, values: Values) -> Sequence[str]:
+        """Check the syntax of CommandLine."""
+        try:
+            return () if shlex.split(str(values["CommandLine"])) else ["CommandLine names no program"]
+        except ValueError as error:
+            return [f"CommandLine cannot be split into words: {error}"]
+
+    @classmethod
+    def ready(cls, values: Values) -> Sequence[str]:
+        """Check that the program and the user exist."""
+        return missing(programs=shlex.split(str(values["CommandLine"]))[:1], users=[str(values["User"])])
+
+    def start(self) -> None:
+        """Start the consumer process."""
+        if problems := self.ready(self.values):
+            raise ClusterError("not-ready", "; ".join(problems))
+        self._ready_file.unlink(missing_ok=True)
+        port = self.resource.provider("Message Queuing").Port
+        settings = json.dumps({**self.values, "Address": self.address, "Port": port, "Sign": str(self._ready_file)})
+        argv = [sys.executable, "-Wignore::DeprecationWarning", "-m", "clussvc.resources.types.messaging.trigger_main"]
+        self.resource.start_process(argv, environment={"CLUSSVC_SETTINGS": settings})
+
+    def health_check(self) -> bool:
+        """Check that the consumer has started. It exits if it cannot continue."""
+        return self._ready_file.exists()
+
+    @property
+    def _ready_file(self) -> Path:
+        return private_run_directory(self.resource) / "waits"

@@ -1,0 +1,371 @@
+"""Virtual IP address (VIP, floating IP, IP takeover, IP failover): the base class of IP Address and IPv6 Address.
+
+The address is added to an interface as a secondary address (IP alias). The cluster decides the owner, so VRRP is not
+used.
+
+Online checks the network for a duplicate, adds the address, and announces it (gratuitous ARP or neighbour
+advertisement) so that neighbours and switches send to this node at once. An undo record is written first, so that a
+later monitor can remove the address. The kernel reports a link that goes down, which fails the resource immediately.
+
+Network managers remove addresses that they did not configure. The resource then adds its address again and stays
+online, provided that the node still holds its lease and no other host has taken the address.
+
+If no process is left to remove the address, it expires by itself (:mod:`clussvc.linux.net.expiring_address`). A node
+that takes over repeats the duplicate check until the address is gone.
+
+The address gets the prefix length of the interface's subnet, whatever was configured. With a shorter prefix the node
+would look on the local segment for hosts that are behind its routers. With a longer one its own connections to
+neighbours would use the address as their source, and break when it moves.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import socket
+import threading
+import time
+from abc import abstractmethod
+from collections import deque
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Final, Protocol
+
+from clussvc.linux.net import rtnetlink
+from clussvc.linux.net.expiring_address import LIFETIME_S, ExpiringAddress, check_peers_stay_reachable, find_interface
+from clussvc.linux.net.interface_choice import InterfaceChoice, choose_interface
+from clussvc.linux.net.rtnetlink import Address, Link
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.resources.type_info import PropertyInfo
+from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType, text_property
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.network.interface_check import missing_interface
+
+DUPLICATE_PAUSE_S: Final = 0.1
+DUPLICATE_TIMEOUT_S: Final = LIFETIME_S + 2.0
+"""Time for which the duplicate check is retried. The previous owner's kernel removes the address soon after its
+lifetime.
+"""
+RESTORES_MAX: Final = 20
+RESTORES_PERIOD_S: Final = 60.0
+"""The resource fails, so that its group can move, if its address is removed more than RESTORES_MAX times in this
+period.
+"""
+SUBNET_TIMEOUT_S: Final = 2.0
+SUBNET_POLL_S: Final = 0.02
+"""Timeout and poll interval for restoring a removed address, which first waits for the node's own address in the
+subnet.
+
+If the virtual address were added first it would become the interface's primary address, and the node's own connections
+would break when it moves.
+"""
+
+NETWORK: Final = PropertyInfo(
+    name="Network",
+    kind="S",
+    default="",
+    doc="The network interface. If empty, the one that has an address in the same subnet.",
+)
+DUPLICATE_CHECK: Final = PropertyInfo(
+    name="DuplicateCheck",
+    kind="D",
+    default=1,
+    maximum=1,
+    doc="1: check the network for a duplicate before adding the address. 0: do not.",
+)
+CLAIMS: Final = (ExclusiveClaim(kind="address", properties=("Address",)),)
+
+
+class Announcer(Protocol):
+    """Announces one address on one network interface."""
+
+    def announce(self) -> None:
+        """Announce the address to all neighbours now, and repeat that for some seconds. Raises OSError."""
+
+    def end(self) -> None:
+        """Stop announcing the address."""
+
+
+class AddressType(ResourceType):
+    """Base class of address types. Private properties: Address, Network, DuplicateCheck, and one for the
+    prefix length.
+    """
+
+    address_flags = 0
+    """Flags with which the kernel adds the address; see :mod:`clussvc.linux.net.rtnetlink`."""
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._held: ExpiringAddress | None = None
+        self._link: Link | None = None
+        self._announcer: Announcer | None = None
+        self._changes: socket.socket | None = None
+        self._lock = threading.Lock()
+        self._stopping = threading.Event()
+        self._in_subnet = True
+        self._restoring = threading.Lock()
+        self._restored_s: deque[float] = deque(maxlen=RESTORES_MAX)
+
+    # --- implemented by subclasses ------------------------------------------------------------------------------------
+
+    @abstractmethod
+    def configured_address(self) -> tuple[ipaddress.IPv4Address | ipaddress.IPv6Address, int]:
+        """Return the configured address and prefix length."""
+
+    @abstractmethod
+    def find_duplicate(self, link: Link, own: Collection[bytes]) -> str:
+        """Return the hardware address of another host that has the address; empty if none replies. Raises OSError."""
+
+    @abstractmethod
+    def make_announcer(self, link: Link) -> Announcer:
+        """Create the announcer for this link. Nothing is announced yet."""
+
+    def prepare(self, choice: InterfaceChoice) -> None:
+        """Prepare the interface before the address is added."""
+
+    def wait_until_usable(self) -> None:
+        """Wait until programs can use the address that was added."""
+
+    def on_links_checked(self, links: list[Link]) -> None:
+        """Handle the node's current interfaces. Called after a check has found the address healthy."""
+
+    # --- entry points ---------------------------------------------------------------------------------------------
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Check that this node has the named interface or, for a running resource, one in the address's subnet."""
+        return missing_interface(trial, ("Network", "Address"), lambda: cls.ready(values))
+
+    def find_running(self) -> str:
+        """Report an interface of this node that has the address."""
+        address = self.configured_address()[0]
+        for known in rtnetlink.own_addresses():
+            if known.address == address:
+                where = next((link.name for link in rtnetlink.links() if link.index == known.index), "an interface")
+                return f"{address} is configured on {where}"
+        return ""
+
+    def online(self) -> None:
+        """Check for a duplicate, add the address, and announce it."""
+        address, configured_prefix = self.configured_address()
+        choice = find_interface(address, text_property(self.resource, "Network"), configured_prefix)
+        check_peers_stay_reachable(address, choice, self.resource.peer_addresses)
+        link, self._in_subnet = choice.link, choice.in_subnet
+        if choice.prefix != configured_prefix:
+            self.resource.log_information(
+                f"{address} uses the prefix length {choice.prefix} of {link.name} instead of {configured_prefix}"
+            )
+        self._check_free(address, link)
+        self.prepare(choice)
+        if link.uses_arp:
+            self._announcer = self.make_announcer(link)
+        self._watch()
+        self._add(Address(index=link.index, address=address, prefix=choice.prefix), link)
+        self.wait_until_usable()
+        if self._announcer is not None:
+            self._announcer.announce()
+
+    def offline(self) -> None:
+        """Remove the address."""
+        self._remove()
+
+    def terminate(self) -> None:
+        """Remove the address, as ``offline`` does."""
+        self._remove()
+
+    def close(self) -> None:
+        """Stop watching the interface, in case neither ``offline`` nor ``terminate`` was called."""
+        self._stop_watching()
+
+    def looks_alive(self) -> bool:
+        """Return whether the address is present and the link is up."""
+        return self._poll() is None
+
+    def is_alive(self) -> bool:
+        """Check as ``looks_alive`` does, and log the fault."""
+        fault = self._poll()
+        if fault is not None:
+            self.resource.log_error(fault)
+        return fault is None
+
+    def _poll(self) -> str | None:
+        """Return the fault that a poll finds, and report it as the failure's reason.
+
+        The handler of kernel events may have found the same fault without having reported it yet. The monitor keeps
+        the first report of a run, so a poll must always give the reason itself.
+        """
+        fault = self._find_fault()
+        if fault is not None and not self._stopping.is_set():
+            self.resource.failed(fault)
+        return fault
+
+    def network_healed(self) -> None:
+        """Announce the address again, several times, for hosts that were unreachable before."""
+        claim = self._announcer
+        if claim is not None:
+            # A link that goes down meanwhile is reported by the kernel's event.
+            with contextlib.suppress(OSError):
+                claim.announce()
+
+    @classmethod
+    def clean(cls, record: Mapping[str, Any]) -> None:
+        """Remove an address that a dead monitor added."""
+        link = next((link for link in rtnetlink.links() if link.name == record["interface"]), None)
+        if link is not None:
+            address = ipaddress.ip_address(record["address"])
+            rtnetlink.delete_address(Address(index=link.index, address=address, prefix=int(record["prefix"])))
+
+    # --- steps of online ------------------------------------------------------------------------------------------
+
+    @property
+    def checks_duplicates(self) -> bool:
+        """Whether duplicate address detection is enabled."""
+        return self.resource.properties.get("DuplicateCheck") != 0
+
+    def _check_free(self, address: ipaddress.IPv4Address | ipaddress.IPv6Address, link: Link) -> None:
+        links = rtnetlink.links()
+        for known in rtnetlink.own_addresses():
+            if known.address == address:
+                where = next((other.name for other in links if other.index == known.index), "an interface")
+                # The first address in a subnet is the node's own.
+                remedy = (
+                    f"remove it there ('ip address delete {address}/{known.prefix} dev {where}'), and the cluster will"
+                    " add it where the group is"
+                    if known.secondary
+                    else "if that is the node's own address, give the resource another address"
+                )
+                raise ClusterError(
+                    "address-in-use",
+                    f"{address} is configured on {where} of this node, not by this resource: {remedy}",
+                )
+        if link.uses_arp and self.checks_duplicates:
+            own = {each.hardware for each in links}
+            deadline_s = time.monotonic() + DUPLICATE_TIMEOUT_S
+            while holder := self.find_duplicate(link, own):
+                if time.monotonic() < deadline_s and not self._stopping.wait(DUPLICATE_PAUSE_S):
+                    continue
+                raise ClusterError("address-in-use", _conflict_message(address, holder, link), retryable=True)
+
+    def _add(self, wanted: Address, link: Link) -> None:
+        with self._lock:
+            self.resource.remember({"interface": link.name, "address": str(wanted.address), "prefix": wanted.prefix})
+            self._link = link
+            self._held = ExpiringAddress(wanted, self.address_flags)
+            try:
+                self._held.add()
+            except OSError as error:
+                self._held = None
+                self.resource.forget()
+                raise ClusterError(
+                    "address-not-added", f"{wanted.address} cannot be added to {link.name}: {error.strerror}"
+                ) from error
+
+    @property
+    def interface_index(self) -> int:
+        """The index of the interface that has the address, or 0."""
+        held = self._held
+        return held.address.index if held is not None else 0
+
+    def on_conflict(self, other: str, link: Link) -> None:
+        """Fail the resource because the host with hardware address ``other`` keeps claiming the address."""
+        held = self._held
+        if held is not None and not self._stopping.is_set():
+            self._stop_watching()
+            self.resource.failed(_conflict_message(held.address.address, other, link))
+
+    # --- removal and monitoring ---------------------------------------------------------------------------------------
+
+    def _remove(self) -> None:
+        self._stopping.set()
+        self._stop_watching()
+        if self._announcer is not None:
+            self._announcer.end()
+        with self._lock:
+            held = self._held
+            if held is not None:
+                try:
+                    held.remove()
+                except OSError as error:
+                    # Its lifetime is no longer renewed, so the address expires soon.
+                    message = f"{held.address.address} cannot be removed yet: {error.strerror}"
+                    raise ClusterError(STILL_RUNNING, message) from error
+                self._held = None
+                self.resource.forget()
+
+    def _find_fault(self) -> str | None:
+        """Return the fault, or None if there is none or the kernel cannot be queried now."""
+        held = self._held
+        if held is None:
+            return "the address is not configured"
+        try:
+            links, present = rtnetlink.links(), held.present
+        except OSError as error:
+            self.resource.log_warning(f"cannot query the node's addresses: {error.strerror}")
+            return None
+        link = next((link for link in links if link.index == held.address.index), None)
+        if link is None:
+            return f"the network interface {self._link.name if self._link else held.address.index} is gone"
+        if not link.works:
+            return f"the network interface {link.name} is down or has lost its carrier"
+        if not present:
+            return self._restore(held, link, {each.hardware for each in links})
+        self.on_links_checked(links)
+        return None
+
+    def _restore(self, held: ExpiringAddress, link: Link, own: Collection[bytes]) -> str | None:
+        """Add the removed address again. Return why that is not possible, or None."""
+        address = held.address.address
+        removed = f"{address} was removed from {link.name} by another program"
+        with self._restoring:
+            try:
+                if held.present:
+                    return None
+                if len(self._restored_s) == RESTORES_MAX and time.monotonic() - self._restored_s[0] < RESTORES_PERIOD_S:
+                    return f"{removed} more than {RESTORES_MAX} times in {RESTORES_PERIOD_S:.0f} s"
+                self._await_subnet(address, link)
+                if link.uses_arp and self.checks_duplicates and (holder := self.find_duplicate(link, own)):
+                    return _conflict_message(address, holder, link)
+                if not (self.resource.may_serve and held.restore()):
+                    return f"{removed} or has expired, and this node may no longer add it"
+            except OSError as error:
+                return f"{removed}, and cannot be added again: {error.strerror}"
+            self._restored_s.append(time.monotonic())
+        self.network_healed()
+        self.resource.report_event(
+            f"{removed}, probably a network manager, and has been added again. To avoid the outage, configure the "
+            "manager to keep foreign addresses (systemd-networkd: KeepConfiguration=yes)"
+        )
+        return None
+
+    def _await_subnet(self, address: ipaddress.IPv4Address | ipaddress.IPv6Address, link: Link) -> None:
+        deadline_s = time.monotonic() + SUBNET_TIMEOUT_S
+        while self._in_subnet and choose_interface(address, [link], rtnetlink.addresses(address.version)) is None:
+            if time.monotonic() >= deadline_s or self._stopping.wait(SUBNET_POLL_S):
+                return
+
+    def _watch(self) -> None:
+        # Opened before the address is added, so that no change is missed.
+        changes = rtnetlink.open_changes(additions=False)
+        self._changes = changes
+
+        def changed() -> None:
+            rtnetlink.drain_changes(changes)
+            if self._held is None or self._stopping.is_set():
+                return
+            fault = self._find_fault()
+            if fault is not None and not self._stopping.is_set():
+                self._stop_watching()
+                self.resource.failed(fault)
+
+        self.resource.watch_fd(changes.fileno(), changed)
+
+    def _stop_watching(self) -> None:
+        changes, self._changes = self._changes, None
+        if changes is not None:
+            self.resource.unwatch_fd(changes.fileno())
+            changes.close()
+
+
+def _conflict_message(address: ipaddress.IPv4Address | ipaddress.IPv6Address, other: str, link: Link) -> str:
+    return f"{address} is used by another host on {link.name} (hardware address {other})"

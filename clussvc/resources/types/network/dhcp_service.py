@@ -1,0 +1,203 @@
+"""DHCP Service resource type: Kea at the group's address, with its leases on the group's disk.
+
+Clients know their server by that address, so they can renew their leases after a failover. Kea does not sync its lease
+file before it replies. The directory is therefore marked synchronous; otherwise an address could be leased twice after
+a crash.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import socket
+from collections.abc import Mapping, Sequence
+from ipaddress import IPv4Address, IPv4Network
+from pathlib import Path
+from typing import Any, ClassVar, Final
+
+from clussvc.linux.files import write_atomically
+from clussvc.linux.net import rtnetlink
+from clussvc.model.errors import ClusterError
+from clussvc.resources.sdk.paths import data_directory, on_disk, runtime_directory
+from clussvc.resources.sdk.server import ServerType, Values, items
+from clussvc.resources.sdk.server_checks import missing_directory, rejection
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.config_check import Trial
+
+QUERY_TIMEOUT_S: Final = 10.0
+REPLY_BYTES_MAX: Final = 65_536
+DIRECTORY_VARIABLES: Final = ("KEA_PIDFILE_DIR", "KEA_LOCKFILE_DIR", "KEA_CONTROL_SOCKET_DIR")
+EXAMPLE_SCOPE: Final = "192.0.2.0/24 192.0.2.100-192.0.2.199 routers=192.0.2.1"
+
+
+class DHCPService(ServerType):
+    """A Kea DHCPv4 server that moves with its group."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="DHCP Service",
+        description="A DHCP server for IPv4 (Kea) whose leases move with the group.",
+        private=(
+            PropertyInfo(
+                name="Scopes",
+                kind="M",
+                required=True,
+                doc=f"Each a network, its ranges, and options by Kea's names, which may be repeated: {EXAMPLE_SCOPE}.",
+            ),
+            PropertyInfo(name="Reservations", kind="M", default=(), doc="Each HARDWARE-ADDRESS=ADDRESS."),
+            PropertyInfo(name="LeaseTime", kind="D", default=86_400, minimum=10, doc="The lease time in seconds."),
+            PropertyInfo(
+                name="DatabasePath",
+                kind="S",
+                default="dhcp",
+                doc="The lease directory: absolute, or relative to the mount point of the disk on which the "
+                "resource depends.",
+            ),
+            PropertyInfo(name="Settings", kind="S", default="", doc="Further members of Kea's Dhcp4 object, as JSON."),
+        ),
+        required_dependencies=("IP Address",),
+        version=2,
+    )
+    programs: ClassVar[Mapping[str, str]] = {"kea-dhcp4": "kea-dhcp4-server", "chattr": "e2fsprogs"}
+
+    @classmethod
+    def check(cls, values: Values) -> Sequence[str]:
+        """Check the syntax and consistency of the properties."""
+        try:
+            _subnet_settings(values)
+        except ValueError as error:
+            return [str(error)]
+        return ()
+
+    @classmethod
+    def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:
+        """Run ``kea-dhcp4 -t`` without an interface, since this node may not have the address yet."""
+        path = trial.write("kea.json", json.dumps(_configuration(values, [], trial.folder, trial.folder), indent=1))
+        trial.folder.chmod(0o750)  # Kea 2.6.3 and later require that of the directory of the control socket.
+        done = trial.run(["kea-dhcp4", "-t", str(path)], environment=_environment(trial.folder, trial.folder))
+        if done.status:
+            # Positions refer to a file that the administrator never sees.
+            return rejection(trial, "Kea", re.sub(r" ?\(\S*:\d+:\d+\)", "", done.output.rpartition("\n")[2]))
+        return missing_directory(trial, "DatabasePath", str(values["DatabasePath"]), is_created=True)
+
+    def start(self) -> None:
+        """Write the configuration and start Kea."""
+        directory = data_directory(self.resource, self.text("DatabasePath"), mode=0o750)
+        if self.resource.run(["chattr", "+S", str(directory), *map(str, directory.glob("leases.csv"))]).status:
+            self.resource.log_warning(f"{directory} cannot be marked synchronous: a crash may lose the newest leases")
+        # The process ids in these files may have been reused.
+        for stale in (*directory.glob("*.pid"), *runtime_directory(self.resource).glob("*.pid")):
+            stale.unlink()
+        args = ["kea-dhcp4", "-c", str(self._write(self._configuration()))]
+        self.resource.start_process(args, environment=self._environment)
+
+    def reload(self, changed: Sequence[str]) -> bool:
+        """Apply new scopes and reservations at once, if Kea accepts them."""
+        if "databasepath" in map(str.casefold, changed):
+            return False
+        configuration = self._configuration()
+        self._command("config-test", configuration)
+        self._write(configuration)
+        return self._command("config-reload")
+
+    def health_check(self) -> bool:
+        """Query Kea's status through its control socket."""
+        return self._command("status-get")
+
+    def _command(self, name: str, arguments: object = None) -> bool:
+        with socket.socket(socket.AF_UNIX) as connection, connection.makefile("rb") as answers:
+            connection.settimeout(QUERY_TIMEOUT_S)
+            connection.connect(str(runtime_directory(self.resource) / "kea.sock"))
+            connection.sendall(json.dumps({"command": name, "arguments": arguments or {}}).encode())
+            answer = json.loads(answers.read(REPLY_BYTES_MAX))
+        if answer["result"]:
+            raise ClusterError("command-failed", f"Kea reports: {answer.get('text')}")
+        return True
+
+    def _configuration(self) -> dict[str, Any]:
+        return _configuration(self.values, [self._interface()], self._lease_directory, runtime_directory(self.resource))
+
+    def _write(self, configuration: Mapping[str, Any]) -> Path:
+        path = runtime_directory(self.resource) / "kea.json"
+        write_atomically(path, json.dumps(configuration, indent=1).encode(), mode=0o600)
+        return path
+
+    def _interface(self) -> str:
+        having = {each.index for each in rtnetlink.addresses() if str(each.address) == self.address}
+        for link in rtnetlink.links():
+            if link.index in having:
+                return f"{link.name}/{self.address}"
+        raise ClusterError(
+            "no-provider",
+            f"{self.address} is not an IPv4 address of this node: make the resource depend on an IP Address",
+        )
+
+    @property
+    def _lease_directory(self) -> Path:
+        return on_disk(self.resource, self.text("DatabasePath"))
+
+    @property
+    def _environment(self) -> dict[str, str]:
+        return _environment(self._lease_directory, runtime_directory(self.resource))
+
+
+def _environment(data: Path, runtime: Path) -> dict[str, str]:
+    return {**dict.fromkeys(DIRECTORY_VARIABLES, str(runtime)), "KEA_DHCP_DATA_DIR": str(data)}
+
+
+def _configuration(values: Values, interfaces: Sequence[str], data: Path, runtime: Path) -> dict[str, Any]:
+    return {
+        "Dhcp4": {
+            "loggers": [{"name": "kea-dhcp4", "severity": "WARN", "output_options": [{"output": "stderr"}]}],
+            **_subnet_settings(values),
+            "interfaces-config": {"interfaces": list(interfaces), "service-sockets-require-all": True},
+            "control-socket": {"socket-type": "unix", "socket-name": str(runtime / "kea.sock")},
+            "lease-database": {"type": "memfile", "persist": True, "name": str(data / "leases.csv")},
+        }
+    }
+
+
+def _subnet_settings(values: Values) -> dict[str, Any]:
+    """Return the part of Kea's configuration that comes from the properties. Raises ValueError."""
+    scopes: dict[IPv4Network, dict[str, Any]] = {}
+    for text in items(values, "Scopes"):
+        try:
+            network, scope = _scope(text)
+        except ValueError as error:
+            raise ValueError(f"Scopes: {text!r}: {error}; write a scope such as {EXAMPLE_SCOPE}") from None
+        if any(map(network.overlaps, scopes)):
+            raise ValueError(f"Scopes: {network} overlaps another one; give a network once, with all its ranges")
+        scopes[network] = scope
+    for text in items(values, "Reservations"):
+        mac, _, address = (part.strip() for part in text.partition("="))
+        try:
+            hardware = bytes.fromhex(re.sub("[:.-]", "", mac))
+            (scope,) = (scopes[each] for each in scopes if len(hardware) == 6 and IPv4Address(address) in each)
+        except ValueError:
+            raise ValueError(f"Reservations: {text!r} must be like 02:00:00:00:00:01=ADDRESS, within a scope") from None
+        scope["reservations"].append({"hw-address": hardware.hex(":"), "ip-address": address})
+    try:
+        further = {**json.loads(str(values["Settings"]) or "{}")}
+    except (ValueError, TypeError) as error:
+        raise ValueError(f'Settings: {error}; write an object such as {{"authoritative": true}}') from None
+    return {"valid-lifetime": values["LeaseTime"], "subnet4": list(scopes.values()), **further}
+
+
+def _scope(text: str) -> tuple[IPv4Network, dict[str, Any]]:
+    first, *args = re.sub(r"\s*([-=])\s*", r"\1", text).split()
+    network, pools, options = IPv4Network(first), [], dict[str, list[str]]()
+    for token in args:
+        name, is_option, value = token.partition("=")
+        if is_option:
+            options.setdefault(name, []).append(value)
+            continue
+        low, high = map(IPv4Address, token.partition("-")[::2])
+        if not network[0] < low <= high < network[-1]:
+            raise ValueError(f"{token} is not a range within {network}")
+        pools.append({"pool": token})
+    return network, {
+        "id": int(network[0]),  # Leases refer to the id, so it must not change with the order of the scopes.
+        "subnet": str(network),
+        "pools": pools,
+        "option-data": [{"name": name, "data": ",".join(data)} for name, data in options.items()],
+        "reservations": [],
+    }

@@ -1,0 +1,103 @@
+"""IPv6 Address resource type: an IPv6 virtual IP address (VIP, floating IP) on the node that owns the group.
+
+The logic shared with IPv4 is in :mod:`.address_base`.
+
+The kernel's duplicate address detection (DAD) takes a second or two. The address is used during that time, since our
+own probe has found no duplicate. If the kernel finds one, it removes the address and the resource fails. The node does
+not use the address as the source of its own connections as long as it has another.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import socket
+from collections.abc import Collection, Mapping, Sequence
+from pathlib import Path
+from typing import ClassVar
+
+from clussvc.linux.net import ndp
+from clussvc.linux.net.expiring_address import find_interface
+from clussvc.linux.net.interface_choice import InterfaceChoice
+from clussvc.linux.net.rtnetlink import NO_DUPLICATE_CHECK, NO_ROUTE, OPTIMISTIC, Link
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.base import text_property
+from clussvc.resources.types.network.address_base import CLAIMS, DUPLICATE_CHECK, NETWORK, AddressType, Announcer
+from clussvc.resources.value_rules import check_ipv6_address
+
+
+class IPv6Address(AddressType):
+    """An IPv6 address. Private properties: Address, PrefixLength, Network, DuplicateCheck."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="IPv6 Address",
+        description="An IPv6 address that moves with its group.",
+        private=(
+            PropertyInfo(name="Address", kind="S", required=True, doc="The address, such as 2001:db8::10."),
+            PropertyInfo(
+                name="PrefixLength",
+                kind="D",
+                default=64,
+                minimum=1,
+                maximum=127,
+                doc="Used if the interface has no other address in the subnet.",
+            ),
+            NETWORK,
+            DUPLICATE_CHECK,
+        ),
+        resource_class="Network",
+        claims=CLAIMS,
+        version=2,
+    )
+
+    @classmethod
+    def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that the node has a working interface for the address."""
+        address = ipaddress.IPv6Address(str(values.get("Address") or "").strip())
+        find_interface(address, str(values.get("Network") or "").strip(), int(str(values.get("PrefixLength") or 64)))
+        return ()
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
+        """Check that the address is a host address."""
+        return check_ipv6_address(values)
+
+    def configured_address(self) -> tuple[ipaddress.IPv6Address, int]:
+        """Return the configured address and prefix length."""
+        configured_prefix = int(text_property(self.resource, "PrefixLength"))
+        return ipaddress.IPv6Address(text_property(self.resource, "Address")), configured_prefix
+
+    def find_duplicate(self, link: Link, own: Collection[bytes]) -> str:
+        """Probe for the address with neighbour discovery."""
+        return ndp.find_duplicate(link, own, self.configured_address()[0])
+
+    def make_announcer(self, link: Link) -> Announcer:
+        """Create a neighbour discovery announcer, which also repeats the duplicate check."""
+        return ndp.Ipv6Claim(
+            link,
+            self.configured_address()[0],
+            lost=lambda other: self.on_conflict(other, link),
+            heeds_others=self.checks_duplicates,
+        )
+
+    def prepare(self, choice: InterfaceChoice) -> None:
+        """Choose flags that leave the routes of a known subnet unchanged, and enable optimistic DAD."""
+        self.address_flags = (OPTIMISTIC if self.checks_duplicates else NO_DUPLICATE_CHECK) | (
+            NO_ROUTE if choice.in_subnet else 0
+        )
+        # Without this setting the address is usable only after the kernel's DAD. It affects only new addresses.
+        with contextlib.suppress(OSError):
+            setting = Path(f"/proc/sys/net/ipv6/conf/{choice.link.name}/optimistic_dad")
+            if setting.read_text().strip() == "0":
+                setting.write_text("1")
+
+    def wait_until_usable(self) -> None:
+        """Wait until a socket can be bound to the address, which is impossible while it is tentative."""
+        self.resource.wait_until(self._can_be_bound, every_ms=20)
+
+    def _can_be_bound(self) -> bool:
+        address = self.configured_address()[0]
+        with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as trial:
+            trial.bind((str(address), 0, 0, self.interface_index if address.is_link_local else 0))
+        return True

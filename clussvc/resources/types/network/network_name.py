@@ -1,0 +1,319 @@
+"""Network Name resource type: the host name of a virtual server, optionally published by dynamic DNS.
+
+The programs of the group can use it as their host name, even without a DNS server. If DNS servers are configured, the
+name, its aliases and its services are published there (:mod:`.dns`). The records point to addresses that move with the
+group, so a failover need not change them. They are removed only when an administrator takes the name offline. In all
+other cases the name returns soon, and clients would otherwise cache a negative answer.
+
+A slow or unreachable DNS server does not delay the group unless RequireDNS is 1; a thread retries later. The same
+thread verifies the records while the name is online, and publishes them again if they are wrong.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import queue
+import threading
+import time
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, ClassVar, Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.resource_type import ADDRESS_TYPE, ExclusiveClaim
+from clussvc.model.states import StateChangeReason
+from clussvc.resources.dns_records import VirtualServer, check_names, parse_server, parse_tsig_key
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.base import Resource, ResourceType, text_property
+from clussvc.resources.types.network.keytab import verify_keytab
+from clussvc.resources.value_rules import check_absolute
+
+if TYPE_CHECKING:
+    from clussvc.resources.types.network.dns.publisher import Publisher
+
+DNS_WAIT_MS: Final = 1_000
+"""How long online waits for a DNS server that is not required."""
+RETRY_S: Final = (5.0, 600.0)
+"""Initial and maximum pause after a failure. The pause doubles each time (backoff)."""
+REFRESH_S: Final = 86_400.0
+"""Once a day the records are published even if they seem correct."""
+VERIFY_S: Final = (1.0, 2.0, 5.0, 15.0, 60.0)
+"""The pauses between verifications of the records after the name came online; the last one is repeated."""
+RELOAD_S: Final = 5.0
+"""How long a reload waits to learn whether the DNS server accepts the change."""
+WITHDRAW_TIMEOUT_S: Final = 5.0
+"""How long offline waits for the DNS."""
+NETBIOS_MAX: Final = 15
+
+
+class NetworkName(ResourceType):
+    """The name of a virtual server."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="Network Name",
+        description="The name of a virtual server, in the DNS and for the programs of its group.",
+        private=(
+            PropertyInfo(name="Name", kind="S", required=True, doc="The name without a domain, such as FS1."),
+            PropertyInfo(name="DnsSuffix", kind="S", default="", doc="The domain of the name, such as example.com."),
+            PropertyInfo(
+                name="DnsServers",
+                kind="M",
+                default=(),
+                doc="Addresses of servers that accept updates of the domain. The first that works is used.",
+            ),
+            PropertyInfo(
+                name="TsigKey",
+                kind="S",
+                default="",
+                secret=True,
+                doc="The key that signs updates, NAME:SECRET or hmac-sha512:NAME:SECRET, as for nsupdate -y.",
+            ),
+            PropertyInfo(
+                name="RequireDNS",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="1: the resource fails unless the name is published. 0: warn, and retry in the background.",
+            ),
+            PropertyInfo(
+                name="HostRecordTTL",
+                kind="D",
+                default=1200,
+                minimum=1,
+                maximum=604_800,
+                doc="The time to live of the records, in seconds.",
+            ),
+            PropertyInfo(
+                name="PublishPTRRecords",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="1: also publish PTR records for the addresses.",
+            ),
+            PropertyInfo(name="Aliases", kind="M", default=(), doc="Further names in the same domain."),
+            PropertyInfo(
+                name="Services",
+                kind="M",
+                default=(),
+                doc="Services to publish, such as '_postgresql._tcp 5432', optionally followed by attributes "
+                "such as 'path=/shop'.",
+            ),
+            PropertyInfo(name="Keytab", kind="S", default="", doc="The file with the Kerberos keys of this name."),
+            PropertyInfo(
+                name="RequireKerberos",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="1: the resource fails unless the realm accepts these keys. 0: warn if the file has no key "
+                "of this name.",
+            ),
+        ),
+        required_dependencies=(ADDRESS_TYPE,),
+        resource_class="Network",
+        claims=(ExclusiveClaim(kind="name", properties=("Name", "Aliases")),),
+        version=3,
+    )
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._online = False
+        self._withdrawing = False
+        self._names = self._configured_names()
+        """The name and domain that are in effect. During a reload the properties may already hold new ones."""
+        self._stopping = threading.Event()
+        self._wake = threading.Event()
+        self._attempted = threading.Event()
+        self._lock = threading.Lock()
+        self._fatal_error: ClusterError | None = None
+        """The error that keeps the name from coming online."""
+        self._reloads: list[queue.SimpleQueue[ClusterError | None]] = []
+        """Queues in which reloads wait for the outcome of the next publication."""
+        self._thread: threading.Thread | None = None
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check the syntax of the names, servers and key."""
+        keytab_missing = values.get("RequireKerberos") == 1 and not values.get("Keytab")
+        return [
+            *check_names(values),
+            *check_absolute(values, "Keytab"),
+            *["RequireKerberos needs a Keytab"] * keytab_missing,
+        ]
+
+    def open(self) -> None:
+        """Import the DNS library before a failover needs it."""
+        if self.resource.properties.get("DnsServers"):
+            self._publisher()
+
+    def online(self) -> None:
+        """Start publishing. Wait for the result if RequireDNS is set, and otherwise only briefly."""
+        self._names = self._configured_names()
+        name = self._names[0]
+        if len(name) > NETBIOS_MAX:
+            self.resource.log_warning(
+                f"{name} is longer than {NETBIOS_MAX} characters: clients that use NetBIOS know it as"
+                f" {name[:NETBIOS_MAX].upper()}"
+            )
+        if keytab := text_property(self.resource, "Keytab"):
+            verify_keytab(self.resource, keytab, name, required=self.resource.properties.get("RequireKerberos") == 1)
+        if self.resource.properties.get("DnsServers"):
+            self._start_publishing()
+            if self._required:
+                self.resource.wait_until(self._attempted.is_set, every_ms=10)
+            elif not self._attempted.wait(DNS_WAIT_MS / 1000):
+                self.resource.log_warning(f"the DNS servers have not answered yet; {name} goes online without them")
+        with self._lock:
+            if self._fatal_error is not None:
+                raise self._fatal_error
+            self._online = True
+
+    def reload(self, changed: Sequence[str]) -> bool:
+        """Publish changes at once, except those of the name and its domain.
+
+        A change that would keep the name from coming online on the next node is rejected.
+        """
+        if {"name", "dnssuffix"} & {each.casefold() for each in changed}:
+            self._check_next_name()
+            return False
+        outcome: queue.SimpleQueue[ClusterError | None] = queue.SimpleQueue()
+        with self._lock:
+            self._reloads.append(outcome)
+        self._wake.set()
+        self._start_publishing()
+        with contextlib.suppress(queue.Empty):
+            failure = outcome.get(timeout=min(RELOAD_S, self.resource.pending_timeout_ms / 2000))
+            if failure is not None and (self._required or failure.code == "name-taken"):
+                raise failure
+        return True
+
+    def offline(self) -> None:
+        """Stop publishing. The records are removed only if an administrator has taken the name offline."""
+        self.terminate()
+        if self._thread is None or not self.resource.properties.get("DnsServers"):
+            return
+        self._thread.join(WITHDRAW_TIMEOUT_S)
+        if self.resource.reason is StateChangeReason.ADMINISTRATOR and not self._thread.is_alive():
+            self._withdrawing = True
+            withdrawal = threading.Thread(target=self._withdraw, name="dns", daemon=True)
+            withdrawal.start()
+            withdrawal.join(WITHDRAW_TIMEOUT_S)
+            self._withdrawing = False
+
+    def terminate(self) -> None:
+        """Stop publishing."""
+        self._online = self._withdrawing = False
+        self._stopping.set()
+        self._wake.set()
+
+    def looks_alive(self) -> bool:
+        """Return whether the name is online. It cannot fail independently of its address."""
+        return self._online
+
+    is_alive = looks_alive
+
+    # --- DNS publication ----------------------------------------------------------------------------------------------
+
+    @property
+    def _required(self) -> bool:
+        return self.resource.properties.get("RequireDNS") == 1
+
+    def _start_publishing(self) -> None:
+        if self._thread is None:
+            self._thread = threading.Thread(target=self._keep_published, name="dns", daemon=True)
+            self._thread.start()
+
+    def _keep_published(self) -> None:
+        pause_s, refresh_at_s, verifications = RETRY_S[0], 0.0, iter(VERIFY_S)
+        while not self._stopping.is_set():
+            self._wake.clear()
+            with self._lock:
+                reloads, self._reloads = self._reloads, []
+            failure = None
+            try:
+                if self._synchronize(force=bool(reloads) or time.monotonic() >= refresh_at_s):
+                    refresh_at_s = time.monotonic() + REFRESH_S
+                wait_s, pause_s = next(verifications, VERIFY_S[-1]), RETRY_S[0]
+            except ClusterError as error:
+                if self._stopping.is_set() or self._is_fatal(error):
+                    return
+                failure, refresh_at_s = error, 0.0
+                wait_s, pause_s = pause_s, min(2 * pause_s, RETRY_S[1])
+                self.resource.raise_warning("dns", f"{error.message}; the next attempt follows in {wait_s:.0f} s")
+            for outcome in reloads:
+                outcome.put(failure)
+            self._attempted.set()
+            self._wake.wait(wait_s)
+
+    def _synchronize(self, *, force: bool) -> bool:
+        """Publish the records if they are wrong or ``force`` is set. Return whether they were published."""
+        published, taken = False, {}
+        if self.resource.properties.get("DnsServers"):
+            publisher = self._publisher()
+            published = force or not publisher.is_current()
+            if published:
+                for warning in publisher.publish():
+                    self.resource.log_warning(warning)
+                again = "" if force else " again; its records were out of date"
+                self.resource.log_information(f"published {self._server().full_name} in the DNS{again}")
+            taken = publisher.taken_aliases
+        self.resource.clear_warning("dns")
+        if taken:
+            self.resource.raise_warning("aliases", f"an alias is not published: {'; '.join(taken.values())}")
+        else:
+            self.resource.clear_warning("aliases")
+        return published
+
+    def _check_next_name(self) -> None:
+        """Raise ``name-taken`` now if the name that takes effect at the next online would be refused then."""
+        try:
+            if self.resource.properties.get("DnsServers"):
+                self._publisher(self._configured_names()).require_free()
+        except ClusterError as error:
+            if error.code == "name-taken":
+                raise
+
+    def _is_fatal(self, error: ClusterError) -> bool:
+        """Return whether the error keeps the name from coming online, and if so record it. Always False once online."""
+        with self._lock:
+            if self._online or not (self._required or error.code == "name-taken"):
+                return False
+            self._fatal_error = error
+        self._attempted.set()
+        return True
+
+    def _withdraw(self) -> None:
+        try:
+            for warning in self._publisher().withdraw():
+                self.resource.log_warning(warning)
+        except ClusterError as error:
+            self.resource.log_warning(f"{self._server().full_name} was not removed from the DNS: {error.message}")
+
+    def _publisher(self, names: tuple[str, str] | None = None) -> Publisher:
+        from clussvc.resources.types.network.dns.publisher import Publisher
+
+        return Publisher(
+            self._server(names),
+            servers=[found for text in self._texts("DnsServers") if (found := parse_server(text)) is not None],
+            key=parse_tsig_key(text_property(self.resource, "TsigKey")),
+            ttl_s=int(text_property(self.resource, "HostRecordTTL") or 1200),
+            is_owner=lambda: self._withdrawing or (not self._stopping.is_set() and self.resource.may_serve),
+        )
+
+    def _configured_names(self) -> tuple[str, str]:
+        return text_property(self.resource, "Name"), text_property(self.resource, "DnsSuffix")
+
+    def _server(self, names: tuple[str, str] | None = None) -> VirtualServer:
+        name, suffix = names or self._names
+        addresses = tuple(str(each.Address) for each in self.resource.providers(ADDRESS_TYPE))
+        reverse = addresses if self.resource.properties.get("PublishPTRRecords") == 1 else ()
+        return VirtualServer(
+            identity=self.resource.id,
+            name=name,
+            suffix=suffix,
+            addresses=addresses,
+            extras=(*reverse, *self._texts("Aliases"), *self._texts("Services")),
+        )
+
+    def _texts(self, name: str) -> tuple[str, ...]:
+        found = self.resource.properties.get(name) or ()
+        return found if isinstance(found, tuple) else (str(found),)

@@ -1,0 +1,1 @@
+"""The OCF Agent type, which runs Pacemaker's resource agents."""

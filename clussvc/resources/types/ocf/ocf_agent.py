@@ -1,0 +1,359 @@
+"""OCF Agent resource type: runs an Open Cluster Framework resource agent as Pacemaker does.
+
+All private properties other than the declared ones are parameters of the agent. The agent's metadata list its
+parameters, the timeouts of its actions and the depths of its monitor action. An agent that advises a timeout longer
+than the pending timeout gets it.
+
+Only the agent's monitor action determines whether the service runs: after a stop it must return 7 (not running). Some
+agents never do so once their service was killed, because they find its stale files. If none of the service's processes
+can be alive, because they were killed or never started, a successful stop is therefore trusted unless monitor reports
+the service as running.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar, Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.ocf_agents import INSTANCE, instance_name
+from clussvc.model.resources.probes import Activity, Evidence
+from clussvc.model.resources.replicas import Primary
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.base import STILL_RUNNING, Finished, Resource, ResourceType, text_property
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.needs import may_come_with_a_disk
+from clussvc.resources.types.ocf import program as ocf
+from clussvc.resources.types.ocf.actions import (
+    POLL_TIMEOUT_MS,
+    AgentActions,
+    describe_result,
+    query_agent,
+    stop_after_crash,
+)
+from clussvc.resources.types.ocf.filesystem import mounted_by, release_disk
+from clussvc.resources.types.ocf.metadata import as_text
+
+VALIDATE_TIMEOUT_MS: Final = 7_000
+READY_TIMEOUT_MS: Final = 1_700
+GRACE_S: Final = 1.0
+"""Grace period for the remaining users of a file system after its agent has stopped."""
+PROBE_TIMEOUT_MS: Final = 7_500
+MONITOR_TIMEOUT_MS: Final = 9_000
+"""Timeout for the monitor action when there is no hurry."""
+URGENT_STOP_TIMEOUT_MS: Final = 2_500
+"""Timeout for the first stop of a termination."""
+RETRY_STOP_TIMEOUT_MS: Final = 1_000
+"""Timeout for each further stop of a termination, after the processes were killed, and for each confirming monitor."""
+
+
+class OcfAgent(ResourceType):
+    """An OCF agent. Private properties: Agent, CheckLevel, AdoptRunning, ResourceInstance, and the agent's
+    parameters.
+    """
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="OCF Agent",
+        description="A resource agent of the Open Cluster Framework, as Pacemaker runs them.",
+        private=(
+            PropertyInfo(
+                name="Agent",
+                kind="S",
+                required=True,
+                doc="Such as ocf:heartbeat:pgsql, heartbeat/pgsql or pgsql. Its parameters are further properties.",
+            ),
+            PropertyInfo(
+                name="CheckLevel",
+                kind="D",
+                maximum=1000,
+                doc="The monitor depth of is_alive (OCF_CHECK_LEVEL). By default, all depths that the agent supports.",
+            ),
+            PropertyInfo(
+                name="AdoptRunning",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="0: a service that is already running is stopped first. 1: it is adopted.",
+            ),
+            PropertyInfo(
+                name=INSTANCE,
+                kind="S",
+                doc="OCF_RESOURCE_INSTANCE. Set to the name at creation; without it the agent gets the resource's id.",
+            ),
+        ),
+        extensible=True,
+        version=2,
+    )
+    runs_foreign_code: ClassVar[bool] = True
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._calls: AgentActions | None = None
+        self._started = False
+        self._disk: Mapping[str, Any] = {}
+        """The disk that the Filesystem agent has mounted; see :mod:`.filesystem`."""
+        self._terminations = 0
+        """Number of calls of ``terminate`` since the start. From the second call on, the processes have been killed."""
+        self._known_stopped = False
+        """Whether the agent has reported the service as stopped, and nothing was started since."""
+        self._depths: dict[int, bool] = {}
+        """For each monitor depth beyond the lowest, whether it has succeeded since the service was started."""
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check names and kinds against the metadata and run ``validate-all``, if this node has the agent."""
+        agent, parameters = ocf.find_agent(str(values.get("Agent") or "")), _agent_parameters(values)
+        if (instance := _instance(values)) != instance_name(instance):
+            return (f"{INSTANCE} is {instance!r}; use ASCII letters, digits, '_', and after the first also '.' or '-'",)
+        if not agent.is_installed():
+            return ()
+        problems = _problems(agent, parameters)
+        if problems or "validate-all" not in agent.metadata().timeouts_ms or _waits_for_a_disk(parameters):
+            return problems
+        result = query_agent(agent, parameters, "validate-all", VALIDATE_TIMEOUT_MS, instance)
+        # The other statuses concern this node, which may not be a possible owner.
+        if result.status not in (ocf.BAD_ARGUMENTS, ocf.NOT_CONFIGURED):
+            return ()
+        return (f"the agent {agent} rejects these values: it returned {describe_result(result)}",)
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Repeat ``check`` on the owner, which has the agent even if the node that received the command does not.
+
+        Where the resource is online its disk is mounted, so a missing file or program is an error too.
+        """
+        agent, parameters = ocf.find_agent(str(values.get("Agent") or "")), _agent_parameters(values)
+        if not agent.is_installed():
+            return ()
+        problems = _problems(agent, parameters)
+        if (
+            problems
+            or "validate-all" not in agent.metadata().timeouts_ms
+            or (_waits_for_a_disk(parameters) and not trial.online)
+        ):
+            return problems
+        result = query_agent(agent, parameters, "validate-all", VALIDATE_TIMEOUT_MS, _instance(values))
+        if result.status not in (ocf.CANNOT_RUN if trial.online else (ocf.BAD_ARGUMENTS, ocf.NOT_CONFIGURED)):
+            return ()
+        return (f"validate-all of the agent {agent} rejects these values: {describe_result(result)}",)
+
+    @classmethod
+    def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that the agent and its programs are installed. Only its monitor action is run."""
+        agent, parameters = ocf.find_agent(str(values.get("Agent") or "")), _agent_parameters(values)
+        if (problems := _problems(agent, parameters)) or _waits_for_a_disk(parameters):
+            return problems
+        result = query_agent(agent, parameters, "monitor", READY_TIMEOUT_MS, _instance(values))
+        if result.status not in ocf.CANNOT_RUN:
+            return ()
+        return (f"the agent {agent} cannot run its service on this node: it returned {describe_result(result)}",)
+
+    def check_again(self) -> None:
+        """Check only against the metadata. The agent's start validates the rest."""
+        if problems := _problems(self._agent(), self._parameters()):
+            raise ClusterError("bad-property", "; ".join(problems))
+        if self._agent().needs_promotion and not self.resource.copies:
+            remedy = "put it in a parallel group, and promote it with a resource of type Leadership"
+            raise ClusterError("bad-property", f"the agent {self._agent()} works only when it is promoted: {remedy}")
+
+    def online(self) -> None:
+        """Start the service."""
+        calls = self._actions()
+        self._started = self._known_stopped = False
+        self._terminations, self._depths = 0, {}
+        self.resource.remember(calls.record(started=False))
+        answer = calls.run_long_action("start")
+        if answer.status != 0:
+            raise ClusterError("agent-failed", f"start of the agent {calls.agent} returned {calls.describe(answer)}")
+        self._started = True
+        self._disk = mounted_by(calls.agent.type, self._parameters())
+        self.resource.remember({**calls.record(started=True), "disk": self._disk})
+
+    def offline(self) -> None:
+        """Stop the service cleanly."""
+        if self._may_run():
+            self._confirm_stopped(self._actions().run_long_action("stop"), MONITOR_TIMEOUT_MS)
+        self._release(GRACE_S)
+
+    def terminate(self) -> None:
+        """Run the agent's stop with a short timeout. Its processes are not killed first, because agents look
+        for them.
+        """
+        self._terminations += 1
+        if self._may_run():
+            self._confirm_stopped(self._actions().call("stop", URGENT_STOP_TIMEOUT_MS), RETRY_STOP_TIMEOUT_MS)
+        self._release(0)
+
+    def _release(self, grace_s: float) -> None:
+        release_disk(self._disk, grace_s, self.resource.log_warning)
+        self._disk = {}
+        self.resource.forget()
+
+    def promote(self) -> None:
+        """Run the agent's promote action."""
+        if not self._agent().needs_promotion:
+            raise ClusterError("cannot-lead", f"the agent {self._agent()} cannot be promoted in this cluster")
+        self._actions().change_role("promote")
+
+    def promotion_obstacle(self) -> str:
+        """Report a negative or missing promotion score, by which an agent indicates that its data is stale."""
+        return self._actions().promotion_obstacle() if self._agent().needs_promotion else ""
+
+    def demote(self) -> None:
+        """Run the agent's demote action."""
+        self._actions().change_role("demote")
+
+    def follow(self, leader: Primary) -> None:
+        """Notify the agent of a new primary."""
+        self._actions().follow(leader)
+
+    def fitness(self) -> int | None:
+        """Return the promotion score that the agent has set."""
+        return self._actions().score if self._agent().needs_promotion else None
+
+    def reload(self, changed: Sequence[str]) -> bool:
+        """Run ``reload-agent`` if all changed parameters are reloadable. Replicas are not reloaded, since the new
+        AgentActions would not know whether they are promoted.
+        """
+        if self.resource.copies:
+            return False
+        calls = AgentActions(self.resource, self._agent(), self._parameters())
+        known = [calls.metadata.parameters.get(name.casefold()) for name in changed]
+        if "reload-agent" not in calls.metadata.timeouts_ms or not all(each and each.reloadable for each in known):
+            return False
+        answer = calls.call("reload-agent", POLL_TIMEOUT_MS)
+        if answer.status != 0:
+            raise ClusterError("agent-failed", f"reload of the agent {calls.agent} returned {calls.describe(answer)}")
+        self.resource.remember({**calls.record(started=True), "disk": self._disk})
+        self._calls = calls
+        return True
+
+    def service_runs(self) -> bool:
+        """Run the agent's monitor action, unless the service is known to be stopped."""
+        if not self._known_stopped:
+            status = self._actions().probe(MONITOR_TIMEOUT_MS).status
+            self._known_stopped = status == ocf.NOT_RUNNING or (status in ocf.CANNOT_RUN and not self._started)
+        return not self._known_stopped
+
+    def find_running(self) -> str | Activity:
+        """Run the agent's ``monitor`` as Pacemaker's probe does. An error may only mean that its disk is elsewhere."""
+        agent, parameters = self._agent(), self._parameters()
+        if not agent.is_installed():
+            return ""
+        # Without the property, the instance name is the id of the resource; see AgentActions.
+        instance = text_property(self.resource, INSTANCE) or instance_name(self.resource.id)
+        result = query_agent(agent, parameters, "monitor", PROBE_TIMEOUT_MS, instance)
+        if result.status in ocf.ALIVE:
+            state = "promoted" if result.status in ocf.PROMOTED else "running"
+            return f"the agent {agent} reports that its service is {state}"
+        if result.status in (ocf.NOT_RUNNING, *ocf.CANNOT_RUN) or _waits_for_a_disk(parameters):
+            return ""
+        return Activity(text=f"the agent {agent} returned {describe_result(result)}", evidence=Evidence.UNKNOWN)
+
+    def looks_alive(self) -> bool:
+        """Run the agent's monitor action at its lowest depth."""
+        calls = self._actions()
+        calls.monitor(calls.metadata.depths[0])
+        return True
+
+    def is_alive(self) -> bool:
+        """Run monitor at the depth CheckLevel, or else at every depth from the lowest up.
+
+        Many agents need extra configuration for deeper checks, so such a check counts only once it has succeeded.
+        """
+        calls, level = self._actions(), self.resource.properties.get("CheckLevel")
+        cheapest, *deeper = calls.metadata.depths
+        calls.monitor(cheapest if level is None else int(str(level)))
+        for depth in deeper if level is None else ():
+            if self._depths.get(depth, True):
+                self._monitor_deeper(calls, depth)
+        return True
+
+    @classmethod
+    def clean(cls, record: Mapping[str, Any]) -> None:
+        """Stop the service that a dead monitor left running."""
+        answers = stop_after_crash(record, RETRY_STOP_TIMEOUT_MS)
+        if answers is None:
+            if record.get("started"):
+                reason = (
+                    "was removed from this node while its service was running: install it again, so that it can "
+                    "stop the service"
+                )
+                raise ClusterError(STILL_RUNNING, f"the agent {record['agent']} {reason}")
+            return
+        agent, stopped, monitored = answers
+        if not _proves_stopped(stopped.status, monitored.status, killed=True):
+            raise ClusterError(STILL_RUNNING, f"after its stop the agent {agent} returned {describe_result(monitored)}")
+        release_disk(record.get("disk", {}), 0, lambda text: None)
+
+    def _agent(self) -> ocf.Agent:
+        return ocf.find_agent(text_property(self.resource, "Agent"))
+
+    def _parameters(self) -> dict[str, str]:
+        return _agent_parameters({name: self.resource.properties[name] for name in self.resource.properties})
+
+    def _actions(self) -> AgentActions:
+        """Return the agent's actions, bound to the parameters with which it was started."""
+        if self._calls is None:
+            self._calls = AgentActions(self.resource, self._agent(), self._parameters())
+        return self._calls
+
+    def _monitor_deeper(self, calls: AgentActions, depth: int) -> None:
+        try:
+            calls.monitor(depth)
+            self._depths[depth] = True
+        except ClusterError as error:
+            if self._depths.get(depth):
+                raise
+            self._depths[depth] = False
+            self.resource.log_information(f"is_alive skips the check of depth {depth}: {error.message}")
+
+    def _may_run(self) -> bool:
+        """Return whether there may be anything to stop. An agent that was never called has started nothing."""
+        self._known_stopped = self._known_stopped or self._calls is None
+        return not self._known_stopped
+
+    def _confirm_stopped(self, stopped: Finished, limit_ms: int) -> None:
+        """Confirm a stop. Raises ClusterError(``still-running``) unless the agent reports that nothing runs."""
+        calls = self._actions()
+        monitored = calls.probe(limit_ms)
+        if not _proves_stopped(stopped.status, monitored.status, killed=self._terminations > 1 or not self._started):
+            raise ClusterError(
+                STILL_RUNNING,
+                f"stop of the agent {calls.agent} returned {calls.describe(stopped)}, and then monitor returned "
+                f"{calls.describe(monitored)}",
+            )
+        self._known_stopped = True
+
+
+def _agent_parameters(values: Mapping[str, PropertyValue]) -> dict[str, str]:
+    """Return the agent's parameters among these properties. An empty one counts as not set."""
+    own = {known.name.casefold() for known in OcfAgent.info.private}
+    parameters = {name: as_text(value) for name, value in values.items() if name.casefold() not in own}
+    return {name: text for name, text in parameters.items() if text}
+
+
+def _instance(values: Mapping[str, PropertyValue]) -> str:
+    return str(values.get(INSTANCE) or "")
+
+
+def _problems(agent: ocf.Agent, parameters: Mapping[str, str]) -> tuple[str, ...]:
+    """Return the problems that follow from the agent's metadata."""
+    metadata = agent.metadata()
+    return tuple(filter(None, (agent.refusal(parameters), *metadata.problems(str(agent), parameters))))
+
+
+def _waits_for_a_disk(parameters: Mapping[str, str]) -> bool:
+    """Return whether a parameter names a path that may be on a disk which another node has now."""
+    return any(may_come_with_a_disk(value) for value in parameters.values())
+
+
+def _proves_stopped(stopped: int, monitored: int, *, killed: bool) -> bool:
+    """Return whether the exit statuses of stop and monitor prove that the service has stopped.
+
+    ``killed`` means that none of its processes can be alive.
+    """
+    if monitored in ocf.ALIVE or not killed:
+        return monitored == ocf.NOT_RUNNING
+    return stopped == 0 or monitored in (ocf.NOT_RUNNING, *ocf.CANNOT_RUN)

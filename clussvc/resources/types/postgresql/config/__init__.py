@@ -1,0 +1,1 @@
+"""Settings and client authentication rules of PostgreSQL servers."""

@@ -1,0 +1,76 @@
+"""Configuration manager of a replica: keeps the server on valid settings and access rules, and reports invalid ones.
+
+A change causes a hot reload, or a restart of the replica if a setting requires one.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Collection
+from pathlib import Path
+from typing import Final
+
+from clussvc.resources.types.base import Resource
+from clussvc.resources.types.postgresql.config.hba import HbaRules
+from clussvc.resources.types.postgresql.config.settings import ServerSettings
+from clussvc.resources.types.postgresql.server.connection import SqlSession, literal
+from clussvc.resources.types.postgresql.server.layout import DUMMY_STANDBY, ReplicaLayout
+from clussvc.resources.types.postgresql.server.origin import Origin
+
+RECOVERY_STATE: Final = "select pg_is_in_recovery(), case when pg_is_in_recovery() then pg_is_wal_replay_paused() end"
+IS_PRIMARY: Final = (
+    f"not pg_is_in_recovery() and current_setting('synchronous_standby_names') <> {literal(DUMMY_STANDBY)}"
+)
+
+
+class ConfigManager:
+    """Manages the configuration of one server. Both the follower thread and ``reload`` use it."""
+
+    def __init__(self, resource: Resource, layout: ReplicaLayout, programs: Path) -> None:
+        self._resource = resource
+        self.settings = ServerSettings(resource, layout, programs)
+        self._access = HbaRules(layout)
+        self._lock = threading.Lock()
+
+    def prepare_start(self, origin: Origin, *, is_restart: bool) -> None:
+        """Write the settings for the next start. Raises ClusterError(``bad-property``) if none are valid."""
+        with self._lock:
+            self.settings.origin = origin
+            self.settings.read()
+            self.settings.write(is_primary=False)
+            if is_restart:
+                self.settings.lower()
+            self.settings.starting()
+
+    def update(self, talk: SqlSession, changed: Collection[str] = ()) -> list[str]:
+        """Apply settings and rules, and return the problems with the ``changed`` properties, named in lower case."""
+        self.update_settings(talk)
+        self.update_access(talk, is_primary=talk.query(f"select {IS_PRIMARY}") == [("t",)])
+        problems = {"settings": self.settings.problem, "access": self._access.property_problem}
+        return [problem for name, problem in problems.items() if problem and name in changed]
+
+    def update_access(self, session: SqlSession, *, is_primary: bool) -> None:
+        """Make the server reload changed access rules."""
+        with self._lock:
+            self._access.update(session, is_primary=is_primary)
+            self._warn("access", self._access.problem)
+
+    def update_settings(self, session: SqlSession) -> bool:
+        """Make the server reload changed settings. Return whether it is a standby."""
+        settings = self.settings
+        ((standby, paused),) = session.query(RECOVERY_STATE)
+        with self._lock:
+            settings.started()
+            if (settings.read() or paused == "t" or settings.raised) and settings.write(is_primary=standby != "t"):
+                session.query("select pg_reload_conf()")
+            self._warn("settings", settings.problem)
+            names = ", ".join(settings.overridden)
+            remedy = "Run ALTER SYSTEM RESET on this node"
+            self._warn("overridden", names and f"ALTER SYSTEM overrides the property Settings for {names}. {remedy}")
+        return standby == "t"
+
+    def _warn(self, key: str, problem: str) -> None:
+        if problem:
+            self._resource.raise_warning(key, problem)
+        else:
+            self._resource.clear_warning(key)

@@ -1,0 +1,360 @@
+"""PostgreSQL Primary resource type: promotes the replica on this node, which then accepts writes.
+
+The stored name of the type is ``PostgreSQL Leader``. The resource belongs in an ordinary group with the address that
+clients use, and depends on that address. Replicas reach the primary through it, and must still do so during a shutdown
+to receive all WAL.
+
+The order of a promotion is that of :mod:`clussvc.resources.replicas.sync_set`: begin a term in the replicated log,
+promote the server while it acknowledges no commit, and then make commits wait for every other in-sync replica. From
+then on the :mod:`sync standby manager <.replication.sync>` maintains the synchronous set. To demote the server, it is
+stopped with all its sessions, and its replica resource restarts it as a standby.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+from collections.abc import Callable, Mapping
+from typing import Any, ClassVar, Final, TypeVar
+
+from clussvc.linux.process.tree import started_at
+from clussvc.model.errors import ClusterError
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.base import Copies, Resource, ResourceType
+from clussvc.resources.types.postgresql.replication import promotion
+from clussvc.resources.types.postgresql.replication.sync import SyncStandbyManager, create_slot_sql
+from clussvc.resources.types.postgresql.server import data_directory as data
+from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, SqlSession, driver_problems
+from clussvc.resources.types.postgresql.server.health import STALL_TIMEOUT_S, WriteProbe, free_connections
+from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.origin import Origin, origin_of, record_origin
+from clussvc.resources.types.postgresql.server.timelines import fill_gaps, newest_timeline
+from clussvc.resources.types.postgresql.server.waiting import wait_for
+
+REPLICA_TYPE: Final = "PostgreSQL Copy"
+FREE_BYTES_MIN: Final = 16 << 20
+"""The size of one WAL segment."""
+QUERY_TIMEOUT_MS: Final = 20_000
+RECOVERY_TIMEOUT_MS: Final = 30_000
+
+T = TypeVar("T")
+
+
+class PostgreSQLPrimary(ResourceType):
+    """The primary role of a replicated PostgreSQL database."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="PostgreSQL Leader",
+        description="Promotes the PostgreSQL Replica on its node to primary. With synchronous replication a failover "
+        "loses no commit.",
+        private=(
+            PropertyInfo(
+                name="Of", kind="S", required=True, doc="The name of the PostgreSQL Replica resource to promote."
+            ),
+            PropertyInfo(
+                name="Initialize",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="1: create a database if there has been no primary yet and this node has no data; it then "
+                "becomes 0.",
+            ),
+            PropertyInfo(
+                name="Asynchronous",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="1: commits wait for no replica, and a failover loses the newest ones. Takes effect at the "
+                "next online.",
+            ),
+            PropertyInfo(
+                name="Timeline",
+                kind="D",
+                default=1,
+                doc="The timeline of the data at their first promotion. Set automatically.",
+            ),
+        ),
+        looks_alive_interval_ms=1_000,
+        is_alive_interval_ms=10_000,
+        leads="Of",
+        version=3,
+    )
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._sync: SyncStandbyManager | None = None
+        self._probe: WriteProbe | None = None
+        self._record: dict[str, Any] = {}
+        self._pidfd = -1
+
+    def open(self) -> None:
+        """Load the client library before a failover needs it."""
+        driver_problems()
+
+    def online(self) -> None:
+        """Promote the local replica, in an order that loses no acknowledged commit."""
+        layout = ReplicaLayout.of(self.resource.provider(REPLICA_TYPE).properties)
+        copies = self.resource.tell_copies(None)
+        if not copies.nodes and not layout.has_data:
+            self._make_data(layout)
+        copies = self._check_data(layout, copies)
+        first, me = not copies.nodes, self.resource.node_name
+        if first:
+            copies = self._begin_history(layout, copies)
+        timeline = promotion.next_timeline(self.resource, layout, copies, first=first)
+        if copies.history is not None or copies.down - {me}:
+            copies = self.resource.tell_copies(copies.nodes - (copies.down - {me}), term=copies.term, timeline=timeline)
+        server = layout.postmaster_pid()
+        self._record = {"folder": str(layout.directory), "port": layout.port, "user": layout.user}
+        self._record |= {"server": server, "started": started_at(server)}
+        self.resource.remember(self._record)
+        self._pidfd = os.pidfd_open(server)
+        self.resource.watch_fd(self._pidfd, self._on_exit)
+        self._sync = sync = SyncStandbyManager(self.resource, layout, copies, self._on_deposed)
+        wait_for(
+            self.resource,
+            lambda: self._with_free_connection(layout, lambda: sync.query("select 1")),
+            "the server did not answer",
+            limit_ms=QUERY_TIMEOUT_MS,
+            every_ms=20,
+        )
+        for node in copies.nodes - {me}:
+            sync.query(create_slot_sql(node))  # The replicas connect while this server is being promoted.
+        self._promote(layout, sync, copies, timeline)
+        self._probe = WriteProbe(layout)
+
+    def _check_data(self, layout: ReplicaLayout, copies: Copies) -> Copies:
+        """Wait for the local standby, and refuse to promote it unless it has what the cluster recorded."""
+        me = self.resource.node_name
+        if me in copies.nodes:
+            copies = promotion.await_positions(self.resource, copies)
+        if copies.nodes and me not in copies.nodes:
+            raise ClusterError(
+                "not-in-step",
+                f"the replica on {me} is out of sync and may lack commits. Move the group to a node that is in sync",
+            )
+        if copies.nodes == {me} and not data.version_of(layout.data):
+            raise ClusterError(
+                "no-data",
+                f"{layout.data} on {me} has no PG_VERSION, so there is no database to promote. Put the data there, or"
+                " take the group offline and use /forceleader for a node that has them",
+            )
+        restoring = layout.has_data and origin_of(layout) is Origin.RESTORE
+        while restoring and promotion.recorded_position(copies):
+            copies = promotion.await_confirmation(self.resource, copies)
+        # If other replicas can be promoted, do not make clients wait for a long recovery here.
+        limit_ms = NO_LIMIT_MS if restoring else RECOVERY_TIMEOUT_MS if len(copies.nodes) > 1 else None
+
+        def standby_session() -> SqlSession | None:
+            return self._with_free_connection(layout, lambda: self._standby_session(layout))
+
+        problem = f"the replica on {me} must be online, but its server did not accept connections"
+        session = wait_for(self.resource, standby_session, problem, limit_ms=limit_ms, every_ms=20)
+        assert session is not None
+        with session:
+            if restoring:
+                promotion.finish_restore(self.resource, layout, session)
+            elif recorded := promotion.recorded_position(copies):
+                promotion.require_position(self.resource, layout, session, recorded)
+        return copies
+
+    def _promote(self, layout: ReplicaLayout, sync: SyncStandbyManager, copies: Copies, timeline: int) -> None:
+        origin = origin_of(layout)
+        skipped = fill_gaps(layout.data, timeline, lambda name, text: layout.write(f"data/pg_wal/{name}", text))
+        layout.clear_standby_mark()
+        sync.query("select pg_promote(false)")
+
+        def promotion_finished() -> bool:
+            return sync.query("select pg_is_in_recovery()") == [("f",)]
+
+        wait_for(self.resource, promotion_finished, "the promotion did not finish", every_ms=5)
+        if not origin.is_own:
+            record_origin(layout, Origin.ADOPTED)
+        promotion.clear_recovery_targets(layout, sync.query)
+        # Do not archive placeholders for timelines that are known to have run: the archive has their real history
+        # files.
+        started = copies.history.started if copies.history else 0
+        sync.start([each for each in skipped if each > started])
+        if copies.history is None and sync.timeline > int(str(self.resource.properties["Timeline"])) + copies.term:
+            self.resource.properties["Timeline"] = sync.timeline - copies.term
+
+    def prepare_offline(self) -> None:
+        """Run a checkpoint while clients are still served."""
+        with self._layout.connect(self.resource.pending_timeout_ms / 2_000) as session:
+            session.query("checkpoint")
+
+    def offline(self) -> None:
+        """Shut down cleanly, so that the replicas receive all WAL and the next primary continues from its end."""
+        if self._record:
+            layout, server = self._layout, int(self._record["server"])
+            if self._sync is not None:
+                self._sync.finish()
+            self._stop_threads()
+            if started_at(server) == self._record["started"]:
+                layout.mark_stopped(server)
+                os.kill(server, signal.SIGINT)
+                limit_ms = self.resource.pending_timeout_ms * 3 // 4
+                wait_for(
+                    self.resource,
+                    lambda: started_at(server) != self._record["started"],
+                    "the primary did not stop",
+                    limit_ms=limit_ms,
+                    every_ms=5,
+                )
+        self.terminate()
+
+    def terminate(self) -> None:
+        """Kill the server, so that it accepts no more writes."""
+        self._stop_threads()
+        record = self._record
+        if record:
+            self.clean(record)
+            self._record = {}
+            self.resource.forget()
+
+    def close(self) -> None:
+        """Stop watching the server process."""
+        pidfd, self._pidfd = self._pidfd, -1
+        if pidfd >= 0:
+            self.resource.unwatch_fd(pidfd)
+            os.close(pidfd)
+
+    def looks_alive(self) -> bool:
+        """Check that the promoted server runs and, if another replica could take over, that it has disk space."""
+        if (
+            (sync := self._sync)
+            and sync.has_sync_standby
+            and shutil.disk_usage(self._layout.data).free < FREE_BYTES_MIN
+        ):
+            raise ClusterError("disk-full", f"the disk of {self._layout.data} is full: free some space, or enlarge it")
+        if sync and self._probe is not None:
+            self._check_writes(stalled=self._probe.is_stalled, can_fail_over=sync.has_sync_standby)
+        return bool(self._record) and started_at(self._record["server"]) == self._record["started"]
+
+    def is_alive(self) -> bool:
+        """Check that the server answers as a primary. Waits for one that is in crash recovery after a backend died."""
+        problem = "the server did not answer as a primary"
+        return self.looks_alive() and bool(
+            wait_for(self.resource, self.answers_as_primary, problem, limit_ms=QUERY_TIMEOUT_MS)
+        )
+
+    @classmethod
+    def clean(cls, record: Mapping[str, Any]) -> None:
+        """Kill the server that was the primary."""
+        ReplicaLayout.of({"Folder": record["folder"], "Port": record["port"], "User": record["user"]}).kill_primary(
+            record["server"], record["started"]
+        )
+
+    # --- helpers --------------------------------------------------------------------------------------------------
+
+    @property
+    def _layout(self) -> ReplicaLayout:
+        return ReplicaLayout.of(
+            {"Folder": self._record["folder"], "Port": self._record["port"], "User": self._record["user"]}
+        )
+
+    def _make_data(self, layout: ReplicaLayout) -> None:
+        if not self.resource.properties["Initialize"]:
+            raise ClusterError(
+                "no-data",
+                f"there has been no primary yet, and {layout.data} has no data: move the group to the node that has "
+                "them, or set Initialize=1 to create a new database",
+            )
+        programs = data.find_programs(str(self.resource.provider(REPLICA_TYPE).ProgramFolder))
+        # Small segments: a new primary copies its last WAL segment and sends all of it to each replica while clients
+        # wait.
+        data.initdb(
+            self.resource,
+            layout.data,
+            programs,
+            layout.user,
+            "--wal-segsize=4",
+            mark=lambda new: record_origin(layout, Origin.MADE, new),
+        )
+        self.resource.log_information(f"a new database was created in {layout.data}")
+
+    def _begin_history(self, layout: ReplicaLayout, copies: Copies) -> Copies:
+        """Make this node's data the first state of the replicated database. From now on only its replicas can be
+        promoted.
+        """
+        self.resource.properties["Timeline"] = newest_timeline(layout.data)
+        self.resource.properties["Initialize"] = 0
+        return self.resource.tell_copies({self.resource.node_name}, term=copies.term)
+
+    def _standby_session(self, layout: ReplicaLayout) -> SqlSession | None:
+        """Return a session if the local server is a standby.
+
+        A server that was promoted outside the cluster is killed, so that it restarts as a standby, and None is
+        returned.
+        """
+        session = layout.connect()
+        if session.query("select pg_is_in_recovery()") == [("t",)]:
+            return session
+        session.close()
+        server = layout.postmaster_pid()
+        self.resource.log_warning("the database server was promoted outside the cluster, and is restarted as a standby")
+        layout.clear_standby_mark()
+        layout.kill_primary(server, started_at(server))
+        return None
+
+    def _with_free_connection(self, layout: ReplicaLayout, connect: Callable[[], T]) -> T:
+        """Call ``connect``. If readers use all connections, terminate some of them for the next attempt."""
+        try:
+            return connect()
+        except ClusterError as error:
+            if error.code == SERVER_FULL:
+                free_connections(layout)
+            raise
+
+    def answers_as_primary(self) -> bool:
+        """Return whether the server answers and is not in recovery.
+
+        A server without free connections counts as answering, because a failover would not help.
+        """
+        try:
+            with self._layout.connect() as session:
+                primary = session.query("select not pg_is_in_recovery()") == [("t",)]
+        except ClusterError as error:
+            if error.code != SERVER_FULL:
+                raise
+            self.resource.raise_warning(
+                "connections",
+                "all connections are in use, including those reserved for superusers. Connect applications as ordinary"
+                " users, or raise max_connections",
+            )
+            return True
+        self.resource.clear_warning("connections")
+        return primary
+
+    def _check_writes(self, *, stalled: bool, can_fail_over: bool) -> None:
+        if not stalled:
+            self.resource.clear_warning("writes")
+            return
+        problem = (
+            f"the server has not completed a write to {self._layout.data} for {STALL_TIMEOUT_S:g} s. Check its disk"
+        )
+        if can_fail_over:
+            raise ClusterError("disk-stalled", problem)
+        self.resource.raise_warning("writes", f"{problem}. No other node is in sync to take over")
+
+    def _on_exit(self) -> None:
+        self.resource.unwatch_fd(self._pidfd)
+        if self._sync is not None:
+            self._sync.stop()
+        self.resource.failed("the database server has exited")
+
+    def _on_deposed(self, reason: str) -> None:
+        """Kill the server, because the replicated log allows another replica to be promoted."""
+        record = self._record
+        if record:
+            self.clean(record)
+        self.resource.failed(f"this node is no longer the primary: {reason}")
+
+    def _stop_threads(self) -> None:
+        sync, self._sync = self._sync, None
+        if sync is not None:
+            sync.stop()
+        if self._probe is not None:
+            self._probe.stop()
+        self.close()

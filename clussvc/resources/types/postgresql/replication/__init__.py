@@ -1,0 +1,1 @@
+"""PostgreSQL streaming replication: synchronous standbys, promotion, base backups and rewinds."""

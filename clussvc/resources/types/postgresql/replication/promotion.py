@@ -1,0 +1,147 @@
+"""PostgreSQL standby promotion: the checks that precede it, and the choice of its timeline.
+
+A promotion also ends a point-in-time recovery (PITR) from the WAL archive.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+from collections.abc import Callable, Collection
+from typing import Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
+from clussvc.resources.types.base import Copies, Resource
+from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, STOP_TARGETS, read_settings
+from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, Row, SqlSession
+from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.replay import Replay
+from clussvc.resources.types.postgresql.server.timelines import describe, history_name, newest_timeline
+
+CONFIRM_EVERY_MS: Final = 1_000
+
+
+def recorded_position(copies: Copies) -> WalPosition | None:
+    """Return the position that a node must have reached to be promoted."""
+    return copies.history.position if copies.history else None
+
+
+def await_confirmation(resource: Resource, copies: Copies) -> Copies:
+    """Wait until an administrator confirms a restored backup with /forceleader, and begin the next term.
+
+    This waits instead of failing, because a failure would move the group to a node that still has the data which the
+    restore is meant to undo.
+    """
+    node = resource.node_name
+    text = (
+        "is a restored backup and waits for confirmation. To discard all later commits on all nodes, run:"
+        f' cluster res "{resource.name}" /forceleader:{node} /yes. To keep them, move the group to another node'
+    )
+    resource.log_warning(f"the database on {node} {text}")
+
+    def term_is_over() -> bool:
+        resource.tell_standings([ReplicaStatus(node=node, fitness=0, words=text)])
+        try:
+            resource.tell_copies(copies.nodes, term=copies.term)
+        except ClusterError as error:
+            return error.code == "copies-refused"
+        return False
+
+    resource.wait_until(term_is_over, limit_ms=NO_LIMIT_MS, every_ms=CONFIRM_EVERY_MS)
+    return resource.tell_copies(None)
+
+
+def await_positions(resource: Resource, copies: Copies) -> Copies:
+    """After a forced start, wait until all nodes have reported their WAL or an administrator uses /forceleader."""
+
+    def decided() -> bool:
+        try:
+            history = resource.tell_copies(copies.nodes, term=copies.term).history
+        except ClusterError as error:
+            return error.code == "copies-refused"
+        if history is None or not history.awaited:
+            return True
+        resource.raise_warning(
+            "forced-start",
+            f"the quorum was forced, and {', '.join(history.awaited)} may have later commits. Start the replicas "
+            f'there, or discard those commits: cluster res "{resource.name}" /forceleader:{resource.node_name} /yes',
+        )
+        return False
+
+    if copies.history is None or not copies.history.awaited:
+        return copies
+    resource.wait_until(decided, limit_ms=NO_LIMIT_MS, every_ms=CONFIRM_EVERY_MS)
+    resource.clear_warning("forced-start")
+    return resource.tell_copies(None)
+
+
+def finish_restore(resource: Resource, layout: ReplicaLayout, session: SqlSession) -> None:
+    """Wait until a restore has reached its target or, without one, the end of the archive."""
+    replay = Replay(layout).wait(resource, session)
+    targets = [name for name in STOP_TARGETS if session.query(f"show {name}") != [("",)]]
+    if targets and not replay.paused:
+        raise ClusterError(
+            "data-unusable",
+            f"the restore in {layout.data} ran out of WAL at {describe(replay.lineage.end)}, before its {targets[0]}."
+            " Check restore_command and the target",
+        )
+    resource.log_information(f"the restore ends at {describe(replay.lineage.end)}")
+
+
+def require_position(resource: Resource, layout: ReplicaLayout, session: SqlSession, recorded: WalPosition) -> None:
+    """Raise ClusterError(``data-outdated``) unless the data on this node contain the recorded position."""
+    replay = Replay(layout).wait(resource, session, until=recorded)
+    if replay.lineage.contains(recorded):
+        return
+    end, node = replay.lineage.end, resource.node_name
+    if end.system != recorded.system:
+        problem = f"are another database (system {end.system}) than the recorded one ({recorded.system})"
+    else:
+        problem = f"lack commits: they end at {describe(end)}, not at {describe(recorded)}"
+    raise ClusterError(
+        "data-outdated",
+        f"the data on {node} {problem}. Start a node with current data, or accept the loss:"
+        f' cluster res "{resource.name}" /forceleader:{node} /yes',
+    )
+
+
+def next_timeline(resource: Resource, layout: ReplicaLayout, copies: Copies, *, first: bool) -> int:
+    """Return the timeline for this promotion. No earlier primary has used it, even one unknown to this node."""
+    if copies.history is not None and (first or copies.history.allotted):
+        used = copies.history.allotted
+    else:
+        used = int(str(resource.properties["Timeline"])) + copies.term - 1  # The numbering of release 0.2.0.
+    return max(used, newest_timeline(layout.data)) + 1
+
+
+def clear_recovery_targets(layout: ReplicaLayout, run_query: Callable[[str], list[Row]]) -> None:
+    """Remove the settings of a finished restore, which base backups and rewinds would copy to other nodes."""
+    for name in read_settings(layout.data / AUTO_CONF):
+        if name.startswith("recovery_target"):
+            run_query(f"alter system reset {name}")
+
+
+class SkippedTimelines:
+    """Hands placeholder history files to the archiver, so that a restore finds the timeline that follows them."""
+
+    def __init__(self, layout: ReplicaLayout, timelines: Collection[int]) -> None:
+        self._layout = layout
+        self._waiting = sorted(timelines)
+
+    def archive(self, run_query: Callable[[str], list[Row]], current: int) -> None:
+        """Take the next step. Only one file is pending at a time, and only once archiving is known to work."""
+        status = self._layout.data / "pg_wal" / "archive_status"
+        if not self._waiting or not (status / f"{history_name(current)}.done").exists():
+            return
+        name = history_name(self._waiting[-1])
+        ready, done = status / f"{name}.ready", status / f"{name}.done"
+        if ready.exists() and run_query("select last_failed_wal from pg_stat_archiver") == [(name,)]:
+            ready.replace(done)  # The archive has a file of this name. Retrying would hold up all later WAL.
+        if done.exists():
+            self._waiting.pop()
+            self.archive(run_query, current)
+        elif not ready.exists():
+            self._layout.write(f"data/pg_wal/archive_status/{ready.name}", "")
+            for (pid,) in run_query("select pid from pg_stat_activity where backend_type = 'archiver'"):
+                os.kill(int(pid), signal.SIGUSR1)  # Otherwise it checks for new files only once a minute.

@@ -1,0 +1,51 @@
+"""Replica status and replication lag of a PostgreSQL database, for the planner and for administrators."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from typing import Final
+
+from clussvc.model.resources.replicas import ReplicaStatus
+from clussvc.resources.replicas.replica_lag import ReplicationProgress
+from clussvc.resources.types.postgresql.config.settings import PENDING
+from clussvc.resources.types.postgresql.server.connection import Row
+
+ASYNCHRONOUS: Final = (
+    "commits wait for no replica (Asynchronous=1): a failover loses the commits that the next primary lacks"
+)
+HEAVY_SLOTS: Final = """
+select slot_name, wal_status = 'lost' from pg_replication_slots
+where wal_status = 'lost' or (not active and safe_wal_size < pg_current_wal_lsn() - restart_lsn) order by 1 limit 3
+"""
+"""Query for slots that are lost, or are inactive and have used half of the WAL that they may retain."""
+
+
+def remarks(run_query: Callable[[str], list[Row]], *, waits: bool, unlogged: bool = False) -> Iterator[str]:
+    """Yield notes on the primary for administrators."""
+    if not waits:
+        yield ASYNCHRONOUS
+    if pending := run_query(PENDING)[0][0]:
+        yield f"a restart is pending to apply {pending}"
+    if unlogged:
+        yield "it has unlogged tables, which every move, restart and failover empties"
+    for name, lost in run_query(HEAVY_SLOTS):
+        yield f"the slot {name} " + ("was invalidated at KeepMB" if lost == "t" else "retains much WAL, up to KeepMB")
+
+
+def replica_statuses(
+    primary: str, timeline: int, progress: ReplicationProgress, *, in_sync: Collection[str], remarked: Collection[str]
+) -> Iterator[ReplicaStatus]:
+    """Yield the status of the primary and of each replica.
+
+    ``in_sync`` are the replicas that have every acknowledged commit. They get the primary's promotion score, so that
+    the preferred owners decide among them.
+    """
+    written, written_ms = progress.written
+    text = "; ".join([f"is the primary on timeline {timeline}", *remarked])
+    yield ReplicaStatus(node=primary, fitness=written, until_ms=written_ms, words=text)
+    for node, (at, at_ms) in progress.replicas.items():
+        lag = (
+            f"{written - at:,} bytes and {(written_ms - at_ms) / 1000:.1f} s behind" if at < written else "with no lag"
+        )
+        text = f"{'streams' if node in progress.connected else 'has left'} timeline {timeline}, {lag}"
+        yield ReplicaStatus(node=node, fitness=written if node in in_sync else at, until_ms=at_ms, words=text)

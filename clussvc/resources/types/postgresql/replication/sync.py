@@ -1,0 +1,411 @@
+"""Synchronous replication on a PostgreSQL primary: manages ``synchronous_standby_names`` and the synchronous set.
+
+A commit waits for every replica in the synchronous set, so this is not PostgreSQL's quorum commit. The manager polls
+the database, gets one step from :func:`clussvc.resources.replicas.sync_set.next_step`, carries it out, and polls again.
+
+**Which replicas count.** A server trusts the WAL positions that a replica reports. A replica that was ahead of this
+primary at its promotion, however, reports positions on another timeline. A replica's application_name therefore
+consists of its node and its timeline, and it takes that name only once it streams that timeline (:mod:`..replica`).
+Each promotion has its own timeline.
+
+**When a setting is effective.** Each WAL sender uses its own copy of the settings, and one that has not reloaded them
+can still acknowledge a commit. Every change therefore moves each name to another position in the list, and the manager
+waits until all senders show the new priorities. The checkpointer maintains the flag for whether commits wait at all,
+and reloads the settings before each checkpoint. If no standby was required before, the manager therefore also runs
+checkpoints.
+
+**Asynchronous replication** works in the same way, except that the server waits for no standby. A replica then counts
+as in sync if its lag is small.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import threading
+import time
+from collections.abc import Callable, Collection
+from typing import Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
+from clussvc.resources.replicas.replica_lag import ReplicaConnection, ReplicationProgress, ReplicaTracker
+from clussvc.resources.replicas.sync_set import Names, SetPromotable, SetRequired, next_step
+from clussvc.resources.types.base import Copies, Resource
+from clussvc.resources.types.postgresql.replication.promotion import SkippedTimelines
+from clussvc.resources.types.postgresql.replication.status import remarks, replica_statuses
+from clussvc.resources.types.postgresql.replication.wal_floor import WalFloor
+from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, Row, SqlSession, literal
+from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
+from clussvc.resources.types.postgresql.server.origin import unlogged_tables
+
+POLL_INTERVAL_S: Final = 0.2
+FAST_POLL_INTERVAL_S: Final = 0.03
+FAST_POLL_PERIOD_S: Final = 1.0
+"""Poll faster for this long after a promotion, because commits wait until the standbys are known."""
+STATUS_INTERVAL_S: Final = 5.0
+RECORD_EVERY_S: Final = 1.0
+"""How often a new WAL position is written to the Raft log."""
+LAST_RECORD_TIMEOUT_S: Final = 0.3
+UNLOGGED_EVERY_S: Final = 30.0
+APPLY_TIMEOUT_S: Final = 5.0
+CHECKPOINT_TIMEOUT_S: Final = 600.0
+PADDING_PREFIX: Final = "-"
+"""Prefix of the dummy names that only shift positions in the list. No node name begins with it."""
+
+REWIND_FUNCTIONS: Final = (
+    "pg_ls_dir(text, boolean, boolean)",
+    "pg_stat_file(text, boolean)",
+    "pg_read_binary_file(text)",
+    "pg_read_binary_file(text, bigint, bigint, boolean)",
+)
+
+REPLICATION_STATE: Final = f"""
+select current_setting('synchronous_standby_names'), pg_current_wal_flush_lsn() - '0/0'::pg_lsn,
+       application_name, flush_lsn - '0/0'::pg_lsn, sync_priority, state,
+       pg_current_wal_insert_lsn() - '0/0'::pg_lsn
+from (values (1)) as one left join pg_stat_replication
+  on usename = '{ROLE}' and state <> 'backup'
+"""  # noqa: S608
+ROLE_STATE: Final = f"select rolpassword, rolcanlogin, rolreplication from pg_authid where rolname = '{ROLE}'"  # noqa: S608
+FORCED_START: Final = f"select coalesce(shobj_description(to_regrole('{ROLE}'), 'pg_authid'), '')"
+IDENTITY: Final = "select pg_walfile_name(pg_current_wal_insert_lsn()), system_identifier from pg_control_system()"
+QUIET: Final = "set log_statement = none; set log_min_duration_statement = -1; set log_min_error_statement = panic"
+"""Keeps the verifier of the password out of the server log."""
+PRIORITIES: Final = "select application_name, sync_priority from pg_stat_replication"
+
+
+def standby_names(copies: Collection[str], before: str) -> str:
+    """Return a value of synchronous_standby_names that requires all these names.
+
+    Each name gets a different position than it has in the previous value, ``before``.
+    """
+    if not copies:
+        return ""
+    old = priorities_in(before)
+    names = sorted(copies)
+    shift = 0
+    while any(old.get(name) == at + shift for at, name in enumerate(names, 1)):
+        shift += 1
+    listed = [*(f"{PADDING_PREFIX}{number}" for number in range(shift)), *names]
+    return f"FIRST {len(names)} ({', '.join(_quoted(name) for name in listed)})"
+
+
+def priorities_in(setting: str) -> dict[str, int]:
+    """Return the names in a value from ``standby_names``, each with its position (priority)."""
+    found = re.findall(r'"((?:[^"]|"")+)"', setting)
+    names = [name.replace('""', '"') for name in found]
+    return {name: at for at, name in enumerate(names, 1) if not name.startswith(PADDING_PREFIX)}
+
+
+def application_name(node: str, timeline: int) -> str:
+    """Return the application_name of a node's replica that streams this timeline."""
+    return f"{node}@{timeline}"
+
+
+def node_of(name: str) -> str:
+    """Return the node in a replica's application_name."""
+    return name.rpartition("@")[0]
+
+
+def _quoted(name: str) -> str:
+    escaped = name.replace('"', '""')
+    return f'"{escaped}"'
+
+
+class SyncStandbyManager:
+    """Manages ``synchronous_standby_names`` for one term. Commits block on a dummy standby until ``start``."""
+
+    def __init__(
+        self, resource: Resource, layout: ReplicaLayout, copies: Copies, on_deposed: Callable[[str], None]
+    ) -> None:
+        """``on_deposed`` is called with the reason when the replicated log no longer accepts this node as the
+        primary.
+        """
+        self._resource = resource
+        self._layout = layout
+        self._me = resource.node_name
+        self._term = copies.term
+        self._agreed: Names = copies.nodes
+        self._forced_start = copies.history.forced_start if copies.history else 0
+        self._proposed: Names | None = None
+        self._followers = ReplicaTracker(now_ms=_now_ms(), down=copies.down)
+        self._on_deposed = on_deposed
+        self._session: SqlSession | None = None
+        self._mark = 0
+        self._synchronous = not resource.properties.get("Asynchronous")
+        self._required: Names = frozenset()
+        self._progress = ReplicationProgress()
+        self._status_at_s = 0.0
+        self._password: tuple[str, list[Row]] = ("", [])
+        """The password that was set last, and the role's state in the database afterwards."""
+        self._effective: str | None = None
+        """The value of synchronous_standby_names that is known to be effective."""
+        self._waits = True
+        """Whether the checkpointer knows that commits must wait. It does in a server that started as a standby."""
+        self._stopping = threading.Event()
+        self._thread = threading.Thread(target=self._run, name="sync standby manager", daemon=True)
+        self._last_warning = ""
+        self._floor = WalFloor()
+        self._statuses: list[ReplicaStatus] = []
+        self._recorded = 0
+        self._record_at_s = 0.0
+        self._finishing = self._unlogged = False
+        self._unlogged_at_s = 0.0
+
+    def start(self, skipped: Collection[int] = ()) -> None:
+        """Make commits wait for the whole synchronous set, and start the manager's thread.
+
+        ``skipped`` are the timelines whose placeholder history files must be archived.
+        """
+        ((timeline, self._system),) = self.query(IDENTITY)
+        self._timeline = int(timeline[:8], 16)
+        self._skipped = SkippedTimelines(self._layout, skipped)
+        self._mark_forced_start()
+        self._require(self._agreed - {self._me})
+        self._layout.write_access(is_primary=True)
+        self.query("select pg_reload_conf()")
+        self._thread.start()
+        threading.Thread(target=self._checkpoint, name="checkpoint", daemon=True).start()
+
+    def _mark_forced_start(self) -> None:
+        """Store the forced start in the database, where replicas compare it with their own before a rewind."""
+        mark = f"forced start {self._forced_start}" if self._forced_start else ""
+        if self.query(FORCED_START) != [(mark,)]:
+            self._keep_password()  # It creates the role.
+            self.query(f"comment on role {ROLE} is {literal(mark)}")
+
+    @property
+    def has_sync_standby(self) -> bool:
+        """Whether another replica is in sync."""
+        return len(self._agreed) > 1
+
+    def stop(self) -> None:
+        """Stop the manager. A step in progress may still complete."""
+        self._stopping.set()
+
+    def finish(self) -> None:
+        """Stop the manager after recording the last position, before a clean shutdown."""
+        self._finishing = True
+        self.stop()
+        if self._thread.is_alive():
+            self._thread.join(LAST_RECORD_TIMEOUT_S)
+
+    @property
+    def timeline(self) -> int:
+        """The timeline of this primary, once it has started."""
+        return self._timeline
+
+    def query(self, query: str, *, limit_s: float | None = None) -> list[Row]:
+        """Run a query in the manager's own session."""
+        if self._session is None:
+            session = self._layout.connect()
+            session.query(
+                f"prepare look as {REPLICATION_STATE}"
+            )  # Prepared, because planning costs several times as much as running it.
+            self._session = session
+        try:
+            return self._session.query(query, limit_s=limit_s)
+        except ClusterError as error:
+            if error.code == "no-answer":
+                self._session = None
+            raise
+
+    def _checkpoint(self) -> None:
+        """Run a checkpoint, which writes the new timeline to the control file. No replica can be rewound
+        before that.
+        """
+        if self._stopping.wait(FAST_POLL_PERIOD_S):  # Leave the disk to the work that clients are waiting for.
+            return
+        with contextlib.suppress(ClusterError), self._layout.connect(CHECKPOINT_TIMEOUT_S) as session:
+            session.query("checkpoint")
+
+    # --- the loop -------------------------------------------------------------------------------------------------
+
+    def _run(self) -> None:
+        pause_s, fast_until_s = 0.0, time.monotonic() + FAST_POLL_PERIOD_S
+        while not self._stopping.wait(pause_s):
+            try:
+                pause_s = (
+                    0.0
+                    if self._step()
+                    else POLL_INTERVAL_S
+                    if time.monotonic() > fast_until_s
+                    else FAST_POLL_INTERVAL_S
+                )
+                if pause_s and time.monotonic() >= self._status_at_s:
+                    self._status_at_s = time.monotonic() + STATUS_INTERVAL_S
+                    self._keep_password()
+                    self._report_status()
+                if time.monotonic() >= self._record_at_s:
+                    self._record_at_s = time.monotonic() + RECORD_EVERY_S
+                    if self._floor.offset != self._recorded:
+                        self._report()
+                    self._skipped.archive(self.query, self._timeline)
+                self._last_warning = ""
+            except OSError as error:
+                pause_s = POLL_INTERVAL_S
+                self._warn_once(str(error))
+            except ClusterError as error:
+                pause_s = POLL_INTERVAL_S
+                if error.code == "copies-refused":
+                    if not self._stopping.is_set():
+                        self._on_deposed(error.message)
+                    return
+                self._warn_once(error.message)
+        if self._finishing:
+            with contextlib.suppress(ClusterError):
+                self._observe(self.query("execute look"))
+                self._report()
+
+    def _warn_once(self, message: str) -> None:
+        if message != self._last_warning and not self._stopping.is_set():
+            self._resource.log_warning(f"managing the replicas: {message}")
+        self._last_warning = message
+
+    def _keep_password(self) -> None:
+        """Keep the replication role's password equal to the property, even if the role was changed manually."""
+        password, found = self._layout.password, self.query(ROLE_STATE)
+        if (password, found) != self._password:
+            if password == self._password[0]:
+                self._resource.log_warning(
+                    f"the role {ROLE} was changed; its password was reset to the Password of the replicas"
+                )
+            self.query(QUIET)
+            try:
+                assert self._session is not None
+                self.query(replication_role_sql(self._session.scram_verifier(ROLE, password)))
+            finally:
+                self.query("reset log_statement; reset log_min_duration_statement; reset log_min_error_statement")
+            self._password = password, self.query(ROLE_STATE)
+
+    def _report_status(self) -> None:
+        whole = self._agreed if self._synchronous else frozenset()
+        remarked = list(remarks(self.query, waits=self._synchronous, unlogged=self._has_unlogged_tables()))
+        self._statuses = list(
+            replica_statuses(self._me, self._timeline, self._progress, in_sync=whole, remarked=remarked)
+        )
+        self._report()
+
+    def _has_unlogged_tables(self) -> bool:
+        if time.monotonic() >= self._unlogged_at_s:
+            self._unlogged_at_s = time.monotonic() + UNLOGGED_EVERY_S
+            threading.Thread(target=self._find_unlogged_tables, name="unlogged tables", daemon=True).start()
+        return self._unlogged
+
+    def _find_unlogged_tables(self) -> None:
+        """List the files of all databases, which takes too long for the manager's own thread."""
+        with contextlib.suppress(OSError):
+            self._unlogged = bool(unlogged_tables(self._layout.data))
+
+    def _report(self) -> None:
+        self._recorded = offset = self._floor.offset
+        position = WalPosition(system=self._system, timeline=self._timeline, offset=offset) if offset else None
+        self._resource.tell_standings(self._statuses, position=position, term=self._term)
+
+    def _observe(self, rows: list[Row]) -> dict[str, int]:
+        """Advance the WAL floor, and return the flush position of each replica on this timeline."""
+        confirmed = {
+            node_of(name): int(at or 0)
+            for _, _, name, at, _, state, _ in rows
+            if state == "streaming" and name == application_name(node_of(name), self._timeline)
+        }
+        replicas = (self._required | self._agreed | (self._proposed or frozenset())) - {self._me}
+        self._floor.update(inserted=int(rows[0][6]), flushed=int(rows[0][1]), confirmed=confirmed, replicas=replicas)
+        return confirmed
+
+    def _step(self) -> bool:
+        """Poll the server and carry out one step. Return whether there was one."""
+        rows = self.query("execute look")
+        setting, written = rows[0][0], int(rows[0][1])
+        if setting != self._effective:  # It was changed manually, or our own change did not complete.
+            self._require((self._agreed | (self._proposed or frozenset())) - {self._me})
+            return True
+        required = priorities_in(setting)
+        if any(name in required and priority == "0" for _, _, name, _, priority, _, _ in rows):
+            self.query("select pg_reload_conf()")  # A sender has priority 0 if it started before the promotion.
+        counts = self._observe(rows)
+        connected = [ReplicaConnection(name=name, confirmed=at) for name, at in counts.items()]
+        self._progress.sample(written, connected, time.time_ns() // 1_000_000)
+        seen = self._followers.evaluate(
+            now_ms=_now_ms(),
+            required=self._required,
+            agreed=self._agreed,
+            connected=connected,
+            connecting={node_of(row[2]) for row in rows} - counts.keys(),
+            written=written,
+            mark=self._mark,
+        )
+        match next_step(self._me, self._agreed, self._proposed, seen):
+            case SetRequired(replicas=copies):
+                self._require(copies)
+            case SetPromotable(nodes=nodes):
+                self._proposed = nodes
+                self._agreed = self._resource.tell_copies(nodes, term=self._term).nodes
+                self._proposed, self._status_at_s = None, 0.0
+            case None:
+                return False
+        return True
+
+    def _require(self, copies: Names) -> None:
+        """Make every commit wait for these replicas, and return when that is effective."""
+        for name in copies:
+            self.query(create_slot_sql(name))
+        before = self.query("show synchronous_standby_names")[0][0]
+        setting = standby_names(
+            [application_name(node, self._timeline) for node in copies if self._synchronous], before
+        )
+        self._effective = None
+        self._waits = self._waits and bool(before) and bool(setting)
+        self.query(f"alter system set synchronous_standby_names = {literal(setting)}")
+        self.query("select pg_reload_conf()")
+        deadline_s = time.monotonic() + APPLY_TIMEOUT_S
+        while not self._is_effective(setting):
+            if time.monotonic() > deadline_s:
+                raise ClusterError("not-in-time", "the server did not apply the new synchronous_standby_names")
+            time.sleep(0.005)
+        if setting and not self._waits:
+            for _ in range(2):  # The first checkpoint may have begun before the change.
+                self.query("checkpoint", limit_s=CHECKPOINT_TIMEOUT_S)
+            self._waits = True
+        self._mark = int(self.query("select pg_current_wal_flush_lsn() - '0/0'::pg_lsn")[0][0])
+        self._effective, self._required = setting, copies
+
+    def _is_effective(self, setting: str) -> bool:
+        """Return whether a new session and every WAL sender have loaded the setting."""
+        try:
+            with self._layout.connect() as new:
+                return _sees_setting(new.query, setting)
+        except ClusterError as error:
+            if error.code != SERVER_FULL:
+                raise
+        # The postmaster reads the files before it signals the sessions, so an old session proves the same.
+        return _sees_setting(self.query, setting)
+
+
+def _sees_setting(run_query: Callable[[str], list[Row]], setting: str) -> bool:
+    if run_query("show synchronous_standby_names")[0][0] != setting:
+        return False
+    wanted = priorities_in(setting)
+    return all(wanted.get(name, 0) == int(priority or 0) for name, priority in run_query(PRIORITIES))
+
+
+def create_slot_sql(node: str) -> str:
+    """Return the SQL that creates a node's replication slot, unless it exists."""
+    slot = literal(slot_of(node))
+    there = f"select from pg_replication_slots where slot_name = {slot}"
+    return f"select pg_create_physical_replication_slot({slot}) where not exists ({there})"
+
+
+def replication_role_sql(verifier: str) -> str:
+    """Return the SQL that creates or resets the replication role, with the privileges that pg_rewind needs."""
+    grants = "".join(f" grant execute on function pg_catalog.{each} to {ROLE};" for each in REWIND_FUNCTIONS)
+    return (
+        f"do $$ begin if not exists (select from pg_roles where rolname = '{ROLE}') then"
+        f" create role {ROLE};{grants} end if; end $$;"
+        f" alter role {ROLE} login replication password {literal(verifier)}"
+    )
+
+
+def _now_ms() -> int:
+    return time.monotonic_ns() // 1_000_000

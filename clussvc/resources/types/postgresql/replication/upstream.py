@@ -1,0 +1,290 @@
+"""The upstream primary as a replica sees it over the network: replication slot, pg_basebackup and pg_rewind.
+
+A former primary is resynced with pg_rewind. If that is impossible, the replica is recloned from a new base backup
+(Patroni: reinit). The slot provides WAL retention. The upstream is always the primary; there is no cascading
+replication.
+"""
+
+from __future__ import annotations
+
+import re
+import shutil
+import socket
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.resources.replicas import WalPosition
+from clussvc.resources.types.base import Resource, text_property
+from clussvc.resources.types.postgresql.replication.sync import FORCED_START, application_name, create_slot_sql
+from clussvc.resources.types.postgresql.server import data_directory as data
+from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, literal
+from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
+from clussvc.resources.types.postgresql.server.origin import Origin, discard_code, may_replace, origin_of, record_origin
+from clussvc.resources.types.postgresql.server.replay import Replay
+from clussvc.resources.types.postgresql.server.timelines import Lineage, history_name, parse_history
+
+CHECKPOINT_TIMEOUT_MS: Final = 600_000
+QUERY_TIMEOUT_MS: Final = 5_000
+RETRY_S: Final = 1.0
+RETRY_MAX_S: Final = 120.0
+"""The pause after a failed base backup doubles up to this limit: each attempt costs the primary a WAL segment."""
+SESSION: Final = {"PGOPTIONS": "-c statement_timeout=0"}
+LINEAGE: Final = """
+select system_identifier, pg_current_wal_flush_lsn() - '0/0'::pg_lsn, encode(pg_read_binary_file({}), 'hex')
+from pg_control_system()
+"""
+IDENTITY: Final = (
+    "select current_setting('server_version_num')::int / 10000, system_identifier from pg_control_system()"
+)
+
+
+class ReplayProgress:
+    """Detects a diverged replica that appears to stream.
+
+    A replica with WAL that the primary never had requests its old timeline again and again. On a busy machine it
+    appears to stream nearly all the time, like a healthy replica. But it replays nothing, and the primary is on another
+    timeline.
+    """
+
+    def __init__(self) -> None:
+        self._replayed = ""
+        self._interrupted = self._left = False
+
+    def update(self, replayed: str, *, sent: bool) -> None:
+        """Record the result of one poll."""
+        if replayed != self._replayed:
+            self._replayed, self._interrupted, self._left = replayed, False, False
+        self._interrupted |= not sent
+
+    def is_diverged(self, timeline: str, primary_timeline: Callable[[], int]) -> bool:
+        """Return whether a replica that streams ``timeline`` has diverged.
+
+        The primary is queried only after an interruption that no progress followed.
+        """
+        if self._interrupted:
+            self._interrupted = False
+            self._left = primary_timeline() != int(timeline)
+        return self._left
+
+
+class Upstream:
+    """One replica's access to its primary. Raises ClusterError(``leader-refuses``)."""
+
+    def __init__(self, resource: Resource, layout: ReplicaLayout, programs: Callable[[], Path]) -> None:
+        self._resource = resource
+        self._layout = layout
+        self._programs = programs
+        self._last_error = ""
+        self._pause_s = RETRY_S
+        self._retry_at_s = 0.0
+
+    @property
+    def may_base_backup(self) -> bool:
+        """Whether the pause after a failed base backup is over."""
+        return time.monotonic() >= self._retry_at_s
+
+    def ensure_slot(self) -> str:
+        """Create this replica's slot on the primary, replacing a lost one. Return the primary's
+        synchronous_standby_names.
+        """
+        slot = literal(slot_of(self._resource.node_name))
+        lost = f"from pg_replication_slots where slot_name = {slot} and wal_status = 'lost' and not active"
+        return self._query(
+            f"select pg_drop_replication_slot(slot_name) {lost}",
+            create_slot_sql(self._resource.node_name),
+            "show synchronous_standby_names",
+        )
+
+    def refuse_other_database(self, identifier: str) -> None:
+        """Raise ClusterError(``data-unusable``) unless the local version and system identifier match the primary's."""
+        version, _, theirs = self._query(IDENTITY).partition("|")
+        own = data.version_of(self._layout.data)
+        if (version, theirs) != (own, identifier):
+            raise self.unusable_error(
+                f"are another database (PostgreSQL {own}, system {identifier}) than the primary's (PostgreSQL "
+                f"{version}, system {theirs})",
+                may_lead=True,
+            )
+
+    def unusable_error(self, problem: str, *, may_lead: bool = False) -> ClusterError:
+        """Log and return the error for data that cannot become a replica unless an administrator discards them."""
+        code = discard_code(self._layout)
+        promote = "promote them with /forceleader, or " if may_lead else ""
+        discard = f'replace them: cluster res "{self._resource.base_name}" /priv Discard={code}'
+        remedy = promote + (discard if code else "move them away")
+        message = f"the data in {self._layout.data} {problem}. They are kept; {remedy}"
+        self._resource.log_error(message)  # Also logged, because a long failure text is truncated.
+        return ClusterError("data-unusable", message)
+
+    def protect_later_commits(self) -> None:
+        """Raise ClusterError(``data-unusable``) if a rewind could discard acknowledged commits.
+
+        That applies to data from before a forced start, unless an administrator has chosen the primary.
+        """
+        with self._layout.connect() as session:
+            ((mark,),) = session.query(FORCED_START)
+            if self._query(FORCED_START, limit_ms=QUERY_TIMEOUT_MS) in ("", mark):
+                return
+            ours = Replay(self._layout).wait(self._resource, session).lineage
+        if not self.lineage().continues(ours):
+            raise self.unusable_error("have changes from before a forced quorum that the primary lacks", may_lead=True)
+
+    def refuse_restore(self) -> None:
+        """Raise ClusterError(``data-unusable``) before a restored backup starts while a primary runs elsewhere."""
+        if origin_of(self._layout) is not Origin.RESTORE or not self.is_listening():
+            return
+        try:
+            self.timeline()
+        except ClusterError:
+            return  # Only a standby listens there.
+        raise self.unusable_error("are a restored backup, and another node is the primary", may_lead=True)
+
+    def adopt(self, identifier: str) -> bool:
+        """Adopt data that the cluster did not create, if they are an earlier state of the primary.
+
+        ``identifier`` is their system identifier. Returns False if this node is the primary. Raises
+        ClusterError(``data-unusable``) for any other data.
+        """
+        layout = self._layout
+        self.timeline()  # This fails unless a primary answers.
+        with layout.connect() as session:
+            if session.query("select pg_is_in_recovery()") != [("t",)]:
+                return False
+            self.refuse_other_database(identifier)
+            if origin_of(layout) is Origin.RESTORE:
+                raise self.unusable_error("are a restored backup, and another node is the primary", may_lead=True)
+            ours = Replay(layout).wait(self._resource, session).lineage
+        if not self.lineage().continues(ours):
+            raise self.unusable_error(
+                "were not created by the cluster, and have changes that the primary lacks", may_lead=True
+            )
+        self._resource.log_information(
+            f"the data in {layout.data} are an earlier state of the primary, and now replicate from it"
+        )
+        record_origin(layout, Origin.ADOPTED)
+        return True
+
+    def lineage(self) -> Lineage:
+        """Return the end of the primary's WAL and its history."""
+        timeline = self.timeline()
+        path = literal(f"pg_wal/{history_name(timeline)}")
+        system, offset, history = self._query(LINEAGE.format(path), limit_ms=QUERY_TIMEOUT_MS).split("|")
+        ancestors = parse_history(bytes.fromhex(history).decode(errors="replace"))
+        return Lineage(end=WalPosition(system=system, timeline=timeline, offset=int(offset)), ancestors=ancestors)
+
+    def timeline(self) -> int:
+        """Return the primary's current timeline."""
+        return int(
+            self._query("select pg_walfile_name(pg_current_wal_insert_lsn())", limit_ms=QUERY_TIMEOUT_MS)[:8], 16
+        )
+
+    def _query(self, *queries: str, limit_ms: int = CHECKPOINT_TIMEOUT_MS) -> str:
+        """Run queries on the primary with psql, and return the last line of the output."""
+        argv = [str(self._programs() / "psql"), "-XAtqw", "-d", f"{self.conninfo()} dbname=postgres"]
+        argv += [arg for query in queries for arg in ("-c", query)]
+        done = self._resource.run(argv, user=self._layout.user, limit_ms=limit_ms, environment=SESSION)
+        if done.status:
+            raise ClusterError("leader-refuses", f"the primary refuses this replica: {done.output}")
+        return done.output.split("\n")[-1]
+
+    def rewind(self) -> bool:
+        """Run pg_rewind to discard the changes that the primary never had. Return whether it succeeded."""
+        origin = origin_of(self._layout)
+        if not origin.is_own:
+            raise self.unusable_error("were not created by the cluster and cannot replicate from the primary")
+        self._resource.report_event(
+            f"the data in {self._layout.data} have diverged from the primary and are rewound, which discards any "
+            "changes that the primary lacks"
+        )
+        source = f"--source-server={self.conninfo()} dbname=postgres"
+        self._layout.clear_standby_mark()
+        self._layout.write("rewinding", "", durable=True)
+        failed = self._run_without_timeout("pg_rewind", f"--target-pgdata={self._layout.data}", source)
+        record_origin(self._layout, origin)  # pg_rewind removes the token and writes a backup_label.
+        if failed:
+            self._resource.log_warning(
+                f"the replica cannot be rewound: {data.failure_reason(self._resource.last_output())}"
+            )
+            return False
+        (self._layout.directory / "rewinding").unlink()
+        return True
+
+    def base_backup(self, *, discard: bool = False) -> None:
+        """Replace the data by a base backup. A failed backup is logged. Raises ClusterError(``data-unusable``).
+
+        ``discard`` means that an administrator has allowed the present data to be discarded (property Discard). The old
+        directory is removed once the backup is complete.
+        """
+        layout, new = self._layout, self._layout.directory / "new"
+        if not discard:
+            self._refuse_to_replace()
+        replaced = not data.is_empty(layout.data)
+        shutil.rmtree(new, ignore_errors=True)
+        try:
+            self.ensure_slot()
+            self._resource.log_information(f"taking a base backup of the primary into {layout.data}")
+            result = self._run_without_timeout("pg_basebackup", "-D", str(new), "-c", "fast", "-d", self.conninfo())
+            if result:
+                raise ClusterError("not-copied", data.failure_reason(self._resource.last_output()))
+        except ClusterError as error:
+            if error.code == "not-permitted":
+                raise
+            self._base_backup_failed(error)
+            return
+        self._pause_s, self._last_error = RETRY_S, ""
+        self._resource.clear_warning("base-backup")
+        if not discard:
+            self._refuse_to_replace()  # Data may have been put there meanwhile.
+        layout.install(new, lambda directory: record_origin(layout, Origin.MADE, directory))
+        if replaced:
+            self._resource.report_event(f"the data in {layout.data} were replaced by a base backup of the primary")
+
+    def _base_backup_failed(self, error: ClusterError) -> None:
+        """Report the cause, and set the time of the next attempt."""
+        started = error.code == "not-copied"
+        if started or error.message == self._last_error:  # A new primary refuses replicas for a moment.
+            cause = error.message
+            if found := re.search(r'directory "(.*)" exists but is not empty', cause):
+                cause = f"the tablespace directory {found[1]} is not empty. Move its contents away on this node"
+            self._resource.raise_warning("base-backup", f"the base backup failed and will be retried: {cause}")
+        self._last_error = error.message
+        self._retry_at_s = time.monotonic() + (self._pause_s if started else RETRY_S)
+        if started:
+            self._pause_s = min(2 * self._pause_s, RETRY_MAX_S)
+
+    def _refuse_to_replace(self) -> None:
+        if not may_replace(self._layout):
+            raise self.unusable_error("were not created by the cluster and cannot replicate from the primary")
+
+    def _run_without_timeout(self, program: str, *argv: str) -> int | None:
+        """Run a PostgreSQL program without a timeout, and return its exit status."""
+        process = self._resource.start_process(
+            [str(self._programs() / program), *argv], user=self._layout.user, essential=False, environment=SESSION
+        )
+        self._resource.wait_until(lambda: process.ended is not None, limit_ms=NO_LIMIT_MS, every_ms=50)
+        return process.ended
+
+    def is_listening(self) -> bool:
+        """Return whether anything listens at the primary's address."""
+        address = text_property(self._resource, "LeaderAddress")
+        try:
+            socket.create_connection((address, self._layout.port), timeout=1.0).close()
+        except OSError:
+            return False
+        return True
+
+    def conninfo(self, timeline: int = 0) -> str:
+        """Return the libpq connection string for the primary, with this replica's application_name."""
+        parameters = {
+            "host": text_property(self._resource, "LeaderAddress"),
+            "port": self._layout.port,
+            "user": ROLE,
+            "passfile": self._layout.directory / "password",
+            "application_name": application_name(self._resource.node_name, timeline),
+            "connect_timeout": 2,
+        }
+        escaped = {name: str(value).replace("\\", "\\\\").replace("'", "\\'") for name, value in parameters.items()}
+        return " ".join(f"{name}='{value}'" for name, value in escaped.items())

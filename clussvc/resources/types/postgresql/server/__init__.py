@@ -1,0 +1,1 @@
+"""Access to the local PostgreSQL server: sessions, data directory, timelines and health checks."""

@@ -1,0 +1,226 @@
+"""PostgreSQL client sessions (psycopg) on the local Unix socket, with a timeout on every call.
+
+The primary polls its replicas several times a second, which is too often to start psql for each query. The server
+trusts every client that can reach its socket, so no password is used.
+
+The session uses the non-blocking interface ``psycopg.pq``. A ``psycopg.Connection`` has no client-side timeout for
+queries, and ``statement_timeout`` does not help if the server is stopped, its disk hangs, or a commit waits for a
+standby. psycopg is imported on first use: the cluster service loads every type to read its declaration, and a node
+without PostgreSQL has no libpq.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import re
+import select
+import sys
+import threading
+import time
+from collections.abc import Callable
+from functools import cache
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from clussvc.model.errors import ClusterError
+
+if TYPE_CHECKING:
+    from psycopg.pq.abc import PGconn, PGresult
+
+Row = tuple[str, ...]
+"""One row of a result, as text. NULL is an empty text."""
+
+DEFAULT_TIMEOUT_S: Final = 3.0
+NO_LIMIT_MS: Final = 2**31
+"""Timeout for waits that may take any time, such as the base backup of a large database."""
+SERVER_FULL: Final = "server-full"
+"""Error code for a server without a free connection. It is serving clients, so it has not failed."""
+SESSION_SETTINGS: Final = {
+    # The cluster's own writes must not wait for replicas that may be gone.
+    "synchronous_commit": "local",
+    # Defaults that are meant for applications must not disable the cluster's sessions.
+    "default_transaction_read_only": "off",
+    "default_transaction_isolation": r"read\ committed",
+    "statement_timeout": "0",
+    "lock_timeout": "0",
+}
+_CONNECTION_PARAMETERS: Final = {
+    "dbname": "postgres",
+    "application_name": "clussvc",
+    "options": " ".join(f"-c {name}={value}" for name, value in SESSION_SETTINGS.items()),
+    # These keep libpq from using the PG* variables of the environment, and root's password file.
+    "hostaddr": "",
+    "client_encoding": "",
+    "passfile": "/nonexistent",
+    "target_session_attrs": "any",
+    "sslmode": "disable",
+    "gssencmode": "disable",
+}
+_TOO_MANY_CONNECTIONS: Final = "53300"
+_SERVER_ERROR: Final = re.compile(r":  ([0-9A-Z]{5}): (.*)")
+"""The SQLSTATE and the message in a verbose error of libpq. Two spaces follow the severity."""
+_PQERRORS_VERBOSE: Final = 2
+_POLL_MAX_S: Final = 3_600.0
+"""Longer waits are split, because the timeout of poll(2) is a 32-bit number of milliseconds."""
+
+
+def driver_problems() -> list[str]:
+    """Load psycopg and libpq, which takes tenths of a second. Return the problem if that fails."""
+    try:
+        _load_driver()
+    except ClusterError as error:
+        return [error.message]
+    return []
+
+
+@cache
+def _load_driver() -> Callable[[int | None, int], int]:
+    """Import psycopg, and return ``PQsetErrorVerbosity`` of the libpq that it uses. Raises ClusterError.
+
+    psycopg does not wrap that function. Only a verbose message has the SQLSTATE of a refused connection, and the rest
+    of the message is in the server's language.
+    """
+    try:
+        from psycopg import pq
+
+        # A compiled implementation may bundle its own libpq, whose symbols are found through the extension module.
+        library = "libpq.so.5" if pq.__impl__ == "python" else sys.modules[pq.PGconn.__module__].__file__
+        return ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_int)(
+            ("PQsetErrorVerbosity", ctypes.CDLL(library))
+        )
+    except (ImportError, OSError) as error:
+        raise ClusterError(
+            "program-not-found",
+            "the PostgreSQL client library cannot be loaded on this node: install the package libpq5"
+            f" ({str(error).splitlines()[-1]})",
+        ) from error
+
+
+class SqlSession:
+    """One session with the local server.
+
+    Raises ClusterError: ``query-failed`` (the server refuses), ``server-full``, ``no-answer`` (the session is closed;
+    open a new one), ``program-not-found`` (libpq is missing).
+    """
+
+    def __init__(self, directory: Path, port: int, user: str, *, limit_s: float = DEFAULT_TIMEOUT_S) -> None:
+        """Connect to the socket in ``directory``. ``limit_s`` is the timeout for that and for each query."""
+        set_verbosity = _load_driver()
+        from psycopg import pq
+        from psycopg.conninfo import make_conninfo
+
+        self._limit_s = limit_s
+        self._lock = threading.Lock()  # Two threads in one libpq connection would crash the monitor.
+        conninfo = make_conninfo("", host=str(directory), port=port, user=user, **_CONNECTION_PARAMETERS)
+        self._connection: PGconn = pq.PGconn.connect_start(conninfo.encode())
+        set_verbosity(self._connection.pgconn_ptr, _PQERRORS_VERBOSE)
+        try:
+            self._connect(time.monotonic() + limit_s)
+        except ClusterError:
+            self.close()
+            raise
+
+    def __enter__(self) -> SqlSession:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Close the session, without waiting for the server."""
+        with self._lock:
+            self._connection.finish()
+
+    def query(self, query: str, *, limit_s: float | None = None) -> list[Row]:
+        """Run one or more SQL statements, and return the rows of all of them."""
+        from psycopg import OperationalError, pq
+
+        with self._lock:
+            try:
+                results = self._execute(query, time.monotonic() + (self._limit_s if limit_s is None else limit_s))
+            except (OperationalError, TimeoutError) as error:
+                self._connection.finish()
+                raise _no_answer(str(error)) from error
+        for result in results:
+            if result.status == pq.ExecStatus.FATAL_ERROR:
+                message = result.error_field(pq.DiagnosticField.MESSAGE_PRIMARY) or result.error_message
+                raise ClusterError("query-failed", _text(message))
+        return [
+            tuple(_text(result.get_value(row, column)) for column in range(result.nfields))
+            for result in results
+            for row in range(result.ntuples)
+        ]
+
+    def scram_verifier(self, user: str, password: str) -> str:
+        """Hash a password for ALTER ROLE ... PASSWORD, so that the server never sees it. Sends nothing.
+
+        The server stores the SCRAM-SHA-256 verifier unchanged, regardless of password_encryption.
+        """
+        from psycopg import OperationalError
+
+        with self._lock:
+            try:
+                return _text(self._connection.encrypt_password(password.encode(), user.encode(), b"scram-sha-256"))
+            except OperationalError as error:
+                raise _no_answer(str(error)) from error
+
+    def _connect(self, deadline_s: float) -> None:
+        from psycopg import pq
+
+        connection = self._connection
+        state: int = pq.PollingStatus.FAILED if connection.status == pq.ConnStatus.BAD else pq.PollingStatus.WRITING
+        while state != pq.PollingStatus.OK:
+            if state == pq.PollingStatus.FAILED:
+                raise self._refusal()
+            try:
+                self._wait(select.POLLIN if state == pq.PollingStatus.READING else select.POLLOUT, deadline_s)
+            except TimeoutError as error:
+                raise _no_answer(str(error)) from error
+            state = connection.connect_poll()
+        connection.nonblocking = 1
+
+    def _refusal(self) -> ClusterError:
+        """Return the error for a failed connection."""
+        message = _text(self._connection.error_message)
+        if self._connection.needs_password:
+            return ClusterError("query-failed", "the server requires a password at its own socket")
+        if found := _SERVER_ERROR.search(message):
+            return ClusterError(SERVER_FULL if found[1] == _TOO_MANY_CONNECTIONS else "query-failed", found[2])
+        return _no_answer(message.rpartition(" failed: ")[2])
+
+    def _execute(self, query: str, deadline_s: float) -> list[PGresult]:
+        """Send a query and collect its results. Raises psycopg.OperationalError and TimeoutError."""
+        connection = self._connection
+        connection.send_query(query.encode())
+        while connection.flush():
+            self._wait(select.POLLIN | select.POLLOUT, deadline_s)
+            connection.consume_input()
+        results: list[PGresult] = []
+        while True:
+            while connection.is_busy():
+                self._wait(select.POLLIN, deadline_s)
+                connection.consume_input()
+            if (result := connection.get_result()) is None:
+                return results
+            results.append(result)
+
+    def _wait(self, events: int, deadline_s: float) -> None:
+        poller = select.poll()
+        poller.register(self._connection.socket, events)
+        while not poller.poll(1000 * min(max(deadline_s - time.monotonic(), 0), _POLL_MAX_S)):
+            if time.monotonic() >= deadline_s:
+                raise TimeoutError("timed out")
+
+
+def literal(text: str) -> str:
+    """Quote a text as an SQL string literal."""
+    return "'" + text.replace("'", "''") + "'"
+
+
+def _text(value: bytes | None) -> str:
+    return (value or b"").decode(errors="replace")
+
+
+def _no_answer(reason: str) -> ClusterError:
+    first_line = reason.strip().partition("\n")[0]
+    return ClusterError("no-answer", f"the database server does not answer: {first_line}", retryable=True)

@@ -1,0 +1,242 @@
+"""PostgreSQL data directory (PGDATA): matching programs, checks before a start, and initdb."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import pwd
+import re
+import shutil
+import signal
+import stat
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.types.base import Resource
+from clussvc.resources.value_rules import check_absolute
+
+INSTALL_ROOT: Final = "/usr/lib/postgresql"
+"""Debian and its derivatives have a directory for each major version below this one."""
+STOP_SIGNALS: Final[Mapping[str, int]] = {
+    "fast": signal.SIGINT,
+    "smart": signal.SIGTERM,
+    "immediate": signal.SIGQUIT,
+}
+SOCKET_PATH_MAX: Final = 90
+"""The kernel allows 107 characters for the path of a socket, and the file name takes some of them."""
+QUICK_SYNC_VERSION: Final = 14
+REMEDIES: Final = {
+    "No space left on device": "free some space on the disk of the data, or enlarge it",
+    "could not create any TCP/IP sockets": "another program has its port, or the node does not have the address",
+    "could not bind": "another program has its port, or the node does not have the address",
+}
+_FORBIDDEN_MODE: Final = 0o027
+"""PostgreSQL refuses a data directory that others can access or the group can write to."""
+_SEVERE: Final = re.compile(r"(?:FATAL|PANIC|: error): +(.*(?<!contains errors))$|LOG: +(.* in file .* line .*)")
+"""For a configuration file with errors, the lines before the last one give the details."""
+
+
+def property_problems(values: Mapping[str, PropertyValue]) -> list[str]:
+    """Report an invalid StopMode, root as the user, and a data directory that is unsuitable or cannot hold a socket."""
+    problems = list(check_absolute(values, "ProgramFolder"))
+    directory, mode, user = (str(values.get(name) or "").strip() for name in ("DataFolder", "StopMode", "User"))
+    if mode not in STOP_SIGNALS:
+        problems.append(f"StopMode is {mode!r}; it must be one of: {', '.join(STOP_SIGNALS)}")
+    if user in ("", "root", "0"):
+        problems.append(f"User is {user!r}; PostgreSQL runs as an ordinary user, such as postgres")
+    if ".." in Path(directory).parts or Path(directory) in (Path("/"), Path(".")):
+        problems.append(f"DataFolder is {directory!r}; give a dedicated directory, such as data or /srv/sql/data")
+    if not _may_hold_socket(directory):
+        problems.append(f"DataFolder has a comma or more than {SOCKET_PATH_MAX} characters, so it cannot hold a socket")
+    return problems
+
+
+def settings_for(directory: Path, addresses: Sequence[str], port: int) -> dict[str, object]:
+    """Return the command-line settings, which override the server's configuration files."""
+    settings: dict[str, object] = {
+        "data_directory": directory,
+        "listen_addresses": ",".join(addresses),
+        "port": port,
+        "unix_socket_directories": directory,
+    }
+    if int(version_of(directory).partition(".")[0]) >= QUICK_SYNC_VERSION:
+        # The server syncs all data before crash recovery, and would otherwise open every file for that.
+        settings["recovery_init_sync_method"] = "syncfs"
+    return settings
+
+
+def find_programs(given: str, wanted: str = "") -> Path:
+    """Return the directory of the programs for version ``wanted``, or of the newest ones. ``given`` overrides the
+    search.
+
+    Raises ClusterError(``program-not-found``).
+    """
+    if given:
+        return Path(given)
+    known = {each.parent.name: each for each in Path(INSTALL_ROOT).glob("*/bin") if (each / "postgres").exists()}
+    versions = sorted(known, key=lambda name: [int(part) for part in re.findall(r"\d+", name)])
+    if not versions:
+        raise ClusterError(
+            "program-not-found",
+            f"PostgreSQL is not installed on this node (nothing is in {INSTALL_ROOT}): install the package postgresql,"
+            " or set ProgramFolder",
+        )
+    if wanted and wanted not in known:
+        raise ClusterError(
+            "program-not-found",
+            f"the data directory is from PostgreSQL {wanted}, but this node has {', '.join(versions)}: install "
+            f"postgresql-{wanted} here, or upgrade the data with pg_upgrade",
+        )
+    return known[wanted or versions[-1]]
+
+
+def check(directory: Path, user: str) -> None:
+    """Check that the server would accept the directory. Raises ClusterError(``data-unusable``) with the remedy."""
+    if not _may_hold_socket(str(directory)):
+        raise _unusable(
+            f"{directory} has a comma or more than {SOCKET_PATH_MAX} characters, so it cannot hold a socket: mount "
+            "the disk elsewhere"
+        )
+    if not directory.is_dir():
+        raise _unusable(
+            f"there is no directory {directory} on this node: is its disk mounted? Initialize=1 creates a new database"
+        )
+    if not version_of(directory):
+        remedy = (
+            "set Initialize=1 to create a database" if is_empty(directory) else "name the directory that has PG_VERSION"
+        )
+        raise _unusable(f"{directory} holds no database: {remedy}")
+    if not (directory / "postgresql.conf").exists():
+        raise _unusable(
+            f"there is no postgresql.conf in {directory}: copy it there with pg_hba.conf, pg_ident.conf and conf.d, "
+            "which Debian keeps in /etc/postgresql, so that they move with the group"
+        )
+    found, account = directory.stat(), _account(user)
+    if found.st_uid != account.pw_uid:
+        raise _unusable(
+            f"{directory} is owned by {_name_of(found.st_uid)}, but {user} has user id {account.pw_uid} on this node: "
+            f"give {user} the same id on all nodes, or change the owner (chown -R {user} {directory})"
+        )
+    if stat.S_IMODE(found.st_mode) & _FORBIDDEN_MODE:
+        raise _unusable(f"other users can access {directory}, which PostgreSQL refuses: chmod 0700 {directory}")
+
+
+def processes_in(directory: Path) -> list[int]:
+    """Return the pids of all PostgreSQL processes that run on this data directory."""
+    found, here = [], directory.stat()
+    for pid in sorted(int(name) for name in os.listdir("/proc") if name.isdecimal()):
+        with contextlib.suppress(OSError):
+            process = Path(f"/proc/{pid}")
+            name = (process / "comm").read_text().strip()
+            if name in ("postgres", "postmaster") and os.path.samestat((process / "cwd").stat(), here):
+                found.append(pid)
+    return found
+
+
+def refuse_second_server(directory: Path) -> None:
+    """Raise ClusterError(``already-running``) if a server on this machine uses the directory. Other nodes cannot access
+    it.
+    """
+    for pid in processes_in(directory):
+        with contextlib.suppress(OSError):
+            unit = re.search(r"([^/\n]+\.service)$", Path(f"/proc/{pid}/cgroup").read_text(), re.MULTILINE)
+            remedy = f"systemctl disable --now {unit[1]}" if unit else f"stop it (kill -INT {pid})"
+            raise ClusterError(
+                "already-running",
+                f"a server that the cluster did not start runs on {directory}"
+                f" (process {pid}{f' of {unit[1]}' if unit else ''}): {remedy}",
+            )
+
+
+def remove_stale_locks(directory: Path) -> None:
+    """Remove the lock files of a killed server. They would block a start if another process of that user reused the
+    pid.
+    """
+    for path in (directory / "postmaster.pid", *directory.glob(".s.PGSQL.*")):
+        path.unlink(missing_ok=True)
+
+
+def is_empty(directory: Path) -> bool:
+    """Return whether the directory is empty or missing."""
+    return not directory.exists() or (directory.is_dir() and not any(directory.iterdir()))
+
+
+def initdb(
+    resource: Resource,
+    directory: Path,
+    programs: Path,
+    user: str,
+    *options: str,
+    mark: Callable[[Path], None] | None = None,
+) -> None:
+    """Create a database beside the directory, and move it into place atomically. Existing contents are kept.
+
+    ``mark`` is called with the new directory before it is moved. Raises ClusterError(``not-initialised``).
+    """
+    new = directory.with_name(f".{directory.name}.new")
+    shutil.rmtree(new, ignore_errors=True)  # A crash may have left it.
+    new.mkdir(mode=0o700, parents=True)
+    shutil.chown(new, user)
+    argv = [str(programs / "initdb"), "-D", str(new), "--data-checksums", "--encoding=UTF8", *options]
+    # The collation must not depend on the node, or indexes would be wrong after a failover.
+    argv += ["--locale=C.UTF-8", "--auth-local=peer", "--auth-host=scram-sha-256"]
+    try:
+        done = resource.run(argv, user=user, limit_ms=resource.pending_timeout_ms * 3 // 4)
+        if done.status:
+            raise ClusterError(
+                "not-initialised", f"no database could be created in {directory}: {failure_reason(done.output)}"
+            )
+        with open(new / "pg_hba.conf", "a") as rules:
+            rules.write("\n# Password logins from the networks of the nodes.\nhost all all samenet scram-sha-256\n")
+            rules.flush()
+            os.fsync(rules.fileno())
+        if mark is not None and is_empty(directory):
+            mark(new)
+        os.replace(new, directory)  # The kernel refuses this if the directory is not empty.
+    finally:
+        shutil.rmtree(new, ignore_errors=True)
+    above = os.open(directory.parent, os.O_RDONLY)
+    try:
+        os.fsync(above)
+    finally:
+        os.close(above)
+
+
+def failure_reason(output: str) -> str:
+    """Extract the reason for a failure from the output of a PostgreSQL program, with a remedy if one is known."""
+    lines = output.strip().splitlines()
+    severe = (found[1] or found[2] for line in reversed(lines) if (found := _SEVERE.search(line)))
+    reason = next(severe, lines[-1].strip() if lines else "")
+    remedy = next((text for sign, text in REMEDIES.items() if sign in output[-2_000:]), "")
+    return f"{reason}: {remedy}" if remedy else reason
+
+
+def _may_hold_socket(directory: str) -> bool:
+    return "," not in directory and len(os.fsencode(directory)) <= SOCKET_PATH_MAX
+
+
+def version_of(directory: Path) -> str:
+    """Return the major version of the data directory; empty if it has no database."""
+    with contextlib.suppress(FileNotFoundError, NotADirectoryError):
+        return (directory / "PG_VERSION").read_text().strip()
+    return ""
+
+
+def _account(user: str) -> pwd.struct_passwd:
+    try:
+        return pwd.getpwnam(user)
+    except KeyError:
+        raise ClusterError("user-not-found", f"there is no user {user} on this node: install postgresql") from None
+
+
+def _name_of(uid: int) -> str:
+    with contextlib.suppress(KeyError):
+        return f"{pwd.getpwuid(uid).pw_name} ({uid})"
+    return f"the unknown user id {uid}"
+
+
+def _unusable(message: str) -> ClusterError:
+    return ClusterError("data-unusable", message)

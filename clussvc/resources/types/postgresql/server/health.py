@@ -1,0 +1,85 @@
+"""Health checks of a replicated PostgreSQL server that a plain query cannot make."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import signal
+import threading
+import time
+from pathlib import Path
+from typing import Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.resources.types.postgresql.server import data_directory
+from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SqlSession, literal
+from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout
+
+PROBE_EVERY_S: Final = 1.0
+STALL_TIMEOUT_S: Final = 15.0
+SESSIONS_TO_END: Final = 3
+POSITIONS: Final = """
+select pg_current_wal_flush_lsn(), pg_current_wal_insert_lsn() - pg_current_wal_flush_lsn() > 40,
+       (select setting from pg_settings where name = 'wal_writer_delay')
+"""
+"""Query for the flush position, whether WAL is pending, and the WAL writer's delay. On an idle server the insert
+position can be ahead by a page header, which has at most 40 bytes.
+"""
+
+
+class WriteProbe:
+    """Detects that a primary cannot write. The server does the writing, so a hung disk blocks no thread of ours.
+
+    It writes a small file in the data directory, and watches whether pending WAL is flushed. It keeps its session,
+    because clients may use up all connections.
+    """
+
+    def __init__(self, layout: ReplicaLayout) -> None:
+        self._layout = layout
+        self._stopping = threading.Event()
+        self._progress_s = time.monotonic()
+        self._limit_s = STALL_TIMEOUT_S
+        threading.Thread(target=self._run, name="write probe", daemon=True).start()
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether writes have made no progress for too long."""
+        return time.monotonic() - self._progress_s > self._limit_s
+
+    def stop(self) -> None:
+        """Stop the probe."""
+        self._stopping.set()
+
+    def _run(self) -> None:
+        while not self._stopping.is_set():
+            with contextlib.suppress(ClusterError), self._layout.connect(NO_LIMIT_MS / 1000) as session:
+                self._probe(session)
+            self._progress_s = time.monotonic()  # An error is not a stall; other checks deal with it.
+            self._stopping.wait(PROBE_EVERY_S)
+
+    def _probe(self, session: SqlSession) -> None:
+        path, before, nudged = self._layout.data / "pg_stat_tmp" / "clussvc.probe", "", False
+        while not self._stopping.wait(PROBE_EVERY_S):
+            session.query(f"copy (select 1) to {literal(str(path))}")
+            ((flushed, pending, delay_ms),) = session.query(POSITIONS)
+            self._limit_s = STALL_TIMEOUT_S + 3 * int(delay_ms) / 1000
+            if flushed != before or pending != "t":
+                self._progress_s, before, nudged = time.monotonic(), flushed, False
+            elif not nudged:
+                # The WAL of an open transaction may stay in memory. A commit makes the WAL writer flush it.
+                session.query("select txid_current()")
+                nudged = True
+
+
+def free_connections(layout: ReplicaLayout) -> None:
+    """Terminate a few remote sessions of a standby that has no connection left for its promotion."""
+    sessions = []
+    for pid in data_directory.processes_in(layout.data):
+        with contextlib.suppress(OSError):
+            title = Path(f"/proc/{pid}/cmdline").read_text(errors="replace")
+            if re.search(r" \S+\(\d+\)", title) and "walsender " not in title and f" {ROLE} " not in title:
+                sessions.append(pid)
+    for pid in sessions[-SESSIONS_TO_END:]:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGTERM)

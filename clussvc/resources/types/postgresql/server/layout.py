@@ -1,0 +1,256 @@
+"""Directory layout of a PostgreSQL replica on its node, and the files by which the cluster controls its server.
+
+- ``data``: the data directory.
+- ``.s.PGSQL.PORT``: the socket. Only root and the server's user can enter the directory, so its clients are trusted.
+- ``access.conf``: the active authentication rules, for replicas and, on the primary, those of ``data/pg_hba.conf``.
+- ``clients``: the rules of the property Access. ``readable`` records whether client rules also apply on a standby.
+- ``access.good``: the last valid client rules; see :mod:`..config.hba`.
+- ``origin``: see :mod:`.origin`.
+- ``settings.conf``: see :mod:`..config.settings`.
+- ``follows``: the inode number of the data directory while it is a standby. If it is marked but is no standby, it was
+  promoted outside the cluster.
+- ``password``: the replication password.
+- ``made``: the inode number of a data directory that the cluster created, and may therefore replace.
+- ``stopped``: the process id of a server that the primary's resource stopped. It is restarted as a standby.
+- ``rewinding``: a rewind is in progress, and no server may use the data until it has finished.
+
+A server always starts as a standby: with ``standby.signal``, and with a dummy synchronous standby that never connects.
+Neither a former primary nor a server that was promoted manually can then acknowledge a commit before the cluster makes
+it the primary.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import signal
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc.linux.files import replace_file, sync_directory
+from clussvc.linux.process.tree import started_at
+from clussvc.model.errors import ClusterError
+from clussvc.resources.types.base import STILL_RUNNING
+from clussvc.resources.types.postgresql.server import data_directory
+from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, name_in
+from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, SqlSession, literal
+from clussvc.resources.types.postgresql.server.timelines import remove_unused_placeholders
+
+ROLE: Final = "clussvc"
+"""The database role with which replicas connect to the primary."""
+DUMMY_STANDBY: Final = 'FIRST 1 ("-")'
+"""A value of synchronous_standby_names that blocks all commits, because no node can have this name."""
+SLOT_PREFIX: Final = "clussvc_"
+KILL_TIMEOUT_S: Final = 5.0
+MARK_TIMEOUT_S: Final = 0.2
+ACCEPTED_RULES: Final = "access.good"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReplicaLayout:
+    """The directory, port and user of one replica, with the operations on its files."""
+
+    directory: Path
+    port: int
+    user: str
+
+    @classmethod
+    def of(cls, values: Mapping[str, Any]) -> ReplicaLayout:
+        """Create the layout from the properties of a PostgreSQL Replica."""
+        return cls(directory=Path(str(values["Folder"])), port=int(str(values["Port"])), user=str(values["User"]))
+
+    @property
+    def data(self) -> Path:
+        """The data directory."""
+        return self.directory / "data"
+
+    @property
+    def has_data(self) -> bool:
+        """Whether there are data that a server can use."""
+        return bool(data_directory.version_of(self.data)) and not (self.directory / "rewinding").exists()
+
+    def connect(self, limit_s: float = 3.0) -> SqlSession:
+        """Open a session as the server's own user."""
+        return SqlSession(self.directory, self.port, self.user, limit_s=limit_s)
+
+    def responds(self) -> bool:
+        """Return whether the server answers a query or reports that all connections are in use. Raises ClusterError."""
+        try:
+            with self.connect() as session:
+                return bool(session.query("select 1"))
+        except ClusterError as error:
+            if error.code != SERVER_FULL:
+                raise
+            return True
+
+    def write(self, name: str, text: str, *, durable: bool = False) -> None:
+        """Atomically write a small file that only the server's user can read. ``durable`` also syncs it to disk."""
+        # The replica and the primary resource both write here. A file left to root would fail every base backup.
+        new = self.directory / f"{name}.{os.getpid()}-{threading.get_ident()}"
+        replace_file(self.directory / name, text.encode(), mode=0o600, durable=durable, temporary=new, owner=self.user)
+
+    def prepare(self, password: str, clients: Sequence[str], *, readable: bool) -> None:
+        """Create the directory, the password file for libpq, and the file with the client rules."""
+        self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        shutil.chown(self.directory, self.user)
+        self.directory.chmod(0o700)
+        escaped = re.sub(r"([\\:])", r"\\\1", password)
+        self.write("password", f"*:*:*:{ROLE}:{escaped}\n")
+        self.write("clients", "".join(f"{rule}\n" for rule in clients))
+        self.write("readable", "1" if readable else "")
+
+    @property
+    def password(self) -> str:
+        """The replication password that ``prepare`` wrote."""
+        line = (self.directory / "password").read_text().rstrip("\n")
+        return re.sub(r"\\(.)", r"\1", line.removeprefix(f"*:*:*:{ROLE}:"))
+
+    @property
+    def own_rules(self) -> str:
+        """The authentication rules for the cluster's own connections."""
+        return f"local all {self.user} trust\nhost replication,postgres {ROLE} all scram-sha-256\n"
+
+    @property
+    def accepted_rules(self) -> str:
+        """The last rules for clients that the server found valid."""
+        path = self.directory / ACCEPTED_RULES
+        return path.read_text() if path.exists() else ""
+
+    def admits_clients(self, *, is_primary: bool) -> bool:
+        """Return whether the rules for clients apply on this node."""
+        return is_primary or bool((self.directory / "readable").stat().st_size)
+
+    def write_access(self, *, is_primary: bool) -> bool:
+        """Write the authentication rules. Return whether they have changed, so that the server must reload them.
+
+        Unless Readable is set, only the primary admits clients, because a standby may briefly lack the newest commits.
+        """
+        rules = self.own_rules + (self.accepted_rules if self.admits_clients(is_primary=is_primary) else "")
+        path = self.directory / "access.conf"
+        if path.exists() and path.read_text() == rules:
+            return False
+        self.write("access.conf", rules)
+        return True
+
+    # --- ownership of the data ----------------------------------------------------------------------------------------
+
+    def install(self, new: Path, mark: Callable[[Path], None]) -> None:
+        """Move a data directory that the cluster created into place. ``mark`` records its origin."""
+        old = self.directory / "old"
+        self.clear_standby_mark()
+        shutil.rmtree(old, ignore_errors=True)
+        if self.data.exists():
+            os.rename(self.data, old)
+        mark(new)
+        os.rename(new, self.data)
+        (self.directory / "rewinding").unlink(missing_ok=True)
+        shutil.rmtree(old, ignore_errors=True)
+
+    def names_data(self, mark: str) -> bool:
+        """Return whether the file ``mark`` holds the inode number of the data directory."""
+        path = self.directory / mark
+        return path.exists() and self.data.exists() and path.read_text() == str(self.data.stat().st_ino)
+
+    def clear_standby_mark(self) -> None:
+        """Remove the standby mark, before the cluster itself promotes, rewinds or replaces the data."""
+        (self.directory / "follows").unlink(missing_ok=True)
+        sync_directory(self.directory)
+
+    def refuse_if_promoted(self) -> None:
+        """Raise ClusterError(``data-unusable``) if the standby was promoted outside the cluster."""
+        sign = self.data / "standby.signal"
+        if not sign.exists() and self.names_data("follows") and not (self.data / "recovery.signal").exists():
+            raise ClusterError(
+                "data-unusable",
+                f"the replica in {self.data} was promoted outside the cluster, and may have been written to. It is "
+                f"kept: save the data that you need, then allow a rewind ('touch {sign}')",
+            )
+
+    # --- the server -----------------------------------------------------------------------------------------------
+
+    def configure_standby(self, conninfo: str, *, restoring: bool = False) -> None:
+        """Configure the stopped server to start as a standby of the primary at ``conninfo``.
+
+        Recovery targets are removed unless a backup is being restored, because a replica would stop at them.
+        """
+        data_directory.remove_stale_locks(self.data)
+        unfinished = (f"data/{name}.[0-9]*-{'[0-9]' * 9}*" for name in ("postgresql.auto.conf", "standby.signal"))
+        for path in [path for pattern in (".s.PGSQL.*", *unfinished) for path in self.directory.glob(pattern)]:
+            path.unlink()
+        for slot in (self.data / "pg_replslot").glob(f"{SLOT_PREFIX}*"):
+            shutil.rmtree(slot)  # It would retain WAL for replicas that now use another primary.
+        remove_unused_placeholders(self.data)
+        settings = self.data / AUTO_CONF
+        lines = settings.read_text().splitlines() if settings.exists() else []
+        ours = {"synchronous_standby_names": DUMMY_STANDBY, "primary_conninfo": conninfo}
+        kept = [line for line in lines if name_in(line) not in ours]
+        kept = [line for line in kept if restoring or not name_in(line).startswith("recovery_target")]
+        kept += [f"{name} = {literal(value)}" for name, value in ours.items()]
+        self.write("data/postgresql.auto.conf", "\n".join([*kept, ""]), durable=True)
+        self.write("data/standby.signal", "", durable=True)
+        (self.data / "recovery.signal").unlink(missing_ok=True)  # With it the server would promote itself.
+        self.write("follows", str(self.data.stat().st_ino), durable=True)
+        self.write("access.conf", self.own_rules)
+
+    def postmaster_pid(self) -> int:
+        """Return the process id of the postmaster. Raises OSError or ValueError if no server runs."""
+        return int((self.data / "postmaster.pid").read_text().split("\n")[0])
+
+    def mark_stopped(self, server: int) -> None:
+        """Record that the next exit of this server is intended. If the disk is full that fails, and the exit counts as
+        a failure.
+        """
+        with suppress(OSError):
+            self.write("stopped", str(server))
+
+    def was_stopped(self, server: int) -> bool:
+        """Return whether the exit of that server was intended."""
+        path = self.directory / "stopped"
+        return path.exists() and path.read_text() == str(server)
+
+    def kill_primary(self, server: int, started: int | None) -> None:
+        """Kill the server with this pid and start time, and all its backends, which could otherwise keep writing.
+
+        Raises ClusterError(``still-running``).
+        """
+        if started is not None and started_at(server) == started:
+            # The write may never return if the disk hangs.
+            marking = threading.Thread(target=self.mark_stopped, args=(server,), name="stop mark", daemon=True)
+            marking.start()
+            marking.join(MARK_TIMEOUT_S)
+        deadline_s = time.monotonic() + KILL_TIMEOUT_S
+        while left := [pid for pid in data_directory.processes_in(self.data) if not _is_doomed(pid)]:
+            if started_at(server) != started and (self.data / "standby.signal").exists():
+                return  # These belong to the next server, which starts only when no old process is left.
+            if time.monotonic() > deadline_s:
+                raise ClusterError(STILL_RUNNING, f"processes of the database server cannot be killed: {left}")
+            for pid in left:
+                try:
+                    os.kill(pid, signal.SIGKILL)
+                except ProcessLookupError:
+                    continue
+            time.sleep(0.002)
+
+
+def _is_doomed(pid: int) -> bool:
+    """Return whether a process waits in the kernel with SIGKILL pending.
+
+    It never runs its own code again, so it cannot acknowledge a commit, and it can write only to this node's disk.
+    """
+    try:
+        status = Path(f"/proc/{pid}/status").read_text()
+    except OSError:
+        return False
+    masks = re.findall(r"^(?:Sig|Shd)Pnd:\s+(\w+)", status, re.MULTILINE)
+    return "State:\tD" in status and any(int(mask, 16) >> (signal.SIGKILL - 1) & 1 for mask in masks)
+
+
+def slot_of(node: str) -> str:
+    """Return the name of a node's replication slot. A slot has one connection at a time, so no replica counts twice."""
+    return SLOT_PREFIX + re.sub("[^a-z0-9]", lambda found: f"_{ord(found[0]):x}_", node.lower())

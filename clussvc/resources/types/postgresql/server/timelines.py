@@ -1,0 +1,115 @@
+"""PostgreSQL timelines: their history files, and whether one history contains another.
+
+PostgreSQL finds the newest timeline by trying one number after the other, and a WAL receiver fetches the history file
+of every number up to the primary's. A number that a promotion must skip therefore gets a placeholder file. It lists no
+ancestors, so no server ever switches to it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from clussvc.model.resources.replicas import WalPosition
+
+PLACEHOLDER: Final = "# The cluster skipped this timeline number.\n"
+_ENTRY: Final = re.compile(r"^[ \t]*(\d+)\t([0-9A-Fa-f]+)/([0-9A-Fa-f]+).*\n?", re.MULTILINE)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Lineage:
+    """The end of a server's WAL and the timelines that lead to it."""
+
+    end: WalPosition
+    ancestors: Mapping[int, int]
+    """The offset at which each earlier timeline was left."""
+
+    def contains(self, position: WalPosition) -> bool:
+        """Return whether this WAL includes everything up to ``position``."""
+        if position.system != self.end.system:
+            return False
+        if position.timeline == self.end.timeline:
+            return position.offset <= self.end.offset
+        return position.offset <= self.ancestors.get(position.timeline, -1)
+
+    def continues(self, other: Lineage) -> bool:
+        """Return whether ``other`` is an earlier state of this WAL.
+
+        The ancestors are compared too, because unrelated promotions can choose the same timeline number.
+        """
+        shared = {timeline: offset for timeline, offset in self.ancestors.items() if timeline < other.end.timeline}
+        return self.contains(other.end) and shared == other.ancestors
+
+
+def describe(position: WalPosition) -> str:
+    """Format a position as PostgreSQL's own tools do."""
+    high, low = divmod(position.offset, 1 << 32)
+    return f"timeline {position.timeline}, WAL position {high:X}/{low:X}"
+
+
+def history_name(timeline: int) -> str:
+    """Return the name of a timeline's history file."""
+    return f"{timeline:08X}.history"
+
+
+def parse_history(text: str) -> dict[int, int]:
+    """Return the ancestors that a history file lists."""
+    return {int(entry[1]): int(entry[2], 16) << 32 | int(entry[3], 16) for entry in _ENTRY.finditer(text)}
+
+
+def read_history(data: Path, timeline: int) -> str:
+    """Return the text of a history file; empty if there is none."""
+    try:
+        return (data / "pg_wal" / history_name(timeline)).read_text(errors="replace")
+    except FileNotFoundError:
+        return ""
+
+
+def newest_timeline(data: Path) -> int:
+    """Return the highest timeline that has a real history file."""
+    return next((each for each in reversed(_numbers(data)) if parse_history(read_history(data, each))), 1)
+
+
+def lineage_at(data: Path, system: str, offset: int, segment_bytes: int) -> Lineage:
+    """Return the lineage of a standby whose WAL ends at ``offset``.
+
+    The timeline is taken from the WAL segment files, because a standby also fetches the history files of timelines that
+    it cannot follow.
+    """
+    high, low = divmod(offset - 1, 1 << 32)
+    segments = (data / "pg_wal").glob(f"{'[0-9A-F]' * 8}{high:08X}{low // segment_bytes:08X}")
+    for timeline in sorted((int(path.name[:8], 16) for path in segments), reverse=True):
+        ancestors = parse_history(read_history(data, timeline))
+        if max(ancestors.values(), default=0) <= offset:
+            return Lineage(end=WalPosition(system=system, timeline=timeline, offset=offset), ancestors=ancestors)
+    return Lineage(end=WalPosition(system=system, timeline=0, offset=offset), ancestors={})
+
+
+def fill_gaps(data: Path, wanted: int, write: Callable[[str, str], None]) -> list[int]:
+    """Give every timeline number below ``wanted`` a history file, so that the next promotion takes ``wanted``.
+
+    A base backup has only the newest history file; the history of each ancestor is a prefix of that file. ``write``
+    takes the name and text of a file. Returns the numbers above the newest real timeline, which the promotion skips.
+    """
+    newest = newest_timeline(data)
+    text = read_history(data, newest)
+    prefixes = {int(entry[1]): text[: entry.start()].rstrip("\n") for entry in _ENTRY.finditer(text)}
+    for timeline in range(2, wanted):
+        if not read_history(data, timeline):
+            write(history_name(timeline), f"{prefixes[timeline]}\n" if prefixes.get(timeline) else PLACEHOLDER)
+    return list(range(newest + 1, wanted))
+
+
+def remove_unused_placeholders(data: Path) -> None:
+    """Remove the placeholders of a promotion that did not finish. A standby cannot start if one is the newest file."""
+    newest = newest_timeline(data)
+    for timeline in _numbers(data):
+        if timeline > newest:
+            (data / "pg_wal" / history_name(timeline)).unlink()
+
+
+def _numbers(data: Path) -> list[int]:
+    return sorted(int(path.stem, 16) for path in (data / "pg_wal").glob(f"{'[0-9A-F]' * 8}.history"))

@@ -1,0 +1,283 @@
+"""PostgreSQL resource type: a single server whose data directory is on a shared disk of the group.
+
+Only the owner of the group may run the server, so a ``postmaster.pid`` left by a crash is stale and is removed. A
+server that the distribution started on this machine at boot could still be running; it is detected and reported.
+
+The server listens at the addresses of its group. For the cluster's health checks it also has a socket in its data
+directory, which only its user can reach. A clean stop begins with a checkpoint, so that little is left to write while
+clients wait. If the node must stop it at once, it is killed like any process. The next start replays the WAL, and no
+committed transaction is lost.
+
+A server that is up but refuses the connection of the health check still serves its clients. That causes a warning, not
+a failure.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+import socket
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import ClassVar, Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.probes import Activity
+from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.model.states import StateChangeReason
+from clussvc.resources.sdk.paths import addresses, on_disk
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.base import STILL_RUNNING, Finished, Process, Resource, ResourceType, text_property
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.needs import missing
+from clussvc.resources.types.postgresql.config.checks import check_running_server
+from clussvc.resources.types.postgresql.server import data_directory as data
+from clussvc.resources.types.postgresql.server.probe import find_server
+from clussvc.resources.types.postgresql.server.waiting import wait_for
+
+QUERY_TIMEOUT_MS: Final = 10_000
+"""Timeout for the health query."""
+CONNECT_TIMEOUT_S: Final = 3.0
+QUIT_TIMEOUT_MS: Final = 1_000
+RELOADABLE: Final = frozenset({"healthquery", "healthdatabase", "stopmode", "version", "initialize"})
+"""Properties that can change without restarting the server."""
+WILDCARD_TEST_ADDRESS: Final = "127.0.0.2"
+"""A second loopback address. A port that is in use there is assumed to be bound to the wildcard address."""
+
+
+class PostgreSQL(ResourceType):
+    """A PostgreSQL server on a shared disk."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="PostgreSQL",
+        description="A PostgreSQL server with its data on a disk of the group; it listens at the group's addresses.",
+        private=(
+            PropertyInfo(
+                name="DataFolder",
+                kind="S",
+                required=True,
+                doc="The data directory. A relative path is on the Physical Disk on which the resource depends.",
+            ),
+            PropertyInfo(name="Port", kind="D", default=5432, minimum=1, maximum=65_535, doc="The TCP port."),
+            PropertyInfo(
+                name="User",
+                kind="S",
+                default="postgres",
+                doc="The user that runs the server and owns the data directory.",
+            ),
+            PropertyInfo(
+                name="StopMode",
+                kind="S",
+                default="fast",
+                doc="fast: clients are disconnected. smart: first they may finish. immediate: the next start recovers.",
+            ),
+            PropertyInfo(name="HealthQuery", kind="S", default="select 1", doc="The health check query, run as User."),
+            PropertyInfo(name="HealthDatabase", kind="S", default="postgres", doc="The database for the health check."),
+            PropertyInfo(
+                name="ProgramFolder",
+                kind="S",
+                default="",
+                doc=f"The directory of postgres and psql. If empty, it is found in {data.INSTALL_ROOT} by the "
+                "version of the data.",
+            ),
+            PropertyInfo(
+                name="Version",
+                kind="S",
+                default="",
+                doc="The major version of the data, for checks on other nodes. Set at each online.",
+            ),
+            PropertyInfo(
+                name="Initialize",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="1: create a database at the next online if the data directory is missing or empty; it then "
+                "becomes 0.",
+            ),
+        ),
+        claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
+        version=3,
+    )
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._server: Process | None = None
+        self._pidfd = -1
+        self._last_warning = ""
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check the rules that do not depend on the node."""
+        return data.property_problems(values)
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Have the running server check HealthQuery and, for ``validate``, the files that its next start will read."""
+        return check_running_server(values, trial)
+
+    @classmethod
+    def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that the server is installed, its user exists, and nothing listens on its port at the
+        wildcard address.
+        """
+        programs = data.find_programs(str(values["ProgramFolder"]), str(values["Version"]))
+        return missing(
+            programs=[str(programs / name) for name in ("postgres", "psql")],
+            users=[str(values["User"])],
+            ports=[int(str(values["Port"]))],
+            address=WILDCARD_TEST_ADDRESS,
+        )
+
+    def find_running(self) -> str | Activity:
+        """Report a server that runs on the data directory."""
+        return find_server(self._data_directory())
+
+    def online(self) -> None:
+        """Check the data directory, start the server, and wait until it answers a query."""
+        directory, user = self._data_directory(), self._text("User")
+        if self.resource.properties["Initialize"]:
+            if data.is_empty(directory):
+                data.initdb(self.resource, directory, data.find_programs(self._text("ProgramFolder")), user)
+                self.resource.log_information(f"a new database was created in {directory}")
+            # Initialize only once. If the disk is ever not mounted, the empty directory must not get a new database.
+            self.resource.properties["Initialize"] = 0
+        data.check(directory, user)
+        self.resource.properties["Version"] = data.version_of(directory)
+        data.refuse_second_server(directory)
+        data.remove_stale_locks(directory)
+        settings = data.settings_for(directory, addresses(self.resource), self._port())
+        argv = [str(self._programs(directory) / "postgres"), "-D", str(directory)]
+        argv += [arg for name, value in settings.items() for arg in ("-c", f"{name}={value}")]
+        self._server = self.resource.start_process(argv, user=user, essential=False)
+        self._pidfd = os.pidfd_open(self._server.pid)
+        self.resource.watch_fd(self._pidfd, self._on_exit)
+        wait_for(self.resource, self.looks_alive, "the server did not start", every_ms=10)
+        if fault := self._check_health():
+            raise ClusterError("query-failed", fault)
+
+    def prepare_offline(self) -> None:
+        """Run a checkpoint while clients are still served."""
+        if self._text("StopMode") == "immediate":
+            return
+        done = self._psql("checkpoint", self.resource.pending_timeout_ms // 2)
+        if done.status:
+            self.resource.log_warning(f"no checkpoint before the stop: {done.output}")
+
+    def offline(self) -> None:
+        """Stop the server in its StopMode. A smart stop becomes a fast one after half of the timeout."""
+        server = self._server
+        if server is not None and server.ended is None:
+            mode = self._text("StopMode")
+            os.kill(server.pid, data.STOP_SIGNALS[mode])
+            limit_ms = self.resource.pending_timeout_ms * 9 // 10
+            if mode == "smart" and server.wait(limit_ms // 2) is None:
+                self.resource.log_warning("clients are still connected and are disconnected now")
+                os.kill(server.pid, signal.SIGINT)
+                limit_ms //= 2
+            if server.wait(limit_ms) is None:
+                raise ClusterError(STILL_RUNNING, f"the server did not stop within {limit_ms / 1000:g} s")
+        self.close()
+
+    def terminate(self) -> None:
+        """Request an immediate shutdown, since a killed server leaves shared memory behind. Skipped after a
+        lost lease.
+        """
+        server = self._server
+        if server is not None and server.ended is None and self.resource.reason is not StateChangeReason.RUNDOWN:
+            os.kill(server.pid, signal.SIGQUIT)
+            server.wait(QUIT_TIMEOUT_MS)
+        self.close()
+
+    def close(self) -> None:
+        """Stop watching the server process."""
+        pidfd, self._pidfd = self._pidfd, -1
+        if pidfd >= 0:
+            self.resource.unwatch_fd(pidfd)
+            os.close(pidfd)
+
+    def reload(self, changed: Sequence[str]) -> bool:
+        """Return whether the changes apply without a restart (RELOADABLE).
+
+        Raises ClusterError(``bad-property``) if a changed health query fails.
+        """
+        if {"healthquery", "healthdatabase"} & {name.casefold() for name in changed}:
+            done = self._psql(self._text("HealthQuery"), QUERY_TIMEOUT_MS)
+            if done.status == 1:
+                raise ClusterError("bad-property", f"HealthQuery fails: {done.output}")
+        return all(name.casefold() in RELOADABLE for name in changed)
+
+    def looks_alive(self) -> bool:
+        """Check that the server runs and its postmaster.pid shows it as ready."""
+        if self._server is None or self._server.ended is not None:
+            return False
+        with contextlib.suppress(FileNotFoundError):
+            lines = (self._data_directory() / "postmaster.pid").read_text().split("\n")
+            return len(lines) > 7 and lines[7].strip() in ("ready", "standby")
+        return False
+
+    def is_alive(self) -> bool:
+        """Check that the server answers the health query and listens at every address."""
+        fault = self._check_health()
+        for address in addresses(self.resource) if not fault else ():
+            try:
+                socket.create_connection((address, self._port()), timeout=CONNECT_TIMEOUT_S).close()
+            except OSError as error:
+                fault = f"the server does not answer at {address}, port {self._port()}: {error.strerror or error}"
+        if fault:
+            self.resource.log_error(fault)
+        return not fault
+
+    # --- health query -------------------------------------------------------------------------------------------------
+
+    def _check_health(self) -> str:
+        """Return the fault, or "". Waits for a server that is in crash recovery after one of its processes died."""
+        output = wait_for(
+            self.resource, self._run_health_query, "the server did not answer", limit_ms=2 * QUERY_TIMEOUT_MS
+        )
+        return output[0] if output else ""
+
+    def _run_health_query(self) -> tuple[str] | None:
+        """Run the health query once. Return a tuple with the fault or "", or None if the server is not ready."""
+        done = self._psql(self._text("HealthQuery"), QUERY_TIMEOUT_MS)
+        warning = ""
+        if done.status == 2:  # The connection failed, and the reason may be in any language.
+            argv = [str(self._programs(self._data_directory()) / "pg_isready"), "-h", str(self._data_directory())]
+            state = self.resource.run([*argv, "-p", str(self._port())], user=self._text("User")).status
+            if state == 1:
+                return None
+            if state == 0:
+                warning = done.output
+        if warning and warning != self._last_warning:
+            self.resource.log_warning(
+                f"the server is running, but refuses the health check: {warning}. Put the line 'local all "
+                f"{self._text('User')} peer' first in its pg_hba.conf, and check that HealthDatabase exists"
+            )
+        self._last_warning = warning
+        return (done.output if done.status and not warning else "",)
+
+    def _psql(self, query: str, limit_ms: int) -> Finished:
+        directory, user = self._data_directory(), self._text("User")
+        argv = ["-h", str(directory), "-p", str(self._port()), "-d", self._text("HealthDatabase"), "-XwAtc", query]
+        return self.resource.run([str(self._programs(directory) / "psql"), *argv], user=user, limit_ms=limit_ms)
+
+    # --- helpers ------------------------------------------------------------------------------------------------------
+
+    def _on_exit(self) -> None:
+        self.resource.unwatch_fd(self._pidfd)
+        if self._server is not None:
+            output = data.failure_reason(self.resource.last_output()) if (self._server.ended or 0) > 0 else ""
+            self.resource.failed(output or self._server.describe_end())
+
+    def _data_directory(self) -> Path:
+        return on_disk(self.resource, self._text("DataFolder"))
+
+    def _programs(self, directory: Path) -> Path:
+        return data.find_programs(self._text("ProgramFolder"), data.version_of(directory))
+
+    def _port(self) -> int:
+        return int(str(self.resource.properties["Port"]))
+
+    def _text(self, name: str) -> str:
+        return text_property(self.resource, name)

@@ -1,0 +1,1 @@
+"""The Print Spooler type (CUPS)."""

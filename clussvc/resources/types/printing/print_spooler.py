@@ -1,0 +1,164 @@
+"""Print Spooler resource type: a CUPS print server at the address of the group.
+
+Its queues, their drivers (PPD files) and the waiting jobs are on the group's disk. Each change is written at once; by
+default CUPS would wait half a minute. Queues are therefore created only once, with the CUPS tools, through the socket
+in that directory. Network clients can print, but cannot administer the server.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import re
+import socket
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import ClassVar, Final
+
+from clussvc.linux.files import write_atomically
+from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.resources.sdk.paths import addresses, data_directory, link_from_disk, runtime_directory
+from clussvc.resources.sdk.server import ServerType, Values, check_single_line, items, with_port
+from clussvc.resources.sdk.server_checks import missing_directory, rejection
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.printing.cups_backends import unconnected_queues
+
+SOCKET: Final = "cups.sock"
+QUERY_TIMEOUT_S: Final = 10.0
+DIRECTORIES: Final = {
+    "ServerRoot": "settings",
+    "RequestRoot": "jobs",
+    "TempDir": "tmp",
+    "CacheDir": "cache",
+}
+
+
+class PrintSpooler(ServerType):
+    """A CUPS server that moves with its group."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="Print Spooler",
+        description="A print server (CUPS) whose queues, drivers and waiting jobs move with the group.",
+        private=(
+            PropertyInfo(
+                name="DefaultSpoolDirectory",
+                kind="S",
+                default="spool",
+                doc="The directory for all of its data: absolute, or relative to the mount point of the disk on "
+                "which the resource depends.",
+            ),
+            PropertyInfo(name="Port", kind="D", default=631, minimum=1, maximum=65_535, doc="The TCP port."),
+            PropertyInfo(
+                name="Clients", kind="M", default=(), doc="Networks that may print. If empty, the node's own networks."
+            ),
+            PropertyInfo(
+                name="JobCompletionTimeout",
+                kind="D",
+                default=160,
+                maximum=3_600,
+                doc="Seconds that a move waits for jobs that are printing. After that they restart.",
+            ),
+            PropertyInfo(name="Settings", kind="M", default=(), doc="Further lines of cupsd.conf."),
+        ),
+        required_dependencies=("IP Address",),
+        claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
+        version=2,
+    )
+    programs: ClassVar[Mapping[str, str]] = {"cupsd": "cups", "lpstat": "cups-client"}
+
+    @classmethod
+    def check(cls, values: Values) -> Sequence[str]:
+        """Check that the values can be written into the configuration."""
+        problems = check_single_line(values, "DefaultSpoolDirectory", "Settings")
+        try:
+            _clients(values)
+        except ValueError as error:
+            problems.append(f"Clients: {error}; write networks such as 192.0.2.0/24")
+        return problems
+
+    @classmethod
+    def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:
+        """Run ``cupsd -t``."""
+        for name in DIRECTORIES.values():
+            (trial.folder / name).mkdir()
+        settings = trial.write("cupsd.conf", _settings(values, ["127.0.0.1"], trial.folder))
+        files = trial.write("cups-files.conf", _files(trial.folder, trial.folder))
+        done = trial.run(["cupsd", "-t", "-c", str(settings), "-s", str(files)], environment={"LC_ALL": "C"})
+        if done.status:
+            return rejection(trial, "CUPS", re.sub(r" on line \d+( of \S+)?", "", done.output))
+        return missing_directory(trial, "DefaultSpoolDirectory", str(values["DefaultSpoolDirectory"]), is_created=True)
+
+    def start(self) -> None:
+        """Write the configuration and start cupsd."""
+        directory = data_directory(self.resource, self.text("DefaultSpoolDirectory"), mode=0o755)
+        runtime = runtime_directory(self.resource)
+        runtime.chmod(0o755)  # Filters and backends run as another user, and connect to the socket.
+        for name in DIRECTORIES.values():
+            (directory / name).mkdir(exist_ok=True)
+        with contextlib.suppress(OSError):  # CUPS creates its TLS certificate there, but can print without one.
+            (directory / "settings/ssl").mkdir(0o700, exist_ok=True)
+        link_from_disk(self.resource, directory / SOCKET, self._socket)
+        settings, files = runtime / "cupsd.conf", runtime / "cups-files.conf"
+        write_atomically(
+            settings, _settings(self.values, addresses(self.resource, or_local=True), runtime).encode(), mode=0o640
+        )
+        write_atomically(files, _files(directory, runtime).encode(), mode=0o640)
+        self.resource.start_process(["cupsd", "-f", "-c", str(settings), "-s", str(files)])
+
+    def health_check(self) -> bool:
+        """Check that the server replies at the clients' address. A refusal counts as a reply."""
+        with socket.create_connection((self.address, self.number("Port")), QUERY_TIMEOUT_S) as connection:
+            connection.sendall(b"OPTIONS * HTTP/1.0\r\n\r\n")
+            return connection.recv(4_096).startswith(b"HTTP/")
+
+    def prepare_offline(self) -> None:
+        """Wait for the jobs that are printing, so that no page is printed twice."""
+        self.resource.wait_until(self._is_idle, limit_ms=1000 * self.number("JobCompletionTimeout"), every_ms=500)
+
+    def _is_idle(self) -> bool:
+        """Return whether no job is printing. One that is still connecting to its printer has printed nothing."""
+        listed = self.resource.run(["lpstat", "-h", str(self._socket), "-p"], environment={"LC_ALL": "C"})
+        printing = set(re.findall(r"^printer (\S+) now printing ", listed.output, re.MULTILINE))
+        return not printing or printing <= unconnected_queues(self._socket)
+
+    @property
+    def _socket(self) -> Path:
+        return runtime_directory(self.resource) / SOCKET
+
+
+def _settings(values: Values, where: Sequence[str], runtime: Path) -> str:
+    """Return the text of cupsd.conf."""
+    lines = [f"Listen {with_port(address, str(values['Port']))}" for address in where]
+    lines += [
+        f"Listen {runtime / SOCKET}",
+        "DirtyCleanInterval 0",
+        "IdleExitTimeout 0",
+        "Browsing No",
+        "WebInterface No",
+    ]
+    # Accept any host name from clients. That is safe, since remote administration is denied.
+    lines += [f"ServerName {where[0]}", "ServerAlias *"]
+    lines += ["<Location />", "Order allow,deny", *(f"Allow {each}" for each in _clients(values) or ["@LOCAL"])]
+    lines += ["</Location>", "<Location /admin>", "Order allow,deny", "</Location>"]
+    return "\n".join([*lines, *items(values, "Settings"), ""])
+
+
+def _files(directory: Path, runtime: Path) -> str:
+    """Return the text of cups-files.conf."""
+    lines = [f"{directive} {directory / name}" for directive, name in DIRECTORIES.items()]
+    lines += [f"StateDir {runtime}/state", f"Printcap {runtime}/printcap", f"PageLog {directory}/page_log"]
+    lines += [
+        "ErrorLog stderr",
+        "AccessLog /dev/null",
+        "SyncOnClose Yes",
+        "FatalErrors config listen",
+        "SystemGroup root",
+    ]
+    return "\n".join([*lines, ""])
+
+
+def _clients(values: Values) -> list[str]:
+    """Return the networks of Clients in the notation of CUPS. Raises ValueError."""
+    networks = [ipaddress.ip_network(each, strict=False) for each in items(values, "Clients")]
+    return [str(one) if one.version == 4 else f"[{one.network_address}]/{one.prefixlen}" for one in networks]

@@ -1,0 +1,1 @@
+"""The Generic Script type, which runs resource scripts written in Python."""

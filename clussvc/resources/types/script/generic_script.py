@@ -1,0 +1,444 @@
+"""Generic Script resource type: a Python file of functions controls the resource.
+
+The file may define ``open, online, offline, terminate, looks_alive, is_alive, close``, each of which receives the
+resource. Only ``looks_alive`` and ``is_alive`` are required. Further optional entry points are distinguished from the
+script's own helpers by their parameter names (:mod:`clussvc.resources.types.signatures`).
+
+The file is executed each time the resource is opened, which happens before every online, so its globals do not outlive
+a run. For online, offline and similar calls, True, 0 and None mean success, which covers both conventions of MSCS
+scripts. Any other result is a failure, reported with its value. An exception fails the call, and is logged with its
+line in the script.
+
+``looks_alive`` and ``is_alive`` also detect whether the service runs, whoever started it. Many scripts cannot tell, and
+always return True. True is therefore trusted only after the script has once returned False, which it should do before
+the first online. If it returns True before the first online, the service is stopped first. If it still returns True
+afterwards, its health checks are no longer used to detect a running service.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import threading
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any, ClassVar, Final, cast
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import ResourceId
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.probes import Activity, Evidence
+from clussvc.model.resources.replicas import Primary
+from clussvc.model.user_input.spelling import closest_name
+from clussvc.resources.sdk import paths
+from clussvc.resources.sdk.validation import as_problems
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.base import Properties, Resource, ResourceType, text_property
+from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
+from clussvc.resources.types.script.lint import checks_nothing, fatal_mistakes, find_mistakes, returns_exit_status
+from clussvc.resources.types.script.loader import Functions, Script, explain, load_script, read_script
+from clussvc.resources.types.script.results import ExitStatus, RunResult, misleading
+from clussvc.resources.value_rules import check_absolute
+
+PROBE_TIMEOUT_S: Final = 1.0
+"""How long a probe waits for the health checks of a script."""
+UNCONFIRMED_ALIVE_MAX: Final = 3
+"""A script counts as always alive at this many True results without a False: before a stop, after ``offline``, and
+after ``terminate``.
+"""
+TRIAL_ID: Final = ResourceId("trial")
+"""The id of the resource in ``cluster restype /check``."""
+ALIVE_WHILE_STOPPED: Final = "is_alive of the script returns true although everything was stopped"
+KNOWN_PROPERTIES: Final = "KNOWN_PROPERTIES"
+"""The optional global in which a script lists the names of its properties."""
+_NOTICES: Final = ("raise_warning", "clear_warning", "report_event")
+
+
+class ScriptResource:
+    """The resource as a script sees it: the ``Resource`` interface, with private properties as attributes.
+
+    ``resource.Port`` reads a property. ``resource.Port = 80`` sets it for the whole cluster, provided that it exists;
+    ``add_property`` creates it. Method names are in lower case, so that they do not collide with properties.
+    """
+
+    _resource: Resource
+
+    def __init__(self, resource: Resource) -> None:
+        object.__setattr__(self, "_resource", resource)
+
+    @property
+    def properties(self) -> Properties:
+        """All private properties by name."""
+        return self._resource.properties
+
+    def property_exists(self, name: str) -> bool:
+        """Return whether the resource has that private property."""
+        return name in self._resource.properties
+
+    def add_property(self, name: str, value: PropertyValue = "") -> None:
+        """Create a private property unless it exists."""
+        if name not in self._resource.properties:
+            self._resource.properties[name] = value
+
+    def remove_property(self, name: str) -> None:
+        """Remove a private property if it exists."""
+        if name in self._resource.properties:
+            del self._resource.properties[name]
+
+    def address_of_group(self) -> str:
+        """Return the nearest address on which the resource depends, or the loopback address if there is none."""
+        return paths.addresses(self._resource, or_local=True)[0]
+
+    def path_on_disk(self, path: str) -> Path:
+        """Resolve a relative path against the mount point of the disk on which the resource depends."""
+        return paths.on_disk(self._resource, path)
+
+    def folder_on_disk(self, path: str, user: str = "") -> Path:
+        """Resolve a directory like ``path_on_disk``, and create it for ``user`` if it is missing."""
+        return paths.data_directory(self._resource, path, user=user)
+
+    def runtime_folder(self, user: str = "") -> Path:
+        """Return a local directory for generated configuration, readable by ``user``. It is removed at the stop."""
+        return paths.runtime_directory(self._resource, user=user)
+
+    def run(self, words: Sequence[str], **options: Any) -> RunResult:
+        """Run a command to completion; see ``Resource.run``."""
+        finished = self._resource.run(words, **options)
+        return RunResult(ExitStatus(finished.status), finished.output)
+
+    def __getattr__(self, name: str) -> Any:
+        if name in self._resource.properties:
+            return self._resource.properties[name]
+        if not name.startswith("_") and hasattr(self._resource, name):
+            return getattr(self._resource, name)
+        raise AttributeError(f"the resource {self._resource.name!r} has no private property {name!r}")
+
+    def __setattr__(self, name: str, value: PropertyValue) -> None:
+        if name not in self._resource.properties:
+            raise AttributeError(
+                f"the resource {self._resource.name!r} has no private property {name!r}; create it with add_property"
+            )
+        self._resource.properties[name] = value
+
+    def __dir__(self) -> Iterator[str]:
+        yield from super().__dir__()
+        yield from self._resource.properties
+
+
+class _MutedResource:
+    """Proxy of a resource that discards log messages and reports, used while a script is only probed."""
+
+    def __init__(self, resource: Resource) -> None:
+        self._resource = resource
+
+    def __getattr__(self, name: str) -> Any:
+        if name in ("log_information", "log_warning", "log_error", "failed", "report_progress", *_NOTICES):
+            return lambda *_, **__: None
+        return getattr(self._resource, name)
+
+
+def _mistakes(script: Script) -> list[str]:
+    return find_mistakes(script, [name for name in {*dir(ScriptResource), *dir(Resource)} if not name.startswith("_")])
+
+
+def _misspelt(script: Script, values: Mapping[str, PropertyValue], changed: Sequence[str]) -> list[str]:
+    """Report property names that look like misspellings of those in the script's KNOWN_PROPERTIES.
+
+    If ``changed`` is not empty, only those names are checked.
+    """
+    known = [str(each) for each in script.names.get(KNOWN_PROPERTIES, ())]
+    wanted = {name.casefold() for name in changed or values}
+    return [
+        f"the script has no property {name}; use {meant}. A property of your own needs a less similar name"
+        for name in values
+        if name.casefold() in wanted
+        and (meant := closest_name(name, known))
+        and meant.casefold() not in (name.casefold(), name.rstrip("0123456789").casefold())
+    ]
+
+
+class GenericScript(ResourceType):
+    """A resource script. Private properties: ScriptFilepath, and any that the script adds."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="Generic Script",
+        description="A Python file of functions (open, online, offline, terminate, looks_alive, is_alive, close).",
+        private=(
+            PropertyInfo(
+                name="ScriptFilepath",
+                kind="S",
+                required=True,
+                doc="The path of the script, the same on every possible owner and on a local disk.",
+            ),
+        ),
+        extensible=True,
+        version=2,
+    )
+    knows_its_service: ClassVar[bool] = False
+    runs_foreign_code: ClassVar[bool] = True
+
+    _always_alive: ClassVar[set[ResourceId]] = set()
+    """Resources whose scripts report alive even after a stop."""
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._functions: Functions = {}
+        self._script: Script | None = None
+        self._view = ScriptResource(resource)
+        self._path = ""
+        self._has_reported_dead = False
+        self._unconfirmed_alive = 0
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that the path is absolute, and call the script's ``check`` if this node has the file.
+
+        A missing file is no error, because this node may not be a possible owner.
+        """
+        if problems := check_absolute(values, "ScriptFilepath"):
+            return problems
+        try:
+            script = load_script(str(values.get("ScriptFilepath") or ""))
+        except ClusterError:
+            return ()
+        return fatal_mistakes(script) or cls._call_check(script.functions, "check", values)
+
+    @classmethod
+    def has_config_checker(cls, values: Mapping[str, PropertyValue]) -> bool:
+        """Return whether the script has a checker. True if it cannot be loaded here, so that a possible owner
+        decides.
+        """
+        try:
+            script = load_script(str(values.get("ScriptFilepath") or ""))
+            return "check_config" in script.functions or KNOWN_PROPERTIES in script.names
+        except ClusterError:
+            return True
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Check the names and call the script's ``check_config``. ``ready`` reports a script that cannot be loaded."""
+        try:
+            script = load_script(str(values.get("ScriptFilepath") or ""))
+        except ClusterError:
+            return ()
+        if misspelt := _misspelt(script, values, trial.changed):
+            return misspelt
+        functions = script.functions
+        try:
+            return as_problems(functions["check_config"](values, trial)) if "check_config" in functions else ()
+        except ClusterError:
+            raise
+        except Exception as error:
+            reason = explain(error, str(values["ScriptFilepath"]))
+            raise ClusterError(CANNOT_CHECK, f"check_config of the script failed: {reason}") from error
+
+    @classmethod
+    def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that the script loads on this node, lint it, and call its ``ready``."""
+        script = load_script(str(values.get("ScriptFilepath") or ""))
+        mistakes = [f"in the script {script.path}, {each}" for each in _mistakes(script)]
+        return (*mistakes, *cls._call_check(script.functions, "ready", values))
+
+    @classmethod
+    def fingerprint(cls, values: Mapping[str, PropertyValue]) -> str:
+        """Return the checksum of the script, which must be the same on all nodes."""
+        return hashlib.sha256(read_script(str(values.get("ScriptFilepath") or ""))).hexdigest()
+
+    @staticmethod
+    def _call_check(functions: Functions, name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        if name not in functions:
+            return ()
+        try:
+            return as_problems(functions[name](values))
+        except Exception as error:  # noqa: BLE001 -- it is an answer as well
+            return (explain(error, str(values["ScriptFilepath"])),)
+
+    def open(self) -> None:
+        """Load the script and call its ``open``."""
+        self._path = text_property(self.resource, "ScriptFilepath")
+        if not self._path:
+            return  # Not configured yet; online reports the missing property.
+        self._script = load_script(self._path)
+        self._functions = self._script.functions
+        self._call_or_raise("open")
+
+    def close(self) -> None:
+        """Call the script's ``close`` and unload the script."""
+        try:
+            self._call_or_raise("close")
+        finally:
+            self._functions = {}
+
+    def online(self) -> None:
+        """Call the script's ``online``."""
+        if not self._path:
+            raise ClusterError(
+                "bad-property", "ScriptFilepath is not set: set it with /priv ScriptFilepath=/path/to/script.py"
+            )
+        self._call_or_raise("online")
+
+    def reload(self, changed: Sequence[str]) -> bool:
+        """Call the script's ``reload``. Without one, changes take effect at the next online."""
+        if "reload" not in self._functions:
+            return False
+        result = self._call("reload", changed)
+        if result is not False:
+            self._require_success("reload", result)
+        return result is not False
+
+    def prepare_offline(self) -> None:
+        """Call the script's ``prepare_offline``."""
+        self._call_or_raise("prepare_offline")
+
+    def offline(self) -> None:
+        """Call the script's ``offline``."""
+        self._call_or_raise("offline")
+        paths.remove_runtime_directory(self.resource)
+
+    def terminate(self) -> None:
+        """Call the script's ``terminate``, if the script was loaded and has one."""
+        self._call_or_raise("terminate")
+        paths.remove_runtime_directory(self.resource)
+
+    def promote(self) -> None:
+        """Call the script's ``promote``."""
+        if not {"promote", "demote"} <= self._functions.keys():
+            raise ClusterError(
+                "cannot-lead", f"the script {self._path} must define promote(resource) and demote(resource)"
+            )
+        self._call_or_raise("promote")
+
+    def demote(self) -> None:
+        """Call the script's ``demote``."""
+        self._call_or_raise("demote")
+
+    def follow(self, leader: Primary) -> None:
+        """Call the script's ``follow``."""
+        self._require_success("follow", self._call("follow", leader))
+
+    def fitness(self) -> int | None:
+        """Call the script's ``fitness``."""
+        found = self._call("fitness")
+        if found is not None and not isinstance(found, int):
+            raise ClusterError("script-said-no", f"fitness of the script returned {found!r}, which is not an integer")
+        return found
+
+    def looks_alive(self) -> bool:
+        """Call the script's ``looks_alive``."""
+        return self._alive("looks_alive")
+
+    def is_alive(self) -> bool:
+        """Call the script's ``is_alive``."""
+        return self._alive("is_alive")
+
+    def service_runs(self) -> bool:
+        """Use the script's health checks, if they can detect a stopped service; see the module's docstring."""
+        # The health check of one instance of a parallel group may be answered by the other instances.
+        if not self._functions or self.resource.instance or self.resource.id in self._always_alive:
+            return False
+        if checks_nothing(self._functions["is_alive"]):
+            return False
+        if not self._seems_alive():
+            self._has_reported_dead = True
+            return False
+        if self._has_reported_dead:
+            return True
+        self._unconfirmed_alive += 1
+        if self._unconfirmed_alive < UNCONFIRMED_ALIVE_MAX:
+            return True
+        self._always_alive.add(self.resource.id)
+        self.resource.log_warning(
+            f"{ALIVE_WHILE_STOPPED}, so it cannot tell whether the service has stopped and is no longer used for "
+            "that. If the service runs there outside the cluster, stop it"
+        )
+        return False
+
+    def find_running(self) -> str | Activity:
+        """Call the script's ``find_running``. Without one, use its health checks if it starts anything."""
+        skipped = Activity(text="the script cannot tell", evidence=Evidence.SKIPPED)
+        try:
+            self._path = text_property(self.resource, "ScriptFilepath")
+            self._script = load_script(self._path)
+        except ClusterError:
+            return skipped
+        functions = self._functions = self._script.functions
+        if "find_running" in functions:
+            with self._opened():
+                found = self._call("find_running")
+            return "its script reports it as running" if found is True else str(found or "")
+        if "online" not in functions or self.resource.copies or checks_nothing(functions["is_alive"]):
+            return ""
+        answers: list[bool] = []
+
+        def ask() -> None:
+            with contextlib.suppress(ClusterError), self._opened():
+                answers.append(self._seems_alive())
+
+        # A health check that connects to the address of a stopped group would delay every start by its timeout.
+        thread = threading.Thread(target=ask, name="find-running", daemon=True)
+        thread.start()
+        thread.join(PROBE_TIMEOUT_S)
+        if not answers:
+            return skipped
+        alive = Activity(text="the health checks of its script succeed", evidence=Evidence.REPORTED, replaceable=True)
+        return alive if answers[0] else ""
+
+    @contextlib.contextmanager
+    def _opened(self) -> Iterator[None]:
+        self._call_or_raise("open")
+        try:
+            yield
+        finally:
+            self.close()
+
+    def _seems_alive(self) -> bool:
+        silent = ScriptResource(cast(Resource, _MutedResource(self.resource)))
+        try:
+            if self._as_health("looks_alive", self._functions["looks_alive"](silent)):
+                return self._as_health("is_alive", self._functions["is_alive"](silent))
+            # A resource test has time for the slow check of a stopped service.
+            if self.resource.id == TRIAL_ID and self._as_health("is_alive", self._functions["is_alive"](silent)):
+                self.resource.log_warning(f"{ALIVE_WHILE_STOPPED}, so no failure would be noticed")
+            return False
+        except (Exception, SystemExit):  # noqa: BLE001 -- a service that cannot be asked in its usual way is not alive
+            return False
+
+    def _call_or_raise(self, name: str) -> None:
+        self._require_success(name, self._call(name))
+
+    def _require_success(self, name: str, result: object) -> None:
+        if result is None or result is True or (result == 0 and result is not False):
+            return
+        hint = ", so return its status" if isinstance(result, RunResult) else ""
+        raise ClusterError(
+            "script-said-no", f"{name} of the script returned {result!r}; success is True, 0 or None{hint}"
+        )
+
+    def _alive(self, name: str) -> bool:
+        # Health checks return a truth value, so 0 means not alive. In the other entry points 0 means success.
+        result = self._call(name)
+        if result is None and name == "is_alive":
+            reason = "returned None, which counts as not alive; if it lacks a return statement, add one"
+            raise ClusterError("script-said-no", f"is_alive of the script {reason}")
+        return self._as_health(name, result)
+
+    def _as_health(self, name: str, result: object) -> bool:
+        """Convert a health check's result to a bool. Raises ClusterError if its truth value misleads, as for an exit
+        status.
+        """
+        if isinstance(result, bool):
+            return result
+        if type(result) is int and self._script is not None and returns_exit_status(self._script, name):
+            result = ExitStatus(result)
+        if reason := misleading(result):
+            raise ClusterError("script-said-no", f"{name} of the script returned {reason}")
+        return bool(result)
+
+    def _call(self, name: str, *more: object) -> object:
+        function = self._functions.get(name)
+        if function is None:
+            return None
+        try:
+            return function(self._view, *more)
+        except (Exception, SystemExit) as error:
+            raise ClusterError("script-failed", f"{name} of the script failed: {explain(error, self._path)}") from error

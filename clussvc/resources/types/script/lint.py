@@ -1,0 +1,201 @@
+"""Lint for Generic Scripts: finds typical mistakes without calling any entry point.
+
+Most of these mistakes fail silently, or only on a path that a resource test does not take. A function that the script
+itself refers to counts as a helper, whatever its name.
+"""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import difflib
+import dis
+import functools
+import inspect
+from collections.abc import Callable, Collection, Iterator, Mapping
+from types import CodeType
+from typing import Any, Final
+
+from clussvc.resources.types.script.loader import BASIC_ENTRY_POINTS, COMPILED_MAX, Script, folded
+from clussvc.resources.types.signatures import OPTIONAL_FUNCTIONS
+
+HEALTH_CHECKS: Final = ("looks_alive", "is_alive")
+_PARAMETERS: Final = {**dict.fromkeys(BASIC_ENTRY_POINTS, ("resource",)), **OPTIONAL_FUNCTIONS}
+_SYNONYMS: Final = {"start": "online", "stop": "offline", "kill": "terminate"}
+_STATUS_CALLS: Final = ("os.system", "subprocess.call", "subprocess.check_call")
+_Function = ast.FunctionDef | ast.AsyncFunctionDef
+
+
+def find_mistakes(script: Script, methods: Collection[str]) -> list[str]:
+    """Return all findings, each with its remedy. ``methods`` are the names that a script may call on its resource."""
+    tree = _parse(script.text)
+    finders = (_never_called, _misplaced, _bad_definitions, _useless_health_checks, _hidden_open, _undefined_names)
+    found = [text for finder in finders for text in finder(script, tree)]
+    return [*dict.fromkeys([*found, *_unknown_methods(tree, sorted(methods))])]
+
+
+def fatal_mistakes(script: Script) -> list[str]:
+    """Return the findings that prevent a start: with ``Online`` for ``online``, nothing would be started."""
+    if "online" in script.functions or all(folded(name) != "online" for name in script.names):
+        return []
+    return [_misspelled(name, "online") for name in _unused(script, _parse(script.text)) if folded(name) == "online"]
+
+
+def checks_nothing(function: Callable[..., object]) -> bool:
+    """Return whether a function examines nothing, such as one that only returns True."""
+    code = getattr(function, "__code__", None)
+    return code is not None and not code.co_names and not code.co_freevars
+
+
+def returns_exit_status(script: Script, name: str) -> bool:
+    """Return whether an entry point returns the raw exit status of a command from ``os`` or ``subprocess``."""
+    return any(
+        (isinstance(value, ast.Attribute) and value.attr == "returncode")
+        or (isinstance(value, ast.Call) and ast.unparse(value.func) in _STATUS_CALLS)
+        for value in _returned(_definition(script, _parse(script.text), name))
+    )
+
+
+@functools.lru_cache(maxsize=COMPILED_MAX)
+def _parse(text: bytes) -> ast.Module:
+    return ast.parse(text)
+
+
+def _functions(tree: ast.AST) -> Iterator[_Function]:
+    return (node for node in ast.walk(tree) if isinstance(node, _Function))
+
+
+def _definition(script: Script, tree: ast.Module, name: str) -> _Function | None:
+    """Return the ``def`` of an entry point; None for a lambda or a decorated or imported function."""
+    code = getattr(script.functions.get(name), "__code__", None)
+    if code is None or code.co_filename != script.path:
+        return None
+    return next((each for each in _functions(tree) if each.lineno == code.co_firstlineno), None)
+
+
+def _returned(function: _Function | None) -> list[ast.expr]:
+    nodes = ast.walk(function) if function is not None else ()
+    return [node.value for node in nodes if isinstance(node, ast.Return) and node.value is not None]
+
+
+def _signature(name: str) -> str:
+    return f"{name}({', '.join(_PARAMETERS[name])})"
+
+
+def _misspelled(name: str, meant: str) -> str:
+    return f"the function {name} is never called; the entry point must be spelled {_signature(meant)}"
+
+
+def _unused(script: Script, tree: ast.Module) -> Iterator[str]:
+    """Yield the public functions of the script that are not entry points and that nothing refers to."""
+    used = {node.id for node in ast.walk(tree) if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load)}
+    for name, value in script.names.items():
+        own = inspect.isfunction(value) and value.__code__.co_filename == script.path
+        if own and name not in used and name not in script.functions and not name.startswith("_"):
+            yield name
+
+
+def _never_called(script: Script, tree: ast.Module) -> Iterator[str]:
+    """Report unused functions that resemble a missing entry point."""
+    known = {folded(name): name for name in _PARAMETERS}
+    for name in _unused(script, tree):
+        for close in difflib.get_close_matches(_SYNONYMS.get(folded(name), folded(name)), known, n=1, cutoff=0.8):
+            if known[close] not in script.functions:
+                yield _misspelled(name, known[close])
+
+
+def _misplaced(script: Script, tree: ast.Module) -> Iterator[str]:
+    """Report entry points that are hidden in a class, a function or a main block, or are defined twice."""
+    seen: set[str] = set()
+    for node in tree.body:
+        if isinstance(node, _Function) and node.name in script.functions:
+            if node.name in seen:
+                yield f"{node.name} is defined again in line {node.lineno}, which replaces the first; remove one"
+            seen.add(node.name)
+    for each in _functions(tree):
+        takes_resource = any(argument.arg == "resource" for argument in each.args.args)
+        if each.name in ("online", "offline", "terminate") and each.name not in script.names and takes_resource:
+            yield f"{each.name} in line {each.lineno} is never called; define it at the top level of the script"
+
+
+def _bad_definitions(script: Script, _tree: ast.Module) -> Iterator[str]:
+    for name in BASIC_ENTRY_POINTS:
+        if name in script.names and script.names[name] is not None and name not in script.functions:
+            yield f"{name} is not a function, so it is ignored; define {_signature(name)}"
+    for name, function in script.functions.items():
+        if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
+            yield f"{name} is defined with async, so its body never runs; remove async, and use asyncio.run inside"
+        elif inspect.isgeneratorfunction(function) and name not in ("check", "ready", "check_config"):
+            yield f"{name} contains yield, so its body never runs; use return"
+        elif not _accepts(function, len(_PARAMETERS[name])):
+            yield f"{name} has the wrong parameters; define it as {_signature(name)}"
+    for name, other in (("promote", "demote"), ("demote", "promote")):
+        if name in script.functions and other not in script.functions:
+            yield f"{name} is defined without {other}, so no replica can be promoted; define {_signature(other)}"
+
+
+def _accepts(function: Callable[..., object], count: int) -> bool:
+    try:
+        inspect.signature(function, follow_wrapped=False).bind(*[None] * count)
+    except TypeError:
+        return False
+    except ValueError:
+        pass  # Some built-in functions have no signature.
+    return True
+
+
+def _useless_health_checks(script: Script, tree: ast.Module) -> Iterator[str]:
+    for name in HEALTH_CHECKS:
+        definition = _definition(script, tree, name)
+        if definition is not None and not _returned(definition):
+            yield f"{definition.name} returns nothing, which counts as not alive; return True or False"
+        elif returns_exit_status(script, name):
+            yield f"{name} returns an exit status, so success (0) counts as not alive; compare it with 0"
+    if checks_nothing(script.functions["is_alive"]) and not checks_nothing(script.functions["looks_alive"]):
+        yield (
+            "is_alive examines nothing, but it alone decides whether the resource has failed, so what looks_alive"
+            " finds is ignored; write is_alive = looks_alive"
+        )
+
+
+def _hidden_open(script: Script, tree: ast.Module) -> Iterator[str]:
+    """Report calls that are meant for Python's ``open`` but reach the script's entry point of that name."""
+    definition = _definition(script, tree, "open")
+    if definition is None:
+        return
+    own = {"resource", *(argument.arg for argument in definition.args.args)}
+    for call in (node for function in _functions(tree) for node in ast.walk(function) if isinstance(node, ast.Call)):
+        arguments = [ast.unparse(each) for each in (*call.args, *call.keywords)]
+        if ast.unparse(call.func) == "open" and not (len(arguments) == 1 and arguments[0] in own):
+            yield (
+                f"open() in line {call.lineno} calls the entry point open of the script, which hides Python's own;"
+                " use io.open or pathlib.Path.open"
+            )
+
+
+def _undefined_names(script: Script, _tree: ast.Module) -> Iterator[str]:
+    """Report global names that nothing defines, usually because of a missing import."""
+    steps = [(code, step) for code in _codes(script.code) for step in dis.get_instructions(code)]
+    stored = {step.argval for _, step in steps if step.opname in ("STORE_GLOBAL", "STORE_NAME")}
+    known: Mapping[str, Any] = {**vars(builtins), **script.names}
+    for code, step in steps:
+        if step.opname == "LOAD_GLOBAL" and step.argval not in known and step.argval not in stored:
+            yield f"{code.co_name} uses the name {step.argval}, which is not defined; import it or correct its spelling"
+
+
+def _codes(code: CodeType) -> Iterator[CodeType]:
+    yield code
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _codes(constant)
+
+
+def _unknown_methods(tree: ast.Module, methods: Collection[str]) -> Iterator[str]:
+    """Report calls of unknown methods, such as the MSCS spelling ``resource.LogInformation(...)``."""
+    for function in (each for each in _functions(tree) if any(one.arg == "resource" for one in each.args.args)):
+        for node in ast.walk(function):
+            match node:
+                case ast.Call(func=ast.Attribute(value=ast.Name(id="resource"), attr=name)) if name not in methods:
+                    close = difflib.get_close_matches(name.casefold(), methods, n=1)
+                    remedy = f"use resource.{close[0]}" if close else "see the manual for its methods"
+                    yield f"the resource has no method {name} (line {node.lineno}); {remedy}"

@@ -1,0 +1,118 @@
+"""Script loader: reads and executes the file of a Generic Script, and finds its entry points by name."""
+
+from __future__ import annotations
+
+import functools
+import traceback
+from collections.abc import Callable
+from dataclasses import dataclass
+from types import CodeType
+from typing import Any, Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.resources.types.signatures import OPTIONAL_FUNCTIONS, has_parameters
+
+SCRIPT_BYTES_MAX: Final = 1 << 20
+COMPILED_MAX: Final = 64
+"""Number of compiled scripts that are cached by their text. Caching shortens a restart, which loads the
+script again.
+"""
+
+BASIC_ENTRY_POINTS: Final = ("open", "online", "offline", "terminate", "looks_alive", "is_alive", "close")
+
+_OPEN_MISCALLED: Final = ("TypeError: open() takes 1 positional", "TypeError: open() got an unexpected keyword")
+
+Functions = dict[str, Callable[..., object]]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Script:
+    """A script that has been executed."""
+
+    path: str
+    text: bytes
+    code: CodeType
+    names: dict[str, Any]
+    """Its globals."""
+    functions: Functions
+    """Its entry points."""
+
+
+def folded(name: str) -> str:
+    """Return a name without case and underscores, so that LooksAlive and looks_alive compare equal."""
+    return name.casefold().replace("_", "")
+
+
+def load_script(path: str) -> Script:
+    """Execute a script and find its entry points.
+
+    Raises ClusterError: ``script-unreadable``, ``script-too-long``, ``script-syntax``, ``script-failed``,
+    ``script-incomplete``.
+    """
+    text = read_script(path)
+    code = _compile(path, text)
+    names: dict[str, Any] = {"__name__": "clussvc_script", "__file__": path}
+    try:
+        exec(code, names)  # noqa: S102 -- the administrator configured this program, like any other
+    except (Exception, SystemExit) as error:
+        raise ClusterError("script-failed", f"the script failed while it was loaded: {explain(error, path)}") from error
+    functions = {name: names[name] for name in BASIC_ENTRY_POINTS if callable(names.get(name))}
+    for name, parameters in OPTIONAL_FUNCTIONS.items():
+        if callable(names.get(name)) and has_parameters(names[name], *parameters):
+            functions[name] = names[name]
+    missing = [name for name in ("looks_alive", "is_alive") if name not in functions]
+    if missing:
+        hints = [
+            f"; rename {own} to {name}"
+            for name in missing
+            for own in names
+            if own != name and folded(own) == folded(name)
+        ]
+        raise ClusterError(
+            "script-incomplete",
+            f"the script {path} does not define {' and '.join(missing)}, which it must{''.join(hints)}",
+        )
+    return Script(path=path, text=text, code=code, names=names, functions=functions)
+
+
+def read_script(path: str) -> bytes:
+    """Return the bytes of a script. Raises ClusterError: ``script-unreadable``, ``script-too-long``."""
+    try:
+        with open(path, "rb") as script:
+            text = script.read(SCRIPT_BYTES_MAX + 1)
+    except OSError as error:
+        raise ClusterError(
+            "script-unreadable",
+            f"the script {path} cannot be read on this node: {error.strerror};"
+            " it must be at the same path on every possible owner",
+        ) from error
+    if len(text) > SCRIPT_BYTES_MAX:
+        raise ClusterError("script-too-long", f"the script {path} is longer than {SCRIPT_BYTES_MAX} bytes")
+    return text
+
+
+@functools.lru_cache(maxsize=COMPILED_MAX)
+def _compile(path: str, text: bytes) -> CodeType:
+    try:
+        return compile(text, path, "exec", dont_inherit=True)
+    except (SyntaxError, ValueError) as error:
+        if b"\0" in text:
+            # Python's own message hides the cause.
+            compiled = text[2:4] == b"\r\n"
+            remedy = "it is compiled; give the path of its source" if compiled else "save it as UTF-8"
+            raise ClusterError("script-syntax", f"the script {path} is not a text file: {remedy}") from error
+        line = f", line {error.lineno}" if isinstance(error, SyntaxError) and error.lineno else ""
+        raise ClusterError(
+            "script-syntax", f"the script {path} is not valid Python: {getattr(error, 'msg', error)}{line}"
+        ) from error
+
+
+def explain(error: BaseException, path: str) -> str:
+    """Describe an error, with the line of the script in which it was raised."""
+    text = str(error) if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}"
+    frames = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename == path]
+    if isinstance(error, SystemExit):
+        text += "; a script must return or raise instead of calling exit"
+    elif any(frame.name == "open" for frame in frames[1:]) or text.startswith(_OPEN_MISCALLED):
+        text += "; an entry point named open hides Python's open(), so use io.open or pathlib.Path.open for files"
+    return f"{text} ({path}, line {frames[-1].lineno})" if frames else text

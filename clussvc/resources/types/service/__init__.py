@@ -1,0 +1,1 @@
+"""The Generic Service type: systemd units and init scripts."""

@@ -1,0 +1,197 @@
+"""Generic Service resource type: a system service, started as a systemd unit or by an init script.
+
+The unit is used if systemd runs the machine (/run/systemd/system exists), and the init script otherwise. The service
+must not be enabled at boot, or it would run on every node.
+
+A service that runs before the cluster has started it is stopped first. It may have been started without its address or
+disk, and so write to the wrong location. With AdoptRunning=1 it is adopted instead.
+
+Processes that an init script starts belong to the resource and are killed with it. Those of a unit belong to systemd,
+which outlives the resource monitor. The unit is therefore written to the undo record before it is started, and the
+successor of a dead monitor kills it at once, just as the processes of other resources are killed.
+"""
+
+from __future__ import annotations
+
+import shlex
+import subprocess
+import tempfile
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, ClassVar, Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types import config_check
+from clussvc.resources.types.base import STILL_RUNNING, Finished, Resource, ResourceType, text_property
+from clussvc.resources.types.service import systemctl
+from clussvc.resources.types.service.init_script import InitScript, check_installed
+from clussvc.resources.types.service.systemd_unit import SystemdUnit, check_loaded
+from clussvc.resources.value_rules import check_service
+
+KILL_TIMEOUT_MS: Final = 3_000
+"""Timeout for killing the service. The monitor retries, and gives up shortly afterwards."""
+OUTPUT_MAX: Final = 65_536
+TIMEOUT_SHARE: Final = 0.9
+"""The share of the pending timeout that is used, which leaves time to report an error."""
+
+
+class GenericService(ResourceType):
+    """A system service. Private properties: ServiceName, StartupParameters, InitScriptFolder, AdoptRunning."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="Generic Service",
+        description="A system service: a systemd unit, or an init script where systemd does not run.",
+        private=(
+            PropertyInfo(name="ServiceName", kind="S", required=True, doc="The unit or init script, without its path."),
+            PropertyInfo(
+                name="StartupParameters", kind="S", default="", doc="Further arguments to the init script's start."
+            ),
+            PropertyInfo(
+                name="InitScriptFolder",
+                kind="S",
+                default="/etc/init.d",
+                doc="The directory of the init script, used if systemd does not run the machine.",
+            ),
+            PropertyInfo(
+                name="AdoptRunning",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="0: a service that is already running is stopped first. 1: it is adopted.",
+            ),
+        ),
+        version=2,
+    )
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._unit: SystemdUnit | None = None
+
+    @classmethod
+    def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that the service is installed."""
+        name = str(values.get("ServiceName") or "").strip()
+        if systemctl.SYSTEMD_DIRECTORY.is_dir():
+            check_loaded(systemctl.Systemctl(_run).show([systemctl.unit_name(name)])[0])
+        else:
+            check_installed(Path(str(values.get("InitScriptFolder") or "")) / name)
+        return ()
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
+        """Check that ServiceName is a valid service name."""
+        return check_service(values)
+
+    def online(self) -> None:
+        """Start the service and wait until the system reports it as running."""
+        service = self._service()
+        if isinstance(service, SystemdUnit):
+            self.resource.remember({"unit": self._name()})
+            service.start(self._timeout_ms())
+            self.resource.remember({"unit": self._name(), "groups": service.groups})
+        else:
+            self.resource.remember({"script": str(service.path)})
+            service.start(shlex.split(text_property(self.resource, "StartupParameters")), self._timeout_ms())
+
+    def offline(self) -> None:
+        """Stop the service cleanly."""
+        if self._name():
+            self._service().stop(self._timeout_ms())
+        self.resource.forget()
+
+    def terminate(self) -> None:
+        """Kill the service."""
+        if self._name():
+            service = self._service()
+            if isinstance(service, SystemdUnit):
+                service.kill(KILL_TIMEOUT_MS)
+            else:
+                self.resource.stop_processes(grace_ms=0)
+                _stop_escaped_daemon(service)
+        self.resource.forget()
+
+    def service_runs(self) -> bool:
+        """Query systemd or the init script."""
+        return bool(self._name()) and self._service().runs()
+
+    def find_running(self) -> str:
+        """Report the service if systemd or the init script shows it as running."""
+        kind = "systemd unit" if systemctl.SYSTEMD_DIRECTORY.is_dir() else "service"
+        return f"the {kind} {self._name()} is running" if self.service_runs() else ""
+
+    def looks_alive(self) -> bool:
+        """Check the processes of a unit, or run the init script's ``status``."""
+        service = self._service()
+        return service.looks_alive() if isinstance(service, SystemdUnit) else service.runs()
+
+    def is_alive(self) -> bool:
+        """Query systemd or the init script."""
+        service = self._service()
+        return service.check() if isinstance(service, SystemdUnit) else service.runs()
+
+    @classmethod
+    def clean(cls, record: Mapping[str, Any]) -> None:
+        """Kill the service that a dead monitor left running."""
+        unit, script = record.get("unit"), record.get("script")
+        if isinstance(unit, str) and systemctl.SYSTEMD_DIRECTORY.is_dir():
+            SystemdUnit(unit, _run, _log, record.get("groups")).kill(KILL_TIMEOUT_MS)
+        elif isinstance(script, str):
+            _stop_escaped_daemon(InitScript(Path(script), _run, _log))
+
+    def _service(self) -> SystemdUnit | InitScript:
+        name = self._name()
+        if not name:
+            raise ClusterError("bad-property", "ServiceName is not set: set it with /priv ServiceName=NAME")
+        if not systemctl.SYSTEMD_DIRECTORY.is_dir():
+            directory = text_property(self.resource, "InitScriptFolder")
+            return InitScript(Path(directory) / name, self._run, self.resource.log_warning)
+        if self._unit is None:
+            self._unit = SystemdUnit(name, self._run, self.resource.log_warning)
+        return self._unit
+
+    def _name(self) -> str:
+        return text_property(self.resource, "ServiceName")
+
+    def _timeout_ms(self) -> int:
+        return int(self.resource.pending_timeout_ms * TIMEOUT_SHARE)
+
+    def _run(self, argv: Sequence[str], limit_ms: int) -> Finished:
+        return self.resource.run(argv, limit_ms=limit_ms)
+
+
+def _stop_escaped_daemon(script: InitScript) -> None:
+    """Stop a daemon that survived the kill of the resource's processes. Raises ClusterError ``still-running``."""
+    if script.runs(KILL_TIMEOUT_MS // 3):
+        script.stop(KILL_TIMEOUT_MS)
+        if script.runs(KILL_TIMEOUT_MS // 3):
+            raise ClusterError(STILL_RUNNING, f"{script.path} reports that the service is still running")
+
+
+def _run(argv: Sequence[str], limit_ms: int) -> Finished:
+    """Run a command without a resource, for ``clean``."""
+    # Use a file, because a daemon that the script leaves behind would keep a pipe open forever.
+    with tempfile.TemporaryFile() as output:
+        try:
+            done = subprocess.run(
+                argv,
+                timeout=limit_ms / 1000,
+                check=False,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=subprocess.STDOUT,
+            )
+        except subprocess.TimeoutExpired as error:
+            raise ClusterError(
+                "command-stuck", f"{argv[0]} did not end within {limit_ms} ms", retryable=True
+            ) from error
+        output.seek(0)
+        return config_check.CheckerResult(
+            status=done.returncode, output=output.read(OUTPUT_MAX).decode(errors="replace").strip()
+        )
+
+
+def _log(text: str) -> None:
+    """Write to the monitor's own output, which is not kept for long."""
+    print(text, flush=True)

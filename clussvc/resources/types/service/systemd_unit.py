@@ -1,0 +1,346 @@
+"""systemd unit control: start, stop, kill and health checks for Generic Service.
+
+A request is repeated until the unit's properties show the result, because ``systemctl start`` and ``stop`` may lose
+their connection when systemd re-executes itself, or may wait behind other jobs. Each call has a timeout, after which
+systemd still carries out the job.
+
+The code handles a *family*: the unit itself, and the units that are started and stopped with it. Debian's
+``postgresql``, for example, does nothing itself. Its databases are separate units, which are still stopping after it
+has stopped.
+
+A kill does not wait for systemd, which may be busy for longer than a node's release budget. The processes are killed
+through their control groups, which were recorded at the start.
+
+At a shutdown systemd has queued a stop job for every unit. The job of a clustered unit waits for the cluster service to
+stop (see :mod:`.unit_override`), which in turn waits for the unit. The unit is then stopped with its ordering
+dependencies ignored.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from clussvc.linux.syscalls import monotonic_ms
+from clussvc.model.errors import ClusterError
+from clussvc.resources.types.base import CANNOT_ASK, STILL_RUNNING
+from clussvc.resources.types.service import unit_override
+from clussvc.resources.types.service.systemctl import Run, Systemctl, UnitStatus, unit_name
+from clussvc.resources.types.service.unit_processes import UnitProcesses, members
+
+STOP_ROUND_MS: Final = 5_000
+"""A stop is requested again after this time, because another job may have replaced it."""
+KILL_ROUND_MS: Final = 1_000
+"""Time to wait for killed processes before they are killed again."""
+UNDO_MS: Final = 1_500
+"""Time for a unit's stop commands when it is being killed."""
+DEACTIVATING_MS: Final = 1_000
+"""Time to wait for a deactivating unit before it counts as running."""
+SETTLE_MS: Final = 20_000
+"""Time to wait for a manual restart before the unit counts as failed."""
+CACHE_MS: Final = 100
+"""Time for which a state is cached. The monitor queries it right after each start and stop."""
+PAUSE_MS: Final = 50
+
+_SHUTDOWN: Final = "--job-mode=ignore-dependencies"
+
+
+class SystemdUnit:
+    """Controls one unit and its family, given the name that the administrator configured."""
+
+    def __init__(self, typed: str, run: Run, warn: Callable[[str], None], groups: Sequence[str] | None = None) -> None:
+        """``warn`` receives warnings for the administrator. ``groups`` are the control groups from an undo record, if
+        any.
+        """
+        self._typed = typed
+        self._systemctl = Systemctl(run)
+        self._warn = warn
+        self._family_before_start: list[UnitStatus] = []
+        """The family as it was before the start."""
+        self._active_units: dict[str, UnitStatus] = {}
+        """The units that were active after the start, as last seen."""
+        self._processes: tuple[UnitProcesses, ...] | None = None
+        """The processes of those units; None if this machine does not expose them."""
+        self.groups = groups
+        """The control groups whose kill stops the whole family; None if stopping it needs systemd."""
+        self._overridden = False
+        """Whether the override is loaded, so that systemd does not restart the unit."""
+        self._killed = False
+        self._cached_state: tuple[bool, int] = (False, 0)
+        """Whether the unit runs, and when that was observed after a start or a stop."""
+        self._unanswered = False
+
+    # --- starting -------------------------------------------------------------------------------------------------
+
+    def start(self, limit_ms: int) -> None:
+        """Start the unit and wait until it is active.
+
+        Raises ClusterError: ``cannot-ask``, ``bad-property``, ``no-instance``, ``service-not-found``,
+        ``service-masked``, ``service-failed``.
+        """
+        deadline_ms = monotonic_ms() + limit_ms
+        name = unit_name(self._typed)
+        before = self._family_before_start or self._family(name)
+        check_loaded(before[0])
+        if before[0].enabled:
+            self._warn(
+                f"systemd starts {before[0].id} at every boot of this node, outside the cluster; disable that: "
+                f"systemctl disable {before[0].id}"
+            )
+        # A oneshot unit must not run twice, so its override has to be loaded before the start.
+        overridden = self._apply_override(before, reload_now=any(unit.type == "oneshot" for unit in before))
+        family, output = self._bring_up(name, deadline_ms)
+        if overridden and not all(map(unit_override.is_loaded, family)):
+            overridden = self._apply_override(family, reload_now=True)
+            if _missing(family):
+                family, output = self._bring_up(name, deadline_ms)
+        if missing := _missing(family):
+            raise ClusterError("service-failed", self._explain_start_failure(missing[0], output))
+        self._overridden = overridden
+        self._killed = False
+        self._cached_state = True, monotonic_ms()
+        self._watch(family)
+
+    def _apply_override(self, family: Sequence[UnitStatus], *, reload_now: bool) -> bool:
+        """Write the override that leaves restarts to the cluster. Return False if that fails."""
+        try:
+            unit_override.write(family)
+            if reload_now:
+                unit_override.load(self._systemctl, family)
+        except ClusterError as error:
+            self._warn(f"systemd may restart {family[0].id} by itself: {error.message}")
+            return False
+        return True
+
+    def _bring_up(self, name: str, deadline_ms: int) -> tuple[list[UnitStatus], str]:
+        """Start the unit and wait for a stable state. Return the family, and the output of systemctl if it failed."""
+        while True:
+            status, output = self._systemctl.call("start", "--", name, limit_ms=deadline_ms - monotonic_ms())
+            family: list[UnitStatus] = []
+            try:
+                family = self._family(name)
+            except ClusterError as error:
+                if error.code != CANNOT_ASK or monotonic_ms() >= deadline_ms:
+                    raise
+            if family and all(unit.settled for unit in family):
+                return family, output if status else ""
+            if monotonic_ms() >= deadline_ms:
+                raise ClusterError("service-failed", f"it did not start in time: {_describe(family)}")
+            time.sleep(PAUSE_MS / 1000)
+
+    def _watch(self, family: Sequence[UnitStatus]) -> None:
+        """Record the processes and control groups, so that the unit can be checked and killed without systemd."""
+        active = [unit for unit in family if unit.is_active]
+        self._active_units = {unit.id: unit for unit in active}
+        processes = [UnitProcesses(unit.control_group, unit.main_pid) for unit in active if unit.control_group]
+        self._processes = tuple(processes) if all(each.is_visible() for each in processes) else None
+        if self._overridden and self._processes is not None and not any(unit.needs_systemd_to_stop for unit in active):
+            self.groups = [each.group for each in processes]
+
+    def _explain_start_failure(self, unit: UnitStatus, output: str) -> str:
+        text = unit.describe()
+        if unit.active == "inactive" and not output:
+            text += ": it ended as soon as it was started, or a condition in its unit file is not met on this node"
+        journal = self._systemctl.recent_journal(unit.id) or output
+        return f"{text}. Its journal: {journal}" if journal else f"{text}; see journalctl -u {unit.id}"
+
+    # --- stopping -------------------------------------------------------------------------------------------------
+
+    def stop(self, limit_ms: int) -> None:
+        """Stop the unit cleanly, within its own stop timeout, and wait until it is gone.
+
+        Raises ClusterError: ``still-running``, ``cannot-ask``.
+        """
+        deadline_ms = monotonic_ms() + limit_ms
+        shutdown = False
+        family = self._known()
+        while running := self._running(family):
+            left_ms = deadline_ms - monotonic_ms()
+            if left_ms <= 0:
+                raise ClusterError(STILL_RUNNING, f"it did not stop in time: {_describe(running)}")
+            self._kill([unit for unit in running if unit.has_leftover_processes])
+            shutdown = shutdown or _waits_for_shutdown(running)
+            self._stop(running, min(left_ms, STOP_ROUND_MS))
+            # A loaded override stays in effect. The next query shows whether systemd needs a reload to drop it.
+            unit_override.remove(unit.id for unit in family)
+            family = self._known()
+        self._mark_stopped(family)
+        if not shutdown:
+            try:
+                unit_override.reload_without(self._systemctl, family)
+            except ClusterError as error:
+                self._warn(f"systemd still applies the cluster's override to {self._typed}: {error.message}")
+
+    def kill(self, limit_ms: int) -> None:
+        """Kill the unit and wait until it is gone. Raises ClusterError: ``still-running``, ``cannot-ask``."""
+        if self._kill_without_systemd():
+            return
+        started_ms = monotonic_ms()
+        while running := self._running(family := self._known()):
+            passed_ms = monotonic_ms() - started_ms
+            if passed_ms >= limit_ms:
+                raise ClusterError(STILL_RUNNING, f"it was killed but is still running: {_describe(running)}")
+            self._kill([unit for unit in running if passed_ms >= UNDO_MS or not unit.undone_by_commands])
+            self._stop(running, min(limit_ms - passed_ms, KILL_ROUND_MS))
+        self._mark_stopped(family)
+
+    def _kill_without_systemd(self) -> bool:
+        """Kill all processes. Return False if that is not enough, or if something would start the unit again."""
+        if self.groups is None:
+            return False
+        dead = [UnitProcesses(group).kill(KILL_ROUND_MS) for group in self.groups]
+        self._killed = all(dead)
+        if self._killed:
+            name = unit_name(self._typed)
+            # systemd will notice the exit by itself, so there is no need to wait for it.
+            with contextlib.suppress(ClusterError):
+                self._systemctl.call("stop", "--no-block", "--", name, limit_ms=KILL_ROUND_MS)
+            unit_override.remove([name, *(group.rpartition("/")[2] for group in self.groups)])
+        return self._killed
+
+    def _kill(self, units: Sequence[UnitStatus]) -> None:
+        """Send SIGKILL to every process of these units. Errors are ignored; the caller checks that they are gone."""
+        if units:
+            names = [unit.id for unit in units]
+            self._systemctl.call("kill", "--signal=SIGKILL", "--", *names, limit_ms=KILL_ROUND_MS)
+
+    def _stop(self, units: Sequence[UnitStatus], limit_ms: int) -> None:
+        """Stop these units and any that could activate them again, and wait for that."""
+        names = dict.fromkeys(name for unit in units for name in (unit.id, *unit.triggered_by))
+        mode = [_SHUTDOWN] if _waits_for_shutdown(units) else []
+        status, _ = self._systemctl.call("stop", *mode, "--", *names, limit_ms=limit_ms)
+        if status:
+            time.sleep(PAUSE_MS / 1000)
+
+    def _mark_stopped(self, family: Sequence[UnitStatus]) -> None:
+        unit_override.remove(unit.id for unit in family)
+        self._active_units = {}
+        self._cached_state = False, monotonic_ms()
+
+    # --- health checks ------------------------------------------------------------------------------------------------
+
+    def runs(self) -> bool:
+        """Return whether any part of the family runs, whoever started it. Raises ClusterError ``cannot-ask``."""
+        if self._killed:
+            return any(map(members, self.groups or ()))
+        if self._was_seen(runs=False):
+            return False
+        deadline_ms = monotonic_ms() + DEACTIVATING_MS
+        while running := self._running(family := self._known()):
+            # systemd may not have noticed yet that it was killed a moment ago.
+            if monotonic_ms() >= deadline_ms or any(unit.active != "deactivating" for unit in running):
+                break
+            time.sleep(PAUSE_MS / 1000)
+        self._family_before_start = family
+        return bool(running)
+
+    def looks_alive(self) -> bool:
+        """Return whether the processes recorded at the start still run, without querying systemd."""
+        if self._processes is None:
+            return False
+        return all(each.are_running() for each in self._processes)
+
+    def check(self) -> bool:
+        """Check that the unit is active. Raises ClusterError ``service-ended`` with the reason if it is not.
+
+        If systemd does not reply, the processes decide: a healthy service must not be stopped because systemd is busy.
+        """
+        if self._was_seen(runs=True):
+            return True
+        deadline_ms = monotonic_ms() + SETTLE_MS
+        while True:
+            try:
+                family = self._known()
+            except ClusterError as error:
+                if error.code != CANNOT_ASK:
+                    raise
+                return self._seems_alive(error)
+            self._unanswered = False
+            lost = [unit for unit in family if not self._still_active(unit)]
+            if not lost:
+                if not self.looks_alive():
+                    # It was restarted manually.
+                    self._watch(family)
+                return True
+            # A pending job means that an administrator or a package is restarting it.
+            if monotonic_ms() >= deadline_ms or not all(unit.job for unit in lost):
+                raise ClusterError("service-ended", _describe(lost))
+            time.sleep(PAUSE_MS / 1000)
+
+    def _was_seen(self, *, runs: bool) -> bool:
+        """Return whether that state was observed a moment ago."""
+        known, seen_ms = self._cached_state
+        return known is runs and monotonic_ms() < seen_ms + CACHE_MS
+
+    def _still_active(self, unit: UnitStatus) -> bool:
+        before = self._active_units.get(unit.id)
+        if before is None:
+            # A unit of the family that was never active does not count as a failure.
+            return bool(self._active_units)
+        # A unit that systemd generates from an init script stays active when its daemon dies; only SubState changes.
+        return unit.is_active and not (unit.source and before.sub == "running" and unit.sub == "exited")
+
+    def _seems_alive(self, error: ClusterError) -> bool:
+        if not self._unanswered:
+            self._unanswered = True
+            self._warn(f"{error.message}; until it does, the service's processes are checked instead")
+        if self._processes is not None and not self.looks_alive():
+            raise ClusterError("service-ended", f"the main process of {self._typed} has ended")
+        return True
+
+    # --- the family -----------------------------------------------------------------------------------------------
+
+    def _known(self) -> list[UnitStatus]:
+        """Return the family; empty if the name is invalid."""
+        try:
+            name = unit_name(self._typed)
+        except ClusterError:
+            return []
+        return self._family(name)
+
+    def _family(self, name: str) -> list[UnitStatus]:
+        """Return the unit and the units that start and stop with it."""
+        (unit,) = self._systemctl.show([name])
+        return [unit, *self._systemctl.show(unit.parts)]
+
+    def _running(self, family: Sequence[UnitStatus]) -> list[UnitStatus]:
+        """Return the running units among the family and the units that it activates."""
+        triggered = self._systemctl.show(family[0].triggers) if family else []
+        return [unit for unit in (*family, *triggered) if unit.runs]
+
+
+def _missing(family: Sequence[UnitStatus]) -> list[UnitStatus]:
+    """Return the units that should be active after the start and are not. Parts whose conditions are unmet are
+    excluded.
+    """
+    return [unit for unit in family if not unit.is_active and (unit.conditions_met or unit is family[0])]
+
+
+def _waits_for_shutdown(units: Sequence[UnitStatus]) -> bool:
+    """Return whether an active unit has a job that does not begin, as at a shutdown."""
+    return any(unit.active == "active" and unit.job for unit in units)
+
+
+def check_loaded(unit: UnitStatus) -> None:
+    """Raise ClusterError, with the remedy, if the unit's load state prevents a start."""
+    if unit.load == "not-found":
+        raise ClusterError(
+            "service-not-found",
+            f"systemd knows no unit {unit.id} on this node: install the service here, correct ServiceName"
+            " (systemctl list-unit-files shows all names), or remove this node from the possible owners",
+        )
+    if unit.load == "masked":
+        raise ClusterError(
+            "service-masked", f"{unit.id} is masked on this node, so it cannot be started: systemctl unmask {unit.id}"
+        )
+    if unit.load in ("bad-setting", "error"):
+        raise ClusterError(
+            "service-failed",
+            f"systemd cannot use the unit file: {unit.load_error or unit.load}; see systemctl status {unit.id}",
+        )
+
+
+def _describe(units: Sequence[UnitStatus]) -> str:
+    return ", ".join(unit.describe() for unit in units)

@@ -1,0 +1,127 @@
+"""systemd drop-in override for a unit that the cluster manages. It is below /run, so a reboot removes it.
+
+- ``Restart=no``: the cluster restarts the unit, counts the failures, and may fail over. It would not notice a restart
+  by systemd.
+- ``StartLimitIntervalSec=0``: for the same reason, systemd must not refuse a start because of its rate limit.
+- ``Before=`` the cluster service: systemd stops units in reverse order, so at a shutdown the unit is left to the
+  cluster, which moves its group. Ordered *after* the cluster service, it would be stopped first, outside the cluster's
+  control.
+- ``RemainAfterExit=yes`` for ``Type=oneshot``: the unit stays active until the cluster stops it. Otherwise it would
+  become inactive as soon as it had succeeded, and appear to have failed.
+
+systemd reads the file when it loads the unit. A unit that is already loaded needs a ``daemon-reload``, which takes
+tenths of a second and blocks all requests. It is therefore done only when needed, and once for all units that wait for
+it. The file's name is derived from its content and its modification time is constant, so systemd recognises a file that
+it has read before.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import re
+import threading
+from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
+from typing import Final
+
+from clussvc.linux.files import replace_file
+from clussvc.model.errors import ClusterError
+from clussvc.resources.types.service import systemctl
+from clussvc.resources.types.service.systemctl import Systemctl, UnitStatus
+
+RELOAD_TIMEOUT_MS: Final = 20_000
+DATE_S: Final = 946_684_800
+"""The modification time of all overrides, older than any unit file."""
+STEM: Final = "zz-clussvc"
+"""Prefix of the override's file name. It sorts last, because drop-ins are read in name order and the last
+setting wins.
+"""
+
+_reloading = threading.Lock()
+
+
+def own_unit() -> str:
+    """Return the unit that this process belongs to."""
+    with contextlib.suppress(OSError):
+        found = re.search(r"/([^/\n]+\.service)(/|$)", Path("/proc/self/cgroup").read_text(), re.MULTILINE)
+        if found:
+            return found[1]
+    return "clussvc.service"
+
+
+def write(units: Sequence[UnitStatus]) -> None:
+    """Write the overrides of these units. Raises ClusterError ``override-failed``."""
+    for unit in units:
+        path, text = _file(unit)
+        try:
+            _write(path, text)
+        except OSError as error:
+            raise ClusterError("override-failed", f"{path} cannot be written: {error.strerror}") from error
+
+
+def is_loaded(unit: UnitStatus) -> bool:
+    """Return whether systemd has loaded the unit's override."""
+    return str(_file(unit)[0]) in unit.drop_ins
+
+
+def load(client: Systemctl, units: Sequence[UnitStatus]) -> None:
+    """Make systemd load the overrides. Raises ClusterError: ``override-failed``, ``cannot-ask``."""
+    _reload_unless(client, units, is_loaded)
+
+
+def remove(names: Iterable[str]) -> None:
+    """Remove the overrides of the named units. Loaded ones stay in effect until ``reload_without``."""
+    for name in names:
+        directory = _drop_in_directory(name)
+        with contextlib.suppress(OSError):
+            for path in directory.glob(f"{STEM}-*"):
+                path.unlink(missing_ok=True)
+            directory.rmdir()
+
+
+def reload_without(client: Systemctl, units: Sequence[UnitStatus]) -> None:
+    """Make systemd drop the removed overrides. Raises ClusterError: ``override-failed``, ``cannot-ask``."""
+    _reload_unless(client, units, lambda unit: not any(f"/{STEM}-" in path for path in unit.drop_ins))
+
+
+def _reload_unless(client: Systemctl, units: Sequence[UnitStatus], is_expected: Callable[[UnitStatus], bool]) -> None:
+    """Run ``daemon-reload`` unless all these units satisfy ``is_expected``, now or after a query has loaded them."""
+    names = [unit.id for unit in units]
+    if all(map(is_expected, units)) or all(map(is_expected, client.show(names))):
+        return
+    with _reloading:
+        # The previous holder of the lock may have reloaded for us as well.
+        if all(map(is_expected, client.show(names))):
+            return
+        status, output = client.call("daemon-reload", limit_ms=RELOAD_TIMEOUT_MS)
+        if status != 0:
+            raise ClusterError("override-failed", f"systemctl daemon-reload failed: {output or '-'}")
+
+
+def _file(unit: UnitStatus) -> tuple[Path, str]:
+    """Return the path and text of a unit's override."""
+    lines = ["# Written by the cluster service while it has this unit.", "[Unit]", "StartLimitIntervalSec=0"]
+    cluster = own_unit()
+    if cluster not in unit.after:
+        lines.append(f"Before={cluster}")
+    if unit.id.endswith(".service"):
+        lines += ["[Service]", "Restart=no"]
+        if unit.type == "oneshot":
+            lines.append("RemainAfterExit=yes")
+    text = "\n".join(lines) + "\n"
+    return _drop_in_directory(unit.id) / f"{STEM}-{hashlib.sha256(text.encode()).hexdigest()[:8]}.conf", text
+
+
+def _write(path: Path, text: str) -> None:
+    with contextlib.suppress(FileNotFoundError):
+        if path.read_text() == text:
+            return
+    path.parent.mkdir(mode=0o755, exist_ok=True)
+    for old in path.parent.glob(f"{STEM}-*"):
+        old.unlink(missing_ok=True)
+    replace_file(path, text.encode(), temporary=path.with_suffix(".new"), modified_s=DATE_S)
+
+
+def _drop_in_directory(unit_id: str) -> Path:
+    return systemctl.SYSTEMD_DIRECTORY / f"{unit_id}.d"

@@ -1,0 +1,58 @@
+"""Processes of a systemd unit, checked and killed through their control group (cgroup) without systemd.
+
+A check costs a few file reads, whereas a query to systemd costs a new process and time in PID 1, which the whole
+machine waits for. It also works while systemd is busy.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+import time
+from dataclasses import dataclass
+from typing import Final
+
+from clussvc.linux.process.cgroups import find_group
+from clussvc.linux.syscalls import monotonic_ms
+
+KILL_AGAIN_MS: Final = 5
+
+
+def members(name: str) -> set[int]:
+    """Return the processes in the control group with this systemd name; none if this machine does not expose it."""
+    group = find_group(name)
+    return group.members() if group is not None else set()
+
+
+@dataclass(frozen=True, slots=True)
+class UnitProcesses:
+    """The processes of one active unit."""
+
+    group: str
+    main_pid: int = 0
+    """0 if there is no main process, or systemd does not know it."""
+
+    def is_visible(self) -> bool:
+        """Return whether this process can see the control group. Call it while the unit is active.
+
+        If the group is not visible, finding it empty later does not prove that the unit has stopped.
+        """
+        return bool(members(self.group))
+
+    def are_running(self) -> bool:
+        """Return whether the processes still run, including the main one."""
+        left = members(self.group)
+        return bool(left) and (not self.main_pid or self.main_pid in left)
+
+    def kill(self, limit_ms: int) -> bool:
+        """Kill all processes. Return False if some may remain."""
+        deadline_ms = monotonic_ms() + limit_ms
+        while (left := members(self.group)) and monotonic_ms() < deadline_ms:
+            group = find_group(self.group)
+            if group is not None and not group.kill():
+                for pid in left:
+                    with contextlib.suppress(ProcessLookupError):
+                        os.kill(pid, signal.SIGKILL)
+            time.sleep(KILL_AGAIN_MS / 1000)
+        return not left

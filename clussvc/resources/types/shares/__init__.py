@@ -1,0 +1,1 @@
+"""File share types: SMB (Samba) and NFS (NFS-Ganesha and the kernel's server)."""

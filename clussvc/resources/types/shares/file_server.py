@@ -1,0 +1,103 @@
+"""File Server resource type: the Samba (SMB, CIFS) server of one virtual name, on which File Shares depend.
+
+In MSCS one permanent service of the node serves all shares. Here each virtual server has its own accounts and its own
+process, which must belong to one resource. It cannot belong to one of several shares, because a resource's processes
+are killed when it stops. Several shares of one name therefore depend on a File Server, and can be added, changed and
+removed while it runs. A File Share without a File Server runs a server of its own.
+
+Several File Servers can run on one node, each at the addresses on which it depends. Only one node serves a name at a
+time, so CTDB is not used.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, ClassVar, Final
+
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.sdk.paths import addresses
+from clussvc.resources.sdk.server_checks import missing_directory
+from clussvc.resources.type_info import ResourceTypeInfo
+from clussvc.resources.types.base import Resource, ResourceType
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.needs import missing
+from clussvc.resources.types.shares.smb_conf import problem_with_path
+from clussvc.resources.types.shares.smb_server import (
+    PORT,
+    PROGRAMS,
+    REMEDY,
+    STATE_DIRECTORY,
+    SmbServer,
+    server_at,
+    smb_responds,
+)
+
+STOP_GRACE_MS: Final = 2_000
+"""Grace period after SIGTERM. Samba exits within a few hundredths of a second, unless it waits for a dead disk."""
+
+
+class FileServer(ResourceType):
+    """A Samba server. Private properties: StateFolder."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="File Server",
+        description="The SMB server (Samba) of one virtual name and address, for the File Shares that depend on it.",
+        private=(STATE_DIRECTORY,),
+        version=2,
+    )
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._server: SmbServer | None = None
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that StateFolder can be written into smb.conf."""
+        reason = problem_with_path(str(values.get("StateFolder") or ""))
+        return (f"StateFolder is {values['StateFolder']!r}: {reason}",) if reason else ()
+
+    @classmethod
+    def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that Samba is installed, and that nothing listens on the SMB port at the wildcard address."""
+        found = missing(programs=PROGRAMS, ports=(PORT,), address="127.0.0.1")
+        return tuple(f"{reason}: {REMEDY}" for reason in found)
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Check that a running server could start again with this state directory."""
+        return missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
+
+    def online(self) -> None:
+        """Start Samba at the addresses of the group."""
+        server = server_at(self.resource)
+        self.resource.remember({"folder": str(server.directory)})
+        self._server = server
+        server.start(self.resource)
+
+    def offline(self) -> None:
+        """Stop Samba, which closes the connections of its clients."""
+        self._stop(STOP_GRACE_MS)
+
+    def terminate(self) -> None:
+        """Kill Samba."""
+        self._stop(0)
+
+    def looks_alive(self) -> bool:
+        """Check that the configuration exists. The exit of the main process is detected separately."""
+        return self._server is not None and self._server.exists
+
+    def is_alive(self) -> bool:
+        """Check that the server replies to an SMB request."""
+        return self.looks_alive() and smb_responds(addresses(self.resource)[0])
+
+    @classmethod
+    def clean(cls, record: Mapping[str, Any]) -> None:
+        """Remove the server's run directory. Its processes were killed with the resource."""
+        SmbServer(Path(record["folder"])).remove()
+
+    def _stop(self, grace_ms: int) -> None:
+        server, self._server = self._server, None
+        if server is not None:
+            server.stop(self.resource, grace_ms)
+        self.resource.forget()

@@ -1,0 +1,344 @@
+"""File Share resource type: an SMB share of a directory, optionally with its subdirectories or as a DFS root.
+
+If the share depends on a File Server, it adds its sections to that server's configuration and reloads it. Files that
+clients have open in other shares stay open. Otherwise it runs a server of its own (see :mod:`.file_server`).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any, ClassVar, Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.states import StateChangeReason
+from clussvc.resources.sdk.paths import addresses, on_disk
+from clussvc.resources.sdk.server_checks import missing_directory, rejection
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
+from clussvc.resources.types.base import Resource, ResourceType, text_property
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.needs import missing
+from clussvc.resources.types.shares import smb_conf
+from clussvc.resources.types.shares.file_server import STOP_GRACE_MS, FileServer
+from clussvc.resources.types.shares.smb_server import (
+    PORT,
+    STATE_DIRECTORY,
+    SmbServer,
+    run_control_standalone,
+    server_at,
+    smb_responds,
+)
+
+CONTROL_TIMEOUT_MS: Final = 3_000
+NAME_TAKEN: Final = "another share has that name"
+WARNINGS_MAX: Final = 6
+WARNING_LENGTH_MAX: Final = 500
+"""Subdirectories that are not shared are listed in several warnings, because the length of one is limited."""
+NOT_SHARED: Final = frozenset(("lost+found",))
+"""Subdirectories that are never shared, in addition to those whose names begin with a dot."""
+GROUP_LEAVES: Final = frozenset(
+    (StateChangeReason.MOVE, StateChangeReason.FAILOVER, StateChangeReason.SHUTDOWN, StateChangeReason.RUNDOWN)
+)
+"""Reasons for which the whole group leaves the node. Shares are then not closed one by one, which would delay it."""
+AT_NEXT_ONLINE: Final = frozenset(("sharename", "path", "statefolder"))
+
+
+class FileShare(ResourceType):
+    """An SMB share. Private properties: those of MSCS, and StateFolder."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="File Share",
+        description="A directory that is shared over SMB.",
+        private=(
+            PropertyInfo(
+                name="ShareName", kind="S", required=True, doc="The name of the share. A trailing $ hides it."
+            ),
+            PropertyInfo(
+                name="Path",
+                kind="S",
+                required=True,
+                doc="The directory: absolute, or relative to the mount point of the disk on which the share depends.",
+            ),
+            PropertyInfo(name="Remark", kind="S", default="", doc="A comment that clients show beside the name."),
+            PropertyInfo(name="MaxUsers", kind="D", default=0, doc="The maximum number of connections; 0: unlimited."),
+            PropertyInfo(
+                name="Security",
+                kind="M",
+                default=(),
+                doc="A list of WHO,grant,RIGHT or WHO,deny,F. WHO is a user, a group such as @staff, or "
+                "Everyone; RIGHT is F or C to read and write, R to read. If empty, every user can read and "
+                "write.",
+            ),
+            PropertyInfo(
+                name="ShareSubDirs",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="1: each subdirectory is also shared under its own name, including those created later.",
+            ),
+            PropertyInfo(
+                name="HideSubDirShares",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="1: the shares of subdirectories get a trailing $, which hides them.",
+            ),
+            PropertyInfo(
+                name="IsDfsRoot",
+                kind="D",
+                default=0,
+                maximum=1,
+                doc="1: a DFS root, whose links lead to other servers.",
+            ),
+            PropertyInfo(
+                name="CSCCache",
+                kind="D",
+                default=0,
+                maximum=0x30,
+                doc="Offline caching by clients: 0 chosen by users, 16 documents, 32 programs, 48 none.",
+            ),
+            STATE_DIRECTORY,
+        ),
+        version=2,
+    )
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._server: SmbServer | None = None
+        self._owns_server = False
+        self._shared_subdirectories: tuple[str, ...] = ()
+        """The subdirectories that are shared."""
+        self._refused: list[str] = []
+        """The reasons why some subdirectories cannot be shared."""
+        self._logged: frozenset[str] = frozenset()
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that every value can be written into smb.conf without changing its meaning."""
+        return (*smb_conf.problems(values), *FileServer.check(values))
+
+    @classmethod
+    def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that Samba is installed, and that the users and groups of the access list exist."""
+        return (*FileServer.ready(values), *_unknown_accounts(values))
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Run ``testparm``. For a running share also check its directory, its users and that its name is unique."""
+        name, path = str(values.get("ShareName") or ""), str(values.get("Path") or "")
+        directory = trial.path_on_disk(path)
+        if reason := smb_conf.problem_with_path(str(directory or "")):
+            return [f"Path is {str(directory)!r}: {reason}"]
+        if trial.online:
+            problems = [
+                *missing_directory(trial, "Path", path),
+                *(f"Security: {each}" for each in _unknown_accounts(values)),
+            ]
+            if problems := problems or _name_conflict(trial, name, directory):
+                return problems
+        settings = smb_conf.global_section("check", ["127.0.0.1"], PORT, str(trial.folder), str(trial.folder))
+        file = trial.write("smb.conf", settings + smb_conf.section(name, str(directory or "/"), values))
+        done = trial.run(["testparm", "--suppress-prompt", "--skip-logic-checks", str(file)])
+        return rejection(trial, "Samba", done.output) if done.status else ()
+
+    def online(self) -> None:
+        """Add the share to its server. Start the server first if the share has its own."""
+        directory, unknown = self._directory(), _unknown_accounts(self._values())
+        if not directory.is_dir() and not self._was_served():
+            raise ClusterError("folder-not-found", f"there is no directory {directory}: create it, or correct Path")
+        if reason := smb_conf.problem_with_path(str(directory)):  # The path now includes the mount point.
+            raise ClusterError("bad-property", f"Path is {str(directory)!r}: {reason}")
+        if unknown:
+            raise ClusterError("user-not-found", f"Security: {'; '.join(unknown)}")
+        server, owns_server = server_at(self.resource), not self.resource.providers("File Server")
+        if not owns_server and not server.exists:
+            raise ClusterError("no-file-server", "its File Server does not run on this node", retryable=True)
+        self.resource.remember({"folder": str(server.directory), "resource": self.resource.id})
+        self._server, self._owns_server = server, owns_server
+        if owns_server:
+            server.start(self.resource)
+        self._publish()
+        with contextlib.suppress(OSError):  # The disk may be full.
+            if (marker := self._marker()) is not None:
+                marker.touch()
+
+    def _was_served(self) -> bool:
+        marker = self._marker()
+        return marker is not None and marker.exists()
+
+    def _marker(self) -> Path | None:
+        """Return the marker file that records that the directory has been shared; None if it is not on the group's
+        disk.
+
+        A user of a parent share can rename or delete such a directory. It would be missing on every other node too, so
+        its loss must not make the group fail over, now or at the next start.
+        """
+        directory, servers = self._directory(), self.resource.providers("File Server")
+        if not any(directory.is_relative_to(str(each.MountPoint)) for each in self.resource.providers("Physical Disk")):
+            return None
+        state = (servers[0] if servers else self.resource).properties.get("StateFolder") or STATE_DIRECTORY.default
+        return on_disk(self.resource, str(state)) / f"served-{hashlib.sha256(bytes(directory)).hexdigest()[:16]}"
+
+    def offline(self) -> None:
+        """Remove the share. Clients of other shares are not affected."""
+        self._stop(STOP_GRACE_MS)
+
+    def terminate(self) -> None:
+        """Remove the share without a grace period."""
+        self._stop(0)
+
+    def reload(self, changed: Sequence[str]) -> bool:
+        """Apply all changes online, except those of the name and the paths."""
+        if AT_NEXT_ONLINE & {name.casefold() for name in changed}:
+            return False
+        if unknown := _unknown_accounts(self._values()):
+            raise ClusterError("user-not-found", f"Security: {'; '.join(unknown)}")
+        self._publish()
+        return True
+
+    def looks_alive(self) -> bool:
+        """Check that the share and its directory exist, and share new subdirectories."""
+        server = self._server
+        if server is None or not server.has(self.resource.id):
+            return False
+        if self._directory().is_dir():
+            self.resource.clear_warning("folder")
+        elif self._was_served():
+            self.resource.raise_warning(
+                "folder", f"the directory {self._directory()} is gone; restore it, or change Path"
+            )
+        else:
+            self.resource.log_error(f"the directory {self._directory()} is gone")
+            return False
+        if self._subdirectories() != self._shared_subdirectories:
+            self._publish()
+        self._warn_of_unshared(server)
+        return True
+
+    def _warn_of_unshared(self, server: SmbServer) -> None:
+        displaced = server.displaced(self.resource.id) if self._shared_subdirectories else {}
+        if displaced:
+            server.reassign_names()
+            displaced = server.displaced(self.resource.id)
+        conflicts = [
+            f"the directory for {name!r} is not shared: {NAME_TAKEN} ({holder}), so rename one of the two"
+            for name, holder in displaced.items()
+        ]
+        logged, self._logged = self._logged, frozenset()
+        for key, problems in (("refused-subfolders", self._refused), ("displaced-subfolders", conflicts)):
+            texts, rest = _as_warnings(problems)
+            self._logged |= frozenset(rest)
+            for problem in rest:
+                if problem not in logged:
+                    self.resource.log_warning(problem)
+            for index in range(WARNINGS_MAX):
+                if index < len(texts):
+                    self.resource.raise_warning(f"{key}-{index + 1}", texts[index])
+                else:
+                    self.resource.clear_warning(f"{key}-{index + 1}")
+
+    def is_alive(self) -> bool:
+        """Check that the directory is readable and that the share's own server replies. A File Server checks itself."""
+        with contextlib.suppress(FileNotFoundError, NotADirectoryError):  # looks_alive handles these.
+            os.listdir(self._directory())
+        return self.looks_alive() and (not self._owns_server or smb_responds(addresses(self.resource)[0]))
+
+    @classmethod
+    def clean(cls, record: Mapping[str, Any]) -> None:
+        """Remove the share from a server that still runs, or remove the run directory of one that does not."""
+        server = SmbServer(Path(record["folder"]))
+        server.remove()
+        server.remove_shares(record["resource"], run_control_standalone)
+
+    def _stop(self, grace_ms: int) -> None:
+        server, self._server = self._server, None
+        if server is not None and self._owns_server:
+            server.stop(self.resource, grace_ms)
+        elif server is not None and self.resource.reason not in GROUP_LEAVES:
+            server.remove_shares(self.resource.id, self._run_control)
+        self.resource.forget()
+
+    def _publish(self) -> None:
+        server = self._server
+        if server is None:
+            raise ClusterError("not-permitted", "it is being stopped")
+        values, directory = self._values(), self._directory()
+        names = self._subdirectories()
+        sections = {str(values["ShareName"]): directory}
+        own, self._refused = str(values["ShareName"]).casefold(), []
+        for name in names:
+            shown = f"{name}$" if values.get("HideSubDirShares") else name
+            reason = smb_conf.problem_with_name(shown) or smb_conf.problem_with_path(str(directory / name))
+            if reason or shown.casefold() == own:
+                # A warning's text collapses repeated spaces, and would then name another directory.
+                quoted = repr(name).replace("  ", r"\x20\x20")
+                self._refused.append(f"the directory {quoted} is not shared: {reason or NAME_TAKEN}")
+            else:
+                sections[shown] = directory / name
+        written = {name: smb_conf.section(name, str(path), values) for name, path in sections.items()}
+        server.set_shares(self.resource.id, written)
+        self._shared_subdirectories = names
+        try:
+            server.reload(self._run_control)
+        finally:
+            if self._server is None:
+                # The resource was terminated meanwhile, perhaps before the share was added.
+                server.remove_shares(self.resource.id, run_control_standalone)
+
+    def _subdirectories(self) -> tuple[str, ...]:
+        wanted = self.resource.properties.get("ShareSubDirs") and self._directory().is_dir()
+        return tuple(sorted(_directories_in(self._directory()))) if wanted else ()
+
+    def _directory(self) -> Path:
+        return on_disk(self.resource, text_property(self.resource, "Path"))
+
+    def _values(self) -> dict[str, PropertyValue]:
+        return complete_private(self.info, {name: self.resource.properties[name] for name in self.resource.properties})
+
+    def _run_control(self, argv: Sequence[str]) -> object:
+        return self.resource.run(argv, limit_ms=CONTROL_TIMEOUT_MS)
+
+
+def _as_warnings(problems: Sequence[str]) -> tuple[list[str], Sequence[str]]:
+    """Pack the problems into warning texts without splitting any. Return the texts and the problems that did
+    not fit.
+    """
+    texts: list[str] = []
+    for index, problem in enumerate(problems):
+        if texts and len(texts[-1]) + len(problem) < WARNING_LENGTH_MAX:
+            texts[-1] += f"; {problem}"
+        elif len(texts) < WARNINGS_MAX - 1:
+            texts.append(problem)
+        else:
+            rest = problems[index:]
+            return [*texts, f"{len(rest)} more directories are not shared; the service log names them"], rest
+    return texts, ()
+
+
+def _name_conflict(trial: Trial, name: str, directory: Path | None) -> list[str]:
+    """Report a running share that is renamed to the name of another. It would fail at its next start."""
+    for provider in trial.providers("File Server")[:1] if "ShareName" in trial.changed else ():
+        state = trial.path_on_disk(str(provider.properties.get("StateFolder") or STATE_DIRECTORY.default))
+        server = SmbServer((state / "smb.conf").resolve().parent) if state is not None else None
+        found = server.configured().get(name.casefold()) if server is not None and server.exists else None
+        # A section with the same directory is this share's own.
+        if found is not None and f" path = {directory}\n" not in found[1]:
+            return [f"ShareName: the server already has a share {name!r}; choose another name"]
+    return []
+
+
+def _directories_in(directory: Path) -> Iterator[str]:
+    with os.scandir(directory) as found:
+        for each in found:
+            # A symbolic link, which users can make, could lead anywhere on the node.
+            if each.is_dir(follow_symlinks=False) and not each.name.startswith(".") and each.name not in NOT_SHARED:
+                yield each.name
+
+
+def _unknown_accounts(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
+    access = smb_conf.access_of(values)
+    return missing(users=access.users, groups=access.groups)

@@ -1,0 +1,194 @@
+"""Kernel NFS Share resource type: NFS exports served by the kernel's nfsd at the addresses of the group.
+
+A node has only one such server, and this resource uses it exclusively. A server that already runs belongs to someone
+else and is left alone. Three things make the next node's server look identical to clients, so that open files and locks
+survive a failover:
+
+* ``nfsdcld`` records the clients that hold state on the group's disk, and starts before the server.
+* The directory is the export root (``fsid=0``), so no file handle refers to a device or file system of the node.
+* The server takes its identity from the host name of the process that starts it, which is derived from the resource's
+  id.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, ClassVar, Final
+
+from clussvc.linux.storage.mounts import mount_at
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.sdk.paths import addresses, on_disk
+from clussvc.resources.sdk.server_checks import missing_directory
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
+from clussvc.resources.types.base import STILL_RUNNING, ResourceType
+from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.needs import missing
+from clussvc.resources.types.shares.nfs_common import (
+    PORT,
+    ROOT_ACCESS,
+    STATE_DIRECTORY,
+    nfs_responds,
+    rights_of,
+    server_name,
+)
+
+PROGRAMS: Final = ("rpc.nfsd", "rpc.mountd", "nfsdcld", "exportfs")
+CONTROL: Final = Path("/proc/fs/nfsd")
+PIPES: Final = Path("/run/rpc_pipefs")
+ALREADY_RUNNING: Final = (
+    "the kernel's NFS server is already running on this node: keep groups with a Kernel NFS Share on different "
+    "nodes, and stop the node's own server ('systemctl disable --now nfs-server nfsdcld')"
+)
+
+
+class KernelNFSShare(ResourceType):
+    """An NFSv4 export served by the kernel."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="Kernel NFS Share",
+        description="A directory that the kernel serves to NFSv4 clients. A node can run only one such resource.",
+        private=(
+            PropertyInfo(
+                name="Path",
+                kind="S",
+                required=True,
+                doc="The directory that clients see as ADDRESS:/; absolute, or relative to the mount point of "
+                "the disk.",
+            ),
+            PropertyInfo(
+                name="Access",
+                kind="M",
+                default=(),
+                doc="CLIENT,grant,RIGHT as for an NFS Share. Clients that are not listed are denied. If empty, "
+                "all can read and write.",
+            ),
+            ROOT_ACCESS,
+            PropertyInfo(
+                name="GracePeriod",
+                kind="D",
+                default=10,
+                minimum=10,
+                maximum=180,
+                doc="Seconds after a failover in which clients can reclaim their locks, while new locks wait.",
+            ),
+            STATE_DIRECTORY,
+            PropertyInfo(
+                name="Threads", kind="D", default=8, minimum=1, maximum=1024, doc="The number of server threads."
+            ),
+        ),
+        version=2,
+    )
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that the kernel supports the access rights."""
+        try:
+            denied = [who for who, right in rights_of(values) if right == "None"]
+        except ValueError as error:
+            return (f"Access: {error}",)
+        return [
+            f"Access: the kernel's server cannot deny {who}; list only the clients that are allowed" for who in denied
+        ]
+
+    @classmethod
+    def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that the programs are installed and the kernel's server is not in use."""
+        if problems := missing(programs=PROGRAMS):
+            return (f"{problems[0]}: install the package nfs-kernel-server",)
+        return (ALREADY_RUNNING,) if _nfsd_is_running() else ()
+
+    @classmethod
+    def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
+        """Check that the directories of a running resource exist."""
+        state = missing_directory(trial, "StateFolder", str(values["StateFolder"]), is_created=True)
+        return [*missing_directory(trial, "Path", str(values.get("Path") or "")), *state]
+
+    def online(self) -> None:
+        """Export the directory, start the helper daemons and then the server, and wait until it replies."""
+        values, where = self._values(), addresses(self.resource)
+        for kind, point in (("nfsd", CONTROL), ("rpc_pipefs", PIPES)):
+            if mount_at(str(point)) is None:
+                self._run("mount", "-t", kind, "-o", "X-mount.mkdir", kind, str(point))
+        if problems := self.ready(values) or missing(ports=(PORT,), address=where[0]):
+            raise ClusterError("not-ready", problems[0])
+        directory = self._directory()
+        state = on_disk(self.resource, str(values["StateFolder"]))
+        state.mkdir(mode=0o700, exist_ok=True)
+        self.resource.remember({})
+        self._export(directory, values)
+        tracker = self.resource.start_process(["nfsdcld", "-F", "-p", str(PIPES), "-s", str(state)])
+        self.resource.start_process(["rpc.mountd", "--foreground", "--no-nfs-version", "3", "--no-udp", "--no-tcp"])
+        self.resource.wait_until(lambda: _nfsdcld_is_ready(tracker.pid), every_ms=10)
+        grace = str(values["GracePeriod"])
+        self._run(
+            *("rpc.nfsd", "-N", "3", "-L", grace, "-G", grace),
+            *(arg for address in where for arg in ("-H", address)),
+            str(values["Threads"]),
+            host_name=server_name(self.resource),
+        )
+        self.resource.wait_until(lambda: nfs_responds(where[0]), every_ms=20)
+
+    def offline(self) -> None:
+        """Stop the server before its helper daemons. Clients wait until it is back on any node."""
+        self.clean({})
+        self._run("exportfs", "-au")
+        self.resource.forget()
+
+    def looks_alive(self) -> bool:
+        """Check that the directory exists and the server runs."""
+        self._directory()
+        return _nfsd_is_running()
+
+    def is_alive(self) -> bool:
+        """Check that the server replies to a request. An export that 'exportfs -r' has removed is added again."""
+        if not self.looks_alive():
+            return False
+        if "fsid=0" not in self.resource.run(["exportfs", "-v"]).output:
+            self.resource.log_warning("another program has removed the export; it is added again")
+            self._export(self._directory(), self._values())
+        return nfs_responds(addresses(self.resource)[0])
+
+    @classmethod
+    def clean(cls, record: Mapping[str, Any]) -> None:
+        """Stop the server's kernel threads, which cannot be killed. The disk is released when the last one exits."""
+        if _nfsd_is_running():
+            (CONTROL / "threads").write_text("0\n")
+        if _nfsd_is_running():
+            raise ClusterError(STILL_RUNNING, "the kernel's NFS server did not stop")
+
+    def _export(self, directory: Path, values: Mapping[str, PropertyValue]) -> None:
+        self._run("exportfs", "-au")  # The export table survives a crash.
+        squash = "no_root_squash" if values["AllowRootAccess"] else "root_squash"
+        for who, right in list(rights_of(values)) or [("*", "RW")]:
+            network, slash, prefix = who.partition("/")
+            client = f"[{network}]{slash}{prefix}" if ":" in who else who
+            options = f"{right.lower()},sync,no_subtree_check,{squash},fsid=0"
+            self._run("exportfs", "-i", "-o", options, f"{client}:{directory}")
+
+    def _directory(self) -> Path:
+        directory = on_disk(self.resource, str(self.resource.properties["Path"]))
+        if not directory.is_dir():
+            raise ClusterError("folder-not-found", f"there is no directory {directory}: create it, or correct the path")
+        return directory
+
+    def _values(self) -> dict[str, PropertyValue]:
+        return complete_private(self.info, {name: self.resource.properties[name] for name in self.resource.properties})
+
+    def _run(self, *argv: str, host_name: str = "") -> None:
+        done = self.resource.run(argv, host_name=host_name)
+        if done.status:
+            raise ClusterError("start-failed", f"{argv[0]} failed: {done.output}")
+
+
+def _nfsd_is_running() -> bool:
+    threads = CONTROL / "threads"
+    return threads.exists() and int(threads.read_text()) > 0
+
+
+def _nfsdcld_is_ready(pid: int) -> bool:
+    """Return whether nfsdcld is watching for the server's pipe. Without it the server keeps no record of its
+    clients.
+    """
+    return any("inotify wd:" in each.read_text() for each in Path(f"/proc/{pid}/fdinfo").iterdir())

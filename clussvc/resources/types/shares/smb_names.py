@@ -1,0 +1,83 @@
+"""SMB share name conflicts: decides which directory gets a share name that several directories request.
+
+A configured ShareName has priority, followed by the subdirectory that was shared first. The order is recorded in the
+server's state directory, so the result depends neither on the node nor on the order in which the shares come online.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+from collections.abc import Collection, Mapping, Sequence
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from clussvc.linux.files import write_atomically
+from clussvc.model.errors import ClusterError
+
+RECORD: Final = "share-names.json"
+
+
+class NameRequest(NamedTuple):
+    """A resource's request to share a directory under a name."""
+
+    resource: str
+    path: str
+    """Relative to the state directory, so that it survives a change of the mount point."""
+    name: str
+    configured: bool
+
+    @property
+    def key(self) -> tuple[str, str, bool]:
+        """The identity of the request. It omits the name, which can change, as when HideSubDirShares appends
+        a ``$``.
+        """
+        return self.resource, self.path, self.configured
+
+
+def choose(state: Path, online: Mapping[str, Sequence[tuple[str, str]]], before: Mapping[str, str]) -> dict[str, str]:
+    """Update the record, and return the directory that holds each name, keyed by the case-folded name.
+
+    ``online`` has the names and directories of each online resource, its configured share first. ``before`` is the
+    previous result; it keeps running shares in place if the record could not be written to a full disk.
+    """
+    current = {
+        each.key: each
+        for resource, shares in online.items()
+        for index, (name, path) in enumerate(shares)
+        for each in [NameRequest(resource, os.path.relpath(path, state), name, not index)]
+    }
+
+    def directory(request: NameRequest) -> str:
+        return os.path.normpath(state / request.path)
+
+    recorded = _read(state / RECORD)
+    with_subfolders = {resource for resource, shares in online.items() if shares[1:]}
+    order = {each.key: each for each in recorded if each.key in current or _is_kept(each, online, with_subfolders)}
+    order |= {key: each for key, each in current.items() if before.get(each.name.casefold()) == directory(each)}
+    order |= current
+    if (requests := list(order.values())) != recorded:
+        with contextlib.suppress(ClusterError):  # The disk may be full.
+            write_atomically(state / RECORD, json.dumps(requests).encode(), mode=0o600)
+    holders: dict[str, str] = {}
+    for each in sorted(requests, key=lambda each: (not each.configured, each.configured and each.key not in current)):
+        # A resource that is not online keeps its names for as long as their directories exist.
+        if each.key in current or (each.resource not in online and os.path.isdir(directory(each))):
+            holders.setdefault(each.name.casefold(), directory(each))
+    return holders
+
+
+def _is_kept(request: NameRequest, online: Collection[str], with_subfolders: Collection[str]) -> bool:
+    """Return whether a recorded request that is no longer made keeps its priority.
+
+    A configured name does while its resource is offline. A subdirectory does while its resource shares no subdirectory.
+    """
+    return request.resource not in (online if request.configured else with_subfolders)
+
+
+def _read(record: Path) -> list[NameRequest]:
+    try:
+        return [NameRequest(str(a), str(b), str(c), bool(d)) for a, b, c, d in json.loads(record.read_bytes())]
+    except (FileNotFoundError, ValueError, TypeError):
+        return []

@@ -1,0 +1,311 @@
+"""Samba server (smbd) of one virtual name on this node, shared by a File Server and its File Shares.
+
+One resource starts and stops the server, and others add and remove their shares. They may run in different monitors, so
+they share a directory on the node that is named after the address::
+
+    smb-192.0.2.10/global       the settings with which the server was started
+    smb-192.0.2.10/shares/ID    the shares of one resource
+    smb-192.0.2.10/holders      the directory that has each share name
+    smb-192.0.2.10/smb.conf     the settings and the shares, replaced atomically
+
+Data that must move with the group (passwords, the server's identity, its log) are in the *state directory* on the disk.
+It also has a link to ``smb.conf`` for administrators: ``smbpasswd -c /srv/data/.samba/smb.conf``.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import json
+import os
+import re
+import secrets
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import threading
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Final
+from urllib.parse import quote, unquote
+
+from clussvc.linux.files import replace_file
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import ResourceId
+from clussvc.resources.sdk.paths import addresses, link_from_disk, node_run_directory, on_disk
+from clussvc.resources.type_info import PropertyInfo
+from clussvc.resources.types.base import Process, Resource, text_property
+from clussvc.resources.types.needs import missing
+from clussvc.resources.types.shares import smb_names
+from clussvc.resources.types.shares.smb_conf import global_section, problem_with_path
+
+PORT: Final = 445
+PROGRAMS: Final = ("smbd", "smbcontrol")
+STATE_DIRECTORY: Final = PropertyInfo(
+    name="StateFolder",
+    kind="S",
+    default=".samba",
+    doc="The directory for passwords and the server's identity. It must move with the group, so keep it on the "
+    "group's disk.",
+)
+SOCKET_PATH_MAX: Final = 107
+POLL_INTERVAL_MS: Final = 20
+REMEDY: Final = (
+    "install the package samba, and stop any other SMB server at that address; for the node's own, run 'systemctl "
+    "disable --now smbd'"
+)
+REPLY_TIMEOUT_S: Final = 2.0
+CONTROL_TIMEOUT_S: Final = 3.0
+
+RunControl = Callable[[Sequence[str]], object]
+"""A function that runs a command to completion."""
+
+
+class SmbServer:
+    """A Samba server, identified by its run directory."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.settings = directory / "smb.conf"
+        self._claim = -1
+        """Descriptor that locks the directory. The resource that runs the server holds it until it stops or its monitor
+        dies.
+        """
+        self._process: Process | None = None
+
+    @property
+    def exists(self) -> bool:
+        """Whether the server was started and has not been stopped."""
+        return self.settings.exists()
+
+    # --- for the resource that runs it --------------------------------------------------------------------------------
+
+    def start(self, resource: Resource) -> None:
+        """Start the server for a resource, and wait until it replies."""
+        where = addresses(resource)
+        self.directory.mkdir(mode=0o755, exist_ok=True)
+        if not self._is_claimed():
+            raise ClusterError(
+                "port-taken",
+                f"another resource runs the server at {where[0]}: make all shares there depend on one File Server",
+            )
+        taken = missing(programs=PROGRAMS, ports=(PORT,), address=where[0])
+        if taken:
+            raise ClusterError("not-ready", f"{'; '.join(taken)} ({where[0]}): {REMEDY}")
+        state = on_disk(resource, text_property(resource, "StateFolder") or STATE_DIRECTORY.default)  # type: ignore[arg-type]
+        self._make_directories(state)
+        names = resource.providers("Network Name")
+        name = str(names[0].Name) if names else resource.name
+        (self.directory / "global").write_text(global_section(name, where, PORT, str(state), str(self.directory)))
+        self._write_smb_conf()
+        link_from_disk(resource, state / "smb.conf", self.settings)
+        try:
+            # smbd kills its whole process group when it exits. That is safe, because it gets a session of its own.
+            self._process = resource.start_process(
+                ["smbd", "--foreground", "--no-process-group", "-s", str(self.settings)]
+            )
+            resource.wait_until(lambda: smb_responds(where[0]), every_ms=POLL_INTERVAL_MS)
+        except ClusterError:
+            resource.log_error(f"the end of Samba's log, {state}/log.smbd: {_last_line(state / 'log.smbd')}")
+            raise
+
+    def stop(self, resource: Resource, grace_ms: int) -> None:
+        """Stop the server, or kill it if ``grace_ms`` is 0."""
+        if self._process is not None and grace_ms:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(self._process.pid, signal.SIGTERM)
+            # The main process stops its children faster than we could find them.
+            self._process.wait(grace_ms)
+        resource.stop_processes(grace_ms)
+        self.remove()
+
+    def remove(self) -> None:
+        """Remove the run directory after the processes are gone, unless another resource owns it by now."""
+        if not self._is_claimed():
+            return
+        # Rename it atomically, because shares may be removing themselves.
+        aside = self.directory.with_name(f".{self.directory.name}-{secrets.token_hex(4)}")
+        try:
+            with contextlib.suppress(FileNotFoundError):
+                self.directory.rename(aside)
+        finally:
+            claim, self._claim = self._claim, -1
+            os.close(claim)
+        # Deleting is slow on some disks, and a group may be waiting.
+        threading.Thread(target=shutil.rmtree, args=(aside, True), daemon=True).start()
+
+    def _is_claimed(self) -> bool:
+        """Try to lock the directory. Return False if it is missing or locked by another resource, as happens when all
+        shares of a dead monitor are cleaned up at once.
+        """
+        if self._claim >= 0:
+            return True
+        with contextlib.suppress(BlockingIOError, FileNotFoundError), contextlib.ExitStack() as unless_ours:
+            opened = os.open(self.directory, os.O_RDONLY | os.O_DIRECTORY)
+            unless_ours.callback(os.close, opened)
+            fcntl.flock(opened, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            # The previous holder may have renamed it meanwhile.
+            if os.path.samestat(os.fstat(opened), self.directory.stat()):
+                unless_ours.pop_all()
+                self._claim = opened
+        return self._claim >= 0
+
+    def _make_directories(self, state: Path) -> None:
+        reason = problem_with_path(str(state))
+        if not state.parent.is_dir():
+            reason = f"the directory {state.parent} does not exist"
+        if len(os.fsencode(f"{state}/private/msg.sock/{1 << 22}")) > SOCKET_PATH_MAX:
+            reason = "the path is too long for the sockets that Samba creates there"
+        if reason:
+            raise ClusterError("bad-state-folder", f"StateFolder is {str(state)!r}: {reason}")
+        for directory in (state, state / "private", state / "state"):
+            directory.mkdir(mode=0o700, exist_ok=True)
+        # A killed monitor may have left renamed directories.
+        for left in self.directory.parent.glob(f".{self.directory.name}-*"):
+            shutil.rmtree(left, ignore_errors=True)
+        (self.directory / "holders").unlink(missing_ok=True)
+        for name in ("shares", "lock", "cache", "ncalrpc"):
+            shutil.rmtree(self.directory / name, ignore_errors=True)
+            (self.directory / name).mkdir(mode=0o755)
+
+    # --- for the shares -----------------------------------------------------------------------------------------------
+
+    def set_shares(self, resource: ResourceId, sections: Mapping[str, str]) -> None:
+        """Set the share sections of a resource, by name: its own first, then those of subdirectories.
+
+        Raises ClusterError(``share-exists``), and FileNotFoundError if the server has stopped meanwhile.
+        """
+        with self._locked():
+            name = next(iter(sections))
+            if self.configured().get(name.casefold(), (resource, ""))[0] != resource:
+                raise ClusterError(
+                    "share-exists",
+                    f"another File Share already has the name {name!r} on this server: give this one another "
+                    "ShareName, or a File Server with its own address",
+                )
+            (self.directory / "shares" / _file_name(resource)).write_text("".join(sections.values()))
+            self._choose_holders()
+            self._write_smb_conf()
+
+    def configured(self) -> dict[str, tuple[str, str]]:
+        """Return the resource id and the section of each ShareName, by that name in folded case."""
+        files = (self.directory / "shares").iterdir()
+        firsts = ((file, each) for file in files for each in list(_sections(file).items())[:1])
+        return {name.casefold(): (unquote(file.name), text) for file, (name, text) in firsts}
+
+    def displaced(self, resource: ResourceId) -> dict[str, str]:
+        """Return the resource's subdirectory shares that are not served, each with the directory that has its name."""
+        with self._locked():
+            served, holders = _sections(self.settings), self._holders()
+            own = _sections(self.directory / "shares" / _file_name(resource))
+        return {name: holders.get(name.casefold(), "") for name, text in own.items() if served.get(name) != text}
+
+    def reassign_names(self) -> None:
+        """Reassign the names of offline shares whose directories are gone."""
+        with self._locked():
+            if self._choose_holders():
+                self._write_smb_conf()
+
+    def has(self, resource: ResourceId) -> bool:
+        """Return whether the server has the shares of that resource."""
+        return (self.directory / "shares" / _file_name(resource)).exists()
+
+    def remove_shares(self, resource: ResourceId, run_control: RunControl) -> None:
+        """Remove and close the shares of that resource. Files that are open in other shares stay open."""
+        file = self.directory / "shares" / _file_name(resource)
+        try:
+            with self._locked():
+                served = _sections(self.settings)
+                names = [name for name, text in _sections(file).items() if served.get(name) == text]
+                file.unlink()
+                self._write_smb_conf()
+        except FileNotFoundError:
+            return  # The server is stopping too.
+        self.reload(run_control)
+        for name in names:
+            run_control(self._control("close-share", name))
+
+    def reload(self, run_control: RunControl) -> None:
+        """Reload the configuration for connected clients. New connections read it anyway."""
+        run_control(self._control("reload-config"))
+
+    def _control(self, *message: str) -> list[str]:
+        return ["smbcontrol", "-s", str(self.settings), "smbd", *message]
+
+    @contextlib.contextmanager
+    def _locked(self) -> Iterator[None]:
+        with (self.directory / "global").open() as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            yield
+
+    def _holders(self) -> dict[str, str]:
+        file = self.directory / "holders"
+        return dict(json.loads(file.read_text())) if file.exists() else {}
+
+    def _choose_holders(self) -> bool:
+        """Decide which directory has each name, and return whether that changed. This uses the shared disk."""
+        state = Path(_setting((self.directory / "global").read_text(), "state directory")).parent
+        online = {
+            unquote(file.name): [(name, _setting(text, "path")) for name, text in _sections(file).items()]
+            for file in sorted((self.directory / "shares").iterdir())
+        }
+        before = self._holders()
+        holders = smb_names.choose(state, online, before)
+        if holders != before:
+            replace_file(self.directory / "holders", json.dumps(holders).encode())
+        return holders != before
+
+    def _write_smb_conf(self) -> None:
+        """Write smb.conf. Users choose the names of subdirectories, so skip any whose name belongs to another
+        directory.
+        """
+        files = [list(_sections(file).items()) for file in sorted((self.directory / "shares").iterdir())]
+        holders = self._holders()
+        chosen = {name.casefold(): text for sections in files for name, text in sections[:1]}
+        for name, text in (each for sections in files for each in sections[1:]):
+            if holders.get(name.casefold()) in (None, _setting(text, "path")):
+                chosen.setdefault(name.casefold(), text)
+        replace_file(self.settings, "".join([(self.directory / "global").read_text(), *chosen.values()]).encode())
+
+
+def server_at(resource: Resource) -> SmbServer:
+    """Return the server for the resource's addresses: the first one that runs, or else that of the first address."""
+    all_of_them = [SmbServer(node_run_directory(resource) / f"smb-{address}") for address in addresses(resource)]
+    return next((server for server in all_of_them if server.exists), all_of_them[0])
+
+
+def smb_responds(address: str) -> bool:
+    """Return whether an SMB server at the address replies to a NEGOTIATE request. Raises OSError."""
+    dialects = (0x0202, 0x0210)
+    head = struct.pack("<4sHHIHHIIQIIQ16x", b"\xfeSMB", 64, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0)
+    request = head + struct.pack("<HHHHI16xQ2H", 36, len(dialects), 1, 0, 0, 0, *dialects)
+    with socket.create_connection((address, PORT), timeout=REPLY_TIMEOUT_S) as connection:
+        connection.sendall(struct.pack(">I", len(request)) + request)
+        return connection.recv(8)[4:] == b"\xfeSMB"
+
+
+def run_control_standalone(argv: Sequence[str]) -> None:
+    """Run smbcontrol without a resource, for ``clean``. Errors are ignored: an unresponsive server has no clients."""
+    with contextlib.suppress(OSError, subprocess.SubprocessError):
+        subprocess.run(argv, timeout=CONTROL_TIMEOUT_S, check=False, capture_output=True, stdin=subprocess.DEVNULL)
+
+
+def _sections(file: Path) -> dict[str, str]:
+    """Return the text of each section by its name, in file order."""
+    return {found[1]: found[0] for found in re.finditer(r"^\[(.*)\]\n(?: .*\n)*", file.read_text(), re.MULTILINE)}
+
+
+def _setting(section: str, name: str) -> str:
+    return section.partition(f"\n    {name} = ")[2].partition("\n")[0]
+
+
+def _file_name(resource: ResourceId) -> str:
+    return quote(resource, safe="")
+
+
+def _last_line(log: Path) -> str:
+    with contextlib.suppress(OSError):
+        return (log.read_text(errors="replace").splitlines() or ["nothing"])[-1].strip()
+    return "nothing"

@@ -1,0 +1,1 @@
+"""The Distributed Transaction Coordinator type and its server process."""

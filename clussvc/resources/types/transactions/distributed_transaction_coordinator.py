@@ -1,0 +1,105 @@
+"""Distributed Transaction Coordinator (DTC) resource type: two-phase commit across several databases.
+
+The protocol is in :mod:`.two_phase_commit`. An unreachable database does not fail the coordinator. Its in-doubt
+transactions wait, and a warning is logged.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import socket
+import sys
+from collections.abc import Mapping, Sequence
+from typing import ClassVar, Final
+
+from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.resources.sdk.paths import data_directory
+from clussvc.resources.sdk.server import ServerType, Values, items
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+
+QUERY_TIMEOUT_S: Final = 25.0
+REPLY_BYTES_MAX: Final = 1 << 20
+DATABASE: Final = re.compile(r"([\w-]{1,40})\s*=\s*(postgres(?:ql)?://\S*)", re.ASCII)
+
+
+class DistributedTransactionCoordinator(ServerType):
+    """A transaction coordinator that moves with its group."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name="Distributed Transaction Coordinator",
+        description="Commits a transaction in several PostgreSQL databases or in none; its log moves with the group.",
+        private=(
+            PropertyInfo(
+                name="Databases",
+                kind="M",
+                required=True,
+                secret=True,
+                doc="Each NAME=postgresql://USER:PASSWORD@HOST/DATABASE, as the user that prepares transactions "
+                "or a superuser.",
+            ),
+            PropertyInfo(
+                name="Token",
+                kind="S",
+                required=True,
+                secret=True,
+                doc="The secret with which applications authenticate.",
+            ),
+            PropertyInfo(name="Port", kind="D", default=3372, minimum=1, maximum=65_535, doc="The TCP port."),
+            PropertyInfo(
+                name="LogPath",
+                kind="S",
+                default="transactions",
+                doc="The directory of the transaction log: absolute, or relative to the mount point of the disk "
+                "on which the resource depends.",
+            ),
+            PropertyInfo(
+                name="TransactionTimeout",
+                kind="D",
+                default=60,
+                minimum=1,
+                maximum=86_400,
+                doc="Seconds after which an uncommitted transaction is aborted.",
+            ),
+        ),
+        required_dependencies=("IP Address",),
+        claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
+        version=2,
+    )
+    programs: ClassVar[Mapping[str, str]] = {"psql": "postgresql-client"}
+    """psql is required only for the client library that is installed with it."""
+    _database_errors: Mapping[str, str] = {}
+
+    @classmethod
+    def check(cls, values: Values) -> Sequence[str]:
+        """Check the secret properties without quoting their values."""
+        problems = []
+        if len(_databases(values)) != len(items(values, "Databases")):
+            problems.append("Databases must each be NAME=postgresql://..., with a unique NAME of letters and digits")
+        if not re.fullmatch("[!-~]{8,200}", str(values["Token"])):
+            problems.append("Token must be 8 to 200 ASCII characters without spaces")
+        return problems
+
+    def start(self) -> None:
+        """Start the coordinator process, which resolves in-doubt transactions by itself."""
+        log = data_directory(self.resource, self.text("LogPath")) / "log.db"
+        settings = {**self.values, "Databases": _databases(self.values), "Address": self.address, "Log": str(log)}
+        argv = [sys.executable, "-m", "clussvc.resources.types.transactions.coordinator_main"]
+        self.resource.start_process(argv, environment={"CLUSSVC_SETTINGS": json.dumps(settings)})
+
+    def health_check(self) -> bool:
+        """Query the coordinator's status, and log each new database error once."""
+        where = self.address, self.number("Port")
+        with socket.create_connection(where, QUERY_TIMEOUT_S) as connection, connection.makefile("rb") as answer:
+            connection.sendall(f"GET /status HTTP/1.0\r\nAuthorization: Bearer {self.text('Token')}\r\n\r\n".encode())
+            errors = json.loads(answer.read(REPLY_BYTES_MAX).partition(b"\r\n\r\n")[2])["troubles"]
+        for name in sorted(errors.keys() - self._database_errors.keys()):
+            self.resource.log_warning(
+                f"in-doubt transactions in the database {name} cannot be resolved yet: {errors[name]}"
+            )
+        self._database_errors = errors
+        return True
+
+
+def _databases(values: Values) -> dict[str, str]:
+    return {found[1]: found[2] for found in map(DATABASE.fullmatch, items(values, "Databases")) if found}

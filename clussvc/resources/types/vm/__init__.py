@@ -1,0 +1,1 @@
+"""The Virtual Machine type (QEMU/KVM), with live migration."""

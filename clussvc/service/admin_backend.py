@@ -1,0 +1,286 @@
+"""Back end of the admin API: implements ``ports.ClusterAccess`` on top of the runtime and the service's components."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import structlog
+
+from clussvc.admin.console_sessions import ConsoleSessions
+from clussvc.comms.authority import expiry_of
+from clussvc.comms.heartbeats import HeartbeatNetwork
+from clussvc.comms.stream_tcp import StreamTransport
+from clussvc.consensus.log_manager import LogManager
+from clussvc.fencing.agents import AgentMetadata, read_metadata
+from clussvc.global_update.updates import Update
+from clussvc.membership.timing_advice import TimingMeasured
+from clussvc.model.config import Config, FenceDevice
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId, RequestId, ResourceId
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.quorum import Quorum
+from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
+from clussvc.model.reports import Report
+from clussvc.model.resources.config_check import ConfigCheck
+from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.model.security.redaction import Redactor
+from clussvc.model.view import LiveView
+from clussvc.native import Heartbeats
+from clussvc.nlb.host.manager import NlbHostManager
+from clussvc.quorum.devices import WitnessWriter
+from clussvc.resources.monitor.client.supervisor import MonitorSupervisor
+from clussvc.resources.monitor_pool import DEFAULT_MONITOR
+from clussvc.service.pki.certificates import CertificateManager
+from clussvc.service.pki.issuer import Issuer
+from clussvc.service.pki.key_rotation import KeyManager
+from clussvc.service.queries import config_checks
+from clussvc.service.queries.clocks import NodeClocks
+from clussvc.service.queries.node_query import NodeQueries
+from clussvc.service.resource_types.inspector import TypeInspector
+from clussvc.service.runtime import Runtime, SystemClock
+from clussvc.service.workers.audit import AuditTrail
+from clussvc.service.workers.console import ConsoleManager
+from clussvc.service.workers.fencing import FencingManager
+from clussvc.service.workers.witness import prepare_with_timeout
+from clussvc.setup.node_config import NodeConfig
+from clussvc.setup.quorum_choice import QuorumRequest, choose_on_running
+
+log = structlog.get_logger()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Components:
+    """The parts of the service that the admin API reads or controls."""
+
+    audit: AuditTrail
+    balancers: NlbHostManager
+    certificates: CertificateManager
+    clocks: NodeClocks
+    console: ConsoleManager
+    fencing: FencingManager
+    heartbeats: HeartbeatNetwork
+    inspector: TypeInspector
+    issuer: Issuer
+    keys: KeyManager
+    logs: LogManager
+    monitors: MonitorSupervisor
+    native: Heartbeats
+    queries: NodeQueries
+    shortcomings: Callable[[], tuple[str, ...]]
+    streams: StreamTransport
+    witness_writer: WitnessWriter
+
+
+class AdminBackend:
+    """Serves the admin API from its request threads. ``ports.ClusterAccess`` documents the methods in detail.
+
+    Several components need the back end themselves, so it is created first and receives them in :meth:`attach`.
+    """
+
+    _parts: Components
+
+    def __init__(self, runtime: Runtime, node_config: NodeConfig, clock: SystemClock) -> None:
+        self._runtime = runtime
+        self._node_config = node_config
+        self._clock = clock
+
+    def attach(self, components: Components) -> None:
+        """Complete the back end. Must be called before any component is started."""
+        self._parts = components
+
+    # --- Configuration and history ------------------------------------------------------------------------------------
+
+    def node_id(self) -> NodeId:
+        """Return the id of this node."""
+        return self._runtime.node_id()
+
+    def config(self) -> Config:
+        """Return the configuration at the latest index applied on this node."""
+        return self._runtime.config()
+
+    def view(self) -> LiveView:
+        """Return this node's live state."""
+        return self._runtime.view()
+
+    def execute(
+        self,
+        update: Update,
+        *,
+        request: RequestId | None = None,
+        author: Author = NOBODY,
+        timeout_ms: int = 10_000,
+    ) -> Report | None:
+        """Propose an update and wait for the outcome."""
+        return self._runtime.execute(update, request=request, author=author, timeout_ms=timeout_ms)
+
+    def wait_for_index(self, index: int, timeout_ms: int) -> bool:
+        """Wait until this node has applied the log up to ``index``, and return whether it has."""
+        return self._runtime.wait_for_index(index, timeout_ms)
+
+    def history(self, *, after: int, limit: int, wait_ms: int = 0, only: Selection = EVERYTHING) -> list[HistoryEntry]:
+        """Read the event history."""
+        return self._runtime.history(after=after, limit=limit, wait_ms=wait_ms, only=only)
+
+    def redactor(self) -> Redactor:
+        """Return the redactor for all secrets that this node knows."""
+        return self._runtime.redactor()
+
+    def audit(self, action: str, message: str, author: Author, *, warning: bool = False) -> None:
+        """Record an action in the audit trail."""
+        self._parts.audit.record(action, message, author, warning=warning)
+
+    def backup(self) -> bytes:
+        """Return a backup of the configuration and the cluster's keys."""
+        from clussvc.setup.backup import KEYS, Backup, pack_backup
+
+        with self._parts.keys.locked() as ring:
+            keys = {name: ring.files[name] for name in KEYS}
+        return pack_backup(
+            Backup(config=self.config(), index=self.view().index, at_ms=self._clock.wall_ms(), keys=keys)
+        )
+
+    def stop_service(self) -> None:
+        """Begin a clean stop."""
+        self._runtime.stop_service()
+
+    # --- Certificates and the web console -----------------------------------------------------------------------------
+
+    def make_join_token(self, *, node_name: str, valid_s: int) -> str | Report:
+        """Create a one-time join token for a new node, or return the refusal."""
+        return self._parts.issuer.join_token(node_name=node_name, valid_s=valid_s)
+
+    def make_admin_certificate(self, *, name: str, role: str) -> Mapping[str, str]:
+        """Issue a certificate for a remote administrator."""
+        with self._parts.keys.lock:
+            issued = self._parts.issuer.administrator(name=name, role=role)
+            return {**issued, "ca": issued["ca"] + self._parts.keys.read().files["other.pem"].decode()}
+
+    def renew_admin_certificate(self, certificate: str) -> Mapping[str, str]:
+        """Issue the successor of an administrator's certificate."""
+        with self._parts.keys.locked() as ring:
+            return self._parts.issuer.renew(certificate, ring)
+
+    def certificate_ends(self) -> Mapping[str, str]:
+        """Return the expiry dates of the CA certificate and of the node certificates that this node has seen."""
+        config, own = self.config(), self._parts.certificates.expiry_dates()
+        shown = {"authority": own["authority"], config.node_name(self.node_id()): own["node"]}
+        for node, certificate in sorted(self._parts.streams.certificates().items()):
+            shown[config.node_name(NodeId(node))] = expiry_of(certificate)
+        return {whose: f"{end:%Y-%m-%d}" for whose, end in shown.items()}
+
+    def console_link(self, link_id: str, who: str) -> Mapping[str, str]:
+        """Return a sign-in link to the web console."""
+        return self._parts.console.link(link_id, who)
+
+    def console_sessions(self) -> ConsoleSessions:
+        """Return the sessions of the web console."""
+        return self._parts.console.sessions
+
+    # --- Resource types -----------------------------------------------------------------------------------------------
+
+    def installed_types(self) -> Sequence[TypeDeclaration]:
+        """Return the resource types installed on this node."""
+        return self._parts.inspector.installed()[0]
+
+    def value_problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Return the problems that a resource type finds in these property values."""
+        return self._parts.inspector.problems(type_name, values)
+
+    def check_config(self, check: ConfigCheck, node: str) -> Sequence[str]:
+        """Run a resource's configuration check on a node, and return the problems."""
+        return config_checks.check_on_node(self, self._parts.inspector, check, node)
+
+    def ask_balancer(self, resource: ResourceId, question: Mapping[str, object]) -> Mapping[str, Any]:
+        """Send a request to this node's NLB host of a resource."""
+        return self._parts.balancers.ask(resource, question)
+
+    # --- Quorum and fencing -------------------------------------------------------------------------------------------
+
+    def choose_quorum(self, *, place: str, max_log_kb: int, hold_ms: int, force: bool) -> Quorum:
+        """Validate and prepare a new quorum configuration. Raises ClusterError."""
+        config, index = self.config(), self._runtime.applied_index
+        return choose_on_running(
+            QuorumRequest(place=place, max_log_kb=max_log_kb, hold_ms=max(0, hold_ms), force=force),
+            self._node_config,
+            config,
+            base_index=index,
+        )
+
+    def prepare_witness(self, path: str, token: str, *, force: bool) -> None:
+        """Initialise a witness for this cluster. Raises ClusterError."""
+        nodes = [each for node in self.config().nodes.values() for each in (node.name, *node.addresses)]
+        file, writer = self._node_config, self._parts.witness_writer
+        try:
+            prepare_with_timeout(
+                path, token, cluster=file.cluster_id, name=file.cluster, nodes=nodes, writer=writer, force=force
+            )
+        except ClusterError as error:
+            log.warning("witness.refused", path=path, because=error.message, event_id=1559)
+            raise
+
+    def fence_agent(self, agent: str) -> AgentMetadata:
+        """Return the metadata of a fence agent installed on this node."""
+        return read_metadata(agent)
+
+    def use_fence_device(self, device: FenceDevice, action: str, timeout_ms: int) -> None:
+        """Run one action of a fence device. Raises ClusterError, with secrets redacted."""
+        with self._runtime.secrets.hidden_from_errors():
+            self._parts.fencing.use(device, action, self.config().node_name(device.node), timeout_ms=timeout_ms)
+
+    def fence_level(self, devices: Sequence[FenceDevice], reason: str) -> None:
+        """Fence a node with all devices of one fencing level."""
+        self._parts.fencing.switch_level_off(devices, self.config().node_name(devices[0].node), reason)
+
+    # --- Diagnostics --------------------------------------------------------------------------------------------------
+
+    def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> Mapping[str, Mapping[str, Any]]:
+        """Send a query to the nodes, and return their answers by node name."""
+        return self._parts.queries.inquire(question, nodes)
+
+    def clocks_ms(self, max_age_ms: int) -> Sequence[int]:
+        """Return the wall clock times of the nodes."""
+        config = self.config()
+        names = [node.name for node in config.nodes.values()]
+        return self._parts.clocks.read(config.node_name(self.node_id()), names, max_age_ms)
+
+    def shortcomings(self) -> tuple[str, ...]:
+        """Return the current warnings about this node."""
+        return self._parts.shortcomings()
+
+    def measure_timing(self) -> TimingMeasured:
+        """Return the worst delays since the previous call."""
+        late_ms, gaps = self._parts.native.measure()
+        core_late_ms = self._runtime.take_max_delay_ms()
+        config = self.config()
+        return TimingMeasured(
+            interval_ms=config.timing.heartbeat_interval_ms,
+            sender_late_ms=late_ms,
+            core_late_ms=core_late_ms,
+            gaps_ms={config.node_name(NodeId(node)): gap_ms for node, gap_ms in sorted(gaps.items())},
+            round_trips_ms=self.round_trips_ms(),
+        )
+
+    def round_trips_ms(self) -> Mapping[str, int]:
+        """Return the round-trip time of each pair of nodes: the larger of the two that they measured."""
+        found: dict[str, int] = {}
+        for node, answer in self.inquire({"topic": "round-trips"}).items():
+            for other, round_trip_ms in answer.get("round_trips_ms", {}).items():
+                pair = " and ".join(sorted((node, other)))
+                found[pair] = max(round_trip_ms, found.get(pair, 0))
+        return found
+
+    def statistics(self) -> Mapping[str, int | str]:
+        """Return the counters of the network and the replicated log."""
+        parts = self._parts
+        streams = parts.streams.statistics()
+        return {
+            **{f"heartbeats_{name}": count for name, count in parts.heartbeats.statistics().items()},
+            **{f"streams_{name}": count for name, count in streams.counts.items()},
+            "streams_connected_to": ",".join(map(str, streams.connected)),
+            **{f"streams_trouble_node_{node}": reason for node, reason in streams.last_errors.items()},
+            "log_applied_index": parts.logs.applied_index,
+            "quorum_trouble": self._runtime.secrets.redactor.redact(parts.logs.problem),
+            "default_monitor": str(parts.monitors.pid(DEFAULT_MONITOR) or ""),
+        }

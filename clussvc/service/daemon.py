@@ -1,0 +1,931 @@
+"""The cluster service daemon: wires the node core to its adapters, and handles start-up, SIGTERM and shutdown.
+
+It runs in the foreground and does not use sd_notify or socket activation.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import sys
+import time
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+import structlog
+
+from clussvc import codec
+from clussvc.admin.server import AdminServer, TlsSettings
+from clussvc.comms.heartbeats import PHASES, HeartbeatNetwork, health_bits
+from clussvc.comms.interfaces import InterfaceWatcher
+from clussvc.comms.key_ring import KeyRing
+from clussvc.comms.named_certificate import load_named_certificate
+from clussvc.comms.request import fetch_authorities
+from clussvc.comms.stream_tcp import StreamCallbacks, StreamTransport
+from clussvc.configdb.store import SqliteConfigStore
+from clussvc.consensus.engines import LogEngine
+from clussvc.consensus.log_manager import LogFactory, LogManager
+from clussvc.consensus.raft.protocol.link import CommittedEntryLost
+from clussvc.core.actions import (
+    AddLogMember,
+    CommandMonitor,
+    FenceNode,
+    FenceSelf,
+    ForgetLeader,
+    LogRecord,
+    PeerAddress,
+    PingNetworks,
+    PrepareLastWill,
+    Propose,
+    ReleaseQuorumDisk,
+    RemoveLogMember,
+    SeekQuorumDisk,
+    SendQuorumChange,
+    SetPeers,
+    StartMonitor,
+    StopMonitor,
+    SwitchLog,
+    UseQuorum,
+    UseTiming,
+    UseWitnessDecision,
+    WatchWitness,
+)
+from clussvc.core.events import (
+    Committed,
+    ConfigInstalled,
+    FromLog,
+    InterfacesChanged,
+    MonitorReported,
+    ProposalFailed,
+    ProposalFailure,
+)
+from clussvc.core.node import NodeCore
+from clussvc.eventlog.log import record_to_log, redact_with
+from clussvc.global_update.updates import AddJoinToken, ReportNodeFault
+from clussvc.membership.heartbeat import ReceivedHeartbeat, remembered_later_boot
+from clussvc.membership.heartbeat_sender import SendHeartbeats
+from clussvc.membership.peer_addresses import Endpoint
+from clussvc.membership.peer_progress import PeerProgress, was_reverted_to_single_node
+from clussvc.membership.round_trips import RoundTrips
+from clussvc.metrics.switch import MetricsSwitch
+from clussvc.model.config import Config
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.monitor_messages import MonitorDied, MonitorReport
+from clussvc.model.quorum import Quorum
+from clussvc.model.records import HistoryEntry
+from clussvc.model.settings import Timing
+from clussvc.model.states import NodePhase
+from clussvc.native import Heartbeats
+from clussvc.nlb.host.manager import NlbHostManager
+from clussvc.ports import Outcome, OutcomeKind
+from clussvc.quorum.devices import WitnessWriter
+from clussvc.quorum.disk.messages import Diverged
+from clussvc.quorum.witness import QueryWitness
+from clussvc.resources.monitor.client.connection import MonitorClient
+from clussvc.resources.monitor.client.supervisor import MonitorSupervisor
+from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, mark_dirty, monitor_directory
+from clussvc.service.admin_backend import AdminBackend, Components
+from clussvc.service.hot_restart import Handover, HotRestart, hand_over
+from clussvc.service.log_storage import LogContext, LogStorage
+from clussvc.service.pki.certificates import CertificateManager
+from clussvc.service.pki.issuer import Issuer
+from clussvc.service.pki.key_files import load_tls_contexts, read_authority, read_key
+from clussvc.service.pki.key_rotation import KeyManager
+from clussvc.service.priority import REALTIME_BELOW_MS, change_priority, raise_priority
+from clussvc.service.queries.clocks import NodeClocks
+from clussvc.service.queries.node_query import NodeQueries, machine_up_ms
+from clussvc.service.queries.quorum import QuorumQueries
+from clussvc.service.resource_types.inspector import TypeInspector
+from clussvc.service.resource_types.readiness_check import ReadinessChecker
+from clussvc.service.resource_types.registration import TypeRegistrar
+from clussvc.service.runtime import Inbox, Runtime, SystemClock
+from clussvc.service.start_flags import GROUP_EVENTS, StartFlags
+from clussvc.service.will_writer import WillWriter
+from clussvc.service.workers.address_announcer import AddressAnnouncer, handle_announcement
+from clussvc.service.workers.audit import AuditTrail
+from clussvc.service.workers.console import ConsoleManager
+from clussvc.service.workers.data_dir_watch import DataDirWatch
+from clussvc.service.workers.fence_recorder import FenceRecorder
+from clussvc.service.workers.fencing import FencingManager, with_suspects
+from clussvc.service.workers.health_probe import HealthProber
+from clussvc.service.workers.notifications import Notifier
+from clussvc.service.workers.witness import WitnessManager
+from clussvc.setup.bootstrap import Bootstrap, next_boot, raise_boot, read_initial_snapshot
+from clussvc.setup.join_handler import JoinHandler
+from clussvc.setup.node_config import NodeConfig, read_node_config
+from clussvc.setup.rollback_detection import RollbackDetector
+
+MONITOR_STOP_MS = 5_000
+REVERT_DETECTION_LEASES = 6
+"""Number of leases for which a peer must have received nothing from a later incarnation of this node, before this node
+concludes that it was reverted to a snapshot or backup.
+"""
+
+log = structlog.get_logger()
+
+
+class ClusterService(Runtime):
+    """One complete node: the runtime with all its adapters. :class:`AdminBackend` serves the admin API."""
+
+    def __init__(
+        self,
+        file: NodeConfig,
+        bootstrap: Bootstrap,
+        flags: StartFlags | None = None,
+        lost_log: str = "",
+        handover: Handover | None = None,
+    ) -> None:
+        """Open all adapters without sending or starting anything. Raises ClusterError.
+
+        ``lost_log`` is the reason why this node's replicated log is unusable, if it has to wait for a new one.
+        """
+        self._node_config, self._lost_log = file, lost_log
+        self._flags = flags or StartFlags()
+        self._clock = SystemClock()
+        self._started_ms = self._clock.now_ms()
+        inbox = Inbox()
+        store = SqliteConfigStore(file.database)
+        stored = store.load()
+        self._rollback = RollbackDetector(file)
+        self._peer_progress, self._highest_known = PeerProgress(), max(bootstrap.members)
+        self._data_dir_watch = DataDirWatch(file.data / "lock", self._data_dir_gone)
+        boot = self._boot = self._boot_of(stored, handover)
+        if stored is None or stored[1].quorum.generation != bootstrap.quorum.generation:
+            # The database is only a copy of the log's state. It is empty or belongs to another log generation, so do
+            # not use it.
+            stored = read_initial_snapshot(file, bootstrap.quorum)
+        config = stored[1] if stored else None
+        quorum = config.quorum if config else bootstrap.quorum
+        timing = config.timing if config else quorum.timing_of(bootstrap.profile)
+        self._health_probe = self._make_health_probe(inbox)
+        self._open_types()
+        self._endpoint = Endpoint(addresses=file.addresses, port=file.port, admin_port=file.admin_port)
+        super().__init__(
+            core=self._make_core(bootstrap, stored, quorum, timing),
+            inbox=inbox,
+            clock=self._clock,
+            store=store,
+            log_record=self._log_entry,
+            take_heartbeats=self._receive_heartbeats,
+        )
+        self._backend = AdminBackend(self, file, self._clock)
+        self._keys = KeyManager(file, self._use_keys)
+        self._issuer = Issuer(self._backend, read_authority(file.keys, file.cluster_id), self._clock)
+        self._monitors = MonitorSupervisor(self._make_monitor, self._handle_monitor_report, stop_ms=MONITOR_STOP_MS)
+        self._will = WillWriter(file.run, lambda incarnation: self._native.compose_will(incarnation))
+        self._init_state()
+        self._timing = timing
+        self._open_tie_breakers()
+        self._open_network(boot, handover.heartbeats if handover else 0)
+        self._open_keys()
+        self._open_logs(bootstrap, stored, quorum)
+        self._open_hot_restart(handover)
+        self._open_administration()
+        self._attach_backend()
+        self._register_actions()
+
+    # --- Construction -------------------------------------------------------------------------------------------------
+
+    def _init_state(self) -> None:
+        self._watched: tuple[object, ...] = ()
+        self._member_changes: dict[NodeId, tuple[str, Outcome]] = {}
+        """The outcome of the latest Raft membership change, for each node."""
+        self._has_lease_to_lose = False
+        self._shortcomings: tuple[str, ...] = ()
+        self.config_path: Path | None = None
+        """Path of the node configuration file, for detecting changes since the start; None disables that."""
+        self.evicted_because = ""
+        """A description of the eviction and of who reported it, set once this node learns of it. The node's stored
+        state is useless from then on.
+        """
+        self._peer_addresses: dict[NodeId, tuple[tuple[str, int], ...]] = {}
+
+    def _boot_of(self, stored: tuple[int, Config] | None, handover: Handover | None) -> int:
+        if handover is None:
+            own = stored[1].nodes.get(NodeId(self._node_config.node_id)) if stored else None
+            return next_boot(
+                self._node_config, own.boot if own else 0, has_forgotten=bool(self._rollback.reverted_reason)
+            )
+        found = stored and stored[0], (self._node_config.data / "boot").read_text()
+        if self._rollback.reverted_reason or found != (handover.estate.index, str(handover.boot)):
+            raise ClusterError(
+                "handover-failed", "the data directory was changed during the restart; start the service"
+            )
+        return handover.boot
+
+    def _open_types(self) -> None:
+        node = NodeId(self._node_config.node_id)
+        self._inspector, self._background_inspector = TypeInspector(), TypeInspector(background=True)
+        self._types = TypeRegistrar(node, installed=self._inspector.installed, config=self.config, execute=self.execute)
+        self._readiness = ReadinessChecker(
+            node,
+            ready=lambda query: self.secrets.redactor.redact_nested(self._background_inspector.ready(query)),
+            config=self.config,
+            execute=self.execute,
+        )
+
+    def _open_tie_breakers(self) -> None:
+        """Create the components that resolve a split brain: fencing and the witness."""
+        file = self._node_config
+        self._fence_recorder = FenceRecorder(
+            lambda note, request: self.execute(note, request=request), lambda: self.config().level
+        )
+        self._fencing = FencingManager(
+            file.self_fence,
+            self._clock,
+            self._inbox.put,
+            self._silence_of,
+            holds_quorum=self.holds_quorum,
+            record=self._fence_recorder.record,
+        )
+        self._witness_writer = WitnessWriter(node=NodeId(file.node_id), boot=self._boot)
+        self._round_trips = RoundTrips(NodeId(file.node_id))
+        self._witness = WitnessManager(file.cluster_id, self._witness_writer, self._inbox.put)
+
+    def _open_hot_restart(self, handover: Handover | None) -> None:
+        self._hot_restart = HotRestart(
+            self._backend,
+            self._node_config,
+            self._clock,
+            handover,
+            lambda: self._file_changed or self._rollback.reverted_reason,
+        )
+        if handover is not None:
+            self._core.resume(handover.estate)
+            self._monitors.resume(handover.ties)
+            log.info("service.resumed", incarnation=handover.estate.incarnation)
+
+    def _make_health_probe(self, inbox: Inbox) -> HealthProber:
+        return HealthProber(
+            self._node_config.run,
+            unreached=lambda: self._streams.unreachable(),
+            is_member=lambda: self._view.phase is NodePhase.MEMBER,
+            notify=inbox.put,
+        )
+
+    def _make_core(
+        self, bootstrap: Bootstrap, stored: tuple[int, Config] | None, quorum: Quorum, timing: Timing
+    ) -> NodeCore:
+        file, config = self._node_config, stored[1] if stored else None
+        return NodeCore(
+            node=NodeId(file.node_id),
+            boot=self._boot,
+            timing=timing,
+            peers=_first_peers(bootstrap, config, file.node_id),
+            index=stored[0] if stored else 0,
+            config=config,
+            now_ms=self._clock.now_ms(),
+            quorum=quorum,
+            found=(RequestId(file.cluster_id), bootstrap.found) if bootstrap.found else None,
+            leftovers=dirty_monitors(file.run),
+            probe=self._health_probe.first_check(),
+            endpoint=self._endpoint,
+        )
+
+    def _register_actions(self) -> None:
+        """Assign an adapter to each action of the core."""
+        self.register_handlers(
+            {
+                SetPeers: self._set_peers,
+                PingNetworks: lambda action: self._interfaces.ping(action.targets),
+                SendHeartbeats: self._renew_heartbeat,
+                UseTiming: self._use_timing,
+                UseQuorum: lambda action: self._logs.use_quorum(action.quorum),
+                SwitchLog: self._logs.change,
+                SendQuorumChange: self._logs.send_change_notice,
+                PrepareLastWill: lambda action: self._will.set_incarnation(action.incarnation),
+                ForgetLeader: lambda action: self._logs.forget_leader(int(action.node)),
+                SeekQuorumDisk: self._logs.contest,
+                ReleaseQuorumDisk: lambda action: self._logs.give_back(),
+                Propose: self._propose,
+                AddLogMember: self._change_log_members,
+                RemoveLogMember: self._change_log_members,
+                QueryWitness: self._witness.submit,
+                WatchWitness: lambda action: self._witness.watch(action.witness),
+                UseWitnessDecision: self._logs.use_decision,
+                StartMonitor: self._start_monitor,
+                StopMonitor: self._stop_monitor,
+                CommandMonitor: self._command_monitor,
+                LogRecord: self._note,
+                FenceSelf: self._fence_self,
+                FenceNode: self._fence_node,
+            }
+        )
+
+    def _open_network(self, boot: int, sent: int) -> None:
+        file = self._node_config
+        listen = tuple((address, file.port) for address in file.addresses)
+        heartbeat_key = read_key(file.keys / "heartbeat.key")
+        server_tls, client_tls = load_tls_contexts(file.keys)
+        authority = self._issuer.authority
+        self._open_certificates()
+        self._join_handler = JoinHandler(access=self._backend, keys=self._keys.locked, clock=self._clock)
+
+        async def on_join(request: bytes) -> bytes:
+            return await asyncio.to_thread(self._join_handler.answer, request)
+
+        self._native = Heartbeats(file.node_id, boot, heartbeat_key, level=LEVEL_MAX, sent=sent)
+        self._heartbeats = HeartbeatNetwork(
+            native=self._native, cluster_id=file.cluster_id, listen=listen, on_news=self._inbox.nudge
+        )
+        self._interfaces = InterfaceWatcher(
+            addresses=file.addresses,
+            ages=lambda: self._heartbeats.ages(self._clock.now_ms()),
+            notify=self._handle_interfaces,
+            lost_ms=self._timing.lease_ms,
+            on_added=self._heartbeats.address_added,
+        )
+        self._streams = StreamTransport(
+            node_id=file.node_id,
+            cluster_id=file.cluster_id,
+            listen=listen,
+            server_tls=server_tls,
+            client_tls=client_tls,
+            authority=authority.pair.certificate,
+            callbacks=StreamCallbacks(
+                on_message=lambda sender, kind, payload: self._logs.receive(sender, kind, payload),
+                on_connected=lambda node: self._logs.peer_connected(node),
+                on_disconnected=lambda node: self._logs.peer_disconnected(node),
+                on_join=on_join,
+                is_evicted=self._has_evicted,
+                on_unknown=self._handle_unknown_caller,
+                on_evicted=lambda node: self._handle_eviction(f"node {node}"),
+                on_addresses=lambda node, announcement: handle_announcement(
+                    self._core.config, NodeId(node), announcement, self._inbox.put
+                ),
+                on_query=lambda query: self._queries.answer(query),
+            ),
+        )
+        self._announcer = AddressAnnouncer(
+            NodeId(file.node_id),
+            self._endpoint,
+            tls=client_tls,
+            config=lambda: self._core.config,
+            is_member=lambda: self._view.phase is NodePhase.MEMBER,
+            reached=self._reached_peers,
+        )
+
+    def _open_certificates(self) -> None:
+        self._certificates = CertificateManager(
+            self._node_config.keys,
+            self._issuer.authority,
+            query_peers=self._authorities_of_others,
+            may_renew_authority=self._may_renew_authority,
+            use=lambda _: self._use_keys(self._keys.read()),
+            lock=self._keys.lock,
+            warn=self._warn_of_certificate,
+        )
+
+    def _open_keys(self) -> None:
+        ring = self._keys.read()
+        self._balancers = NlbHostManager(self._backend, self._node_config.run, ring.first_secret)
+        self._keys_in_use: KeyRing | None = None
+        self._use_keys(ring)
+
+    def _open_logs(self, bootstrap: Bootstrap, stored: tuple[int, Config] | None, quorum: Quorum) -> None:
+        context = LogContext(
+            notify=self._inbox.put,
+            send=lambda generation, kind, node, frame: self._logs.send_frame(generation, kind, node, frame),
+            timing=lambda: self._timing,
+            failed=self._log_failed,
+        )
+        self._log_storage = LogStorage(
+            self._node_config,
+            bootstrap,
+            self._flags,
+            self._rollback,
+            context,
+            boot=self._boot,
+            started_ms=self._started_ms,
+        )
+        self._logs = LogManager(
+            self._log_storage.open_first(stored, quorum, self._lost_log),
+            quorum,
+            cluster_id=self._node_config.cluster_id,
+            factory=LogFactory(
+                begin=self._begin_log, discard=self._log_storage.discard, snapshot=self._log_storage.snapshot
+            ),
+            send=lambda node, kind, payload: _ignore(self._streams.send(node, kind, payload)),
+            notify=self._inbox.put,
+            die=self.die,
+        )
+
+    def _begin_log(self, action: SwitchLog) -> LogEngine:
+        """Open the log of a new quorum generation. Runs in its own thread."""
+        engine = self._log_storage.begin(action)
+        self._lost_log = ""
+        return engine
+
+    def _data_dir_gone(self) -> None:
+        self.die(
+            f"the data directory {self._node_config.data} was deleted or replaced while the service was running, so "
+            "this node's writes are no longer durable"
+        )
+
+    def _log_failed(self, error: Exception) -> None:
+        if isinstance(error, Diverged):
+            self._rollback.mark_overruled(str(error))
+            self.die(f"{error}. It stops its resources; at its next start it sets its state aside and joins again")
+        if isinstance(error, CommittedEntryLost):
+            self._rollback.mark_overruled(str(error))
+            self.die(f"a majority of the nodes was reverted and has continued without what this node knows: {error}")
+        self.die(f"the replicated log has failed: {error}")
+
+    def _open_administration(self) -> None:
+        file = self._node_config
+        tls = None
+        if file.admin_port:
+            tls = TlsSettings(
+                host=file.addresses[0],
+                port=file.admin_port,
+                certificate=file.keys / "node.pem",
+                key=file.keys / "node.key",
+                authority=file.keys / "ca.pem",
+                load_named=lambda context, hosts: load_named_certificate(file.keys, context, hosts),
+            )
+        file.socket.parent.mkdir(parents=True, exist_ok=True)
+        self._admin = AdminServer(self._backend, file.socket, tls)
+        self._metrics = MetricsSwitch(self._backend, file.addresses[0])
+        self._console, self._notifier = ConsoleManager(file), Notifier(self._report_problem)
+        of_quorum = QuorumQueries(
+            self._backend, file, self._witness_writer, lambda: self._round_trips.medians_ms(self._clock.now_ms())
+        )
+        self._queries = NodeQueries(
+            self._backend,
+            file,
+            self._inspector,
+            {
+                "keys": self._keys.answer,
+                "restart": self._hot_restart.answer,
+                **of_quorum.topics,
+                "nlb": self._balancers.answer,
+            },
+        )
+        redact_with(lambda: self.secrets.redactor)
+        self._audit = AuditTrail(self._backend, self._clock, record_to_log)
+
+    def _attach_backend(self) -> None:
+        self._backend.attach(
+            Components(
+                audit=self._audit,
+                balancers=self._balancers,
+                certificates=self._certificates,
+                clocks=NodeClocks(lambda: self._queries.inquire({"topic": "clock"}, ()), self._clock),
+                console=self._console,
+                fencing=self._fencing,
+                heartbeats=self._heartbeats,
+                inspector=self._inspector,
+                issuer=self._issuer,
+                keys=self._keys,
+                logs=self._logs,
+                monitors=self._monitors,
+                native=self._native,
+                queries=self._queries,
+                shortcomings=self._current_shortcomings,
+                streams=self._streams,
+                witness_writer=self._witness_writer,
+            )
+        )
+
+    # --- Start-up and shutdown ----------------------------------------------------------------------------------------
+
+    def serve(self) -> str:
+        """Run until the service stops, and return the reason. Raises ClusterError if it cannot start."""
+        for number in (signal.SIGTERM, signal.SIGINT):
+            signal.signal(number, lambda *_: self.stop_service())
+        # Start-up is CPU-heavy and has no lease to lose, so real-time priority is postponed until the node needs a
+        # lease.
+        self._shortcomings = raise_priority(max(self._timing.lease_ms, REALTIME_BELOW_MS))
+        if self._flags.observer_flag:
+            # Stay off the network: the other nodes would admit a reachable node and give it groups.
+            self._shortcomings += (self._logs.problem,)
+        else:
+            self._start_network()
+            self._shortcomings += (self._logs.problem,) if self._lost_log else ()
+        self._shortcomings += self._fencing.open(self._timing)
+        for shortcoming in self._shortcomings:
+            log.warning("service.shortcoming", because=shortcoming)
+        self._logs.start()
+        self._data_dir_watch.start()
+        self._admin.start()
+        self._balancers.start()
+        config = self._core.config
+        if config is not None:
+            self._metrics.on_config(config)
+            self._console.update_config(config)
+            self._console.sessions.on_config(config)
+        if config is not None and NodeId(self._node_config.node_id) in config.evicted:
+            self._handle_eviction("the log")
+        log.info("service.started", pid=os.getpid(), machine_up_ms=machine_up_ms(), local_time=time.strftime("%FT%T%z"))
+        try:
+            self.run()
+        finally:
+            self._close()
+        if self._core.holds_nothing:
+            for name in dirty_monitors(self._node_config.run):
+                mark_clean(self._node_config.run, name)
+        return self.stopped_because
+
+    def _start_network(self) -> None:
+        self._streams.start()
+        self._heartbeats.start()
+        self._interfaces.start()
+        self._certificates.start()
+        self._health_probe.start()
+        self._types.start()
+        self._readiness.start()
+        self._announcer.start()
+        if self._heartbeats.without_realtime:
+            self._shortcomings += (
+                f"the heartbeat thread has no real-time priority ({self._heartbeats.without_realtime}), so a busy"
+                " machine may make the node look dead; give the service CAP_SYS_NICE",
+            )
+
+    def _between_turns(self) -> None:
+        """Restart in place, if that was requested and the node is idle."""
+        if not self._hot_restart.wanted:
+            return
+        with self._monitors.paused() as monitors:
+            restart_state = self._core.restart_state(self._clock.now_ms())
+            self._hot_restart.wait_reason = (
+                restart_state if isinstance(restart_state, str) else "its resource monitors are busy"
+            )
+            if isinstance(restart_state, str) or not self._inbox.is_empty:
+                return
+            if set(monitors) != {each.name for each in restart_state.monitors.states}:
+                return
+            log.info("service.restarts")
+            self._writer.close()
+            self._native.stop()
+            sent, release = self._native.statistics()["composed"], self._hot_restart.monitors_release
+            try:
+                hand_over(
+                    Handover(
+                        boot=self._boot, heartbeats=sent, estate=restart_state, ties=monitors, monitors_release=release
+                    )
+                )
+            except (OSError, ClusterError) as error:
+                self.die(f"the installed program cannot take over: {error}")
+
+    def _close(self) -> None:
+        self._data_dir_watch.stop()
+        self._admin.stop()
+        self._metrics.stop()
+        self._console.stop()
+        self._balancers.stop()
+        self._monitors.close()
+        self._fence_recorder.stop()
+        self._fencing.stop(disarm=self._core.holds_nothing)
+        self._logs.stop()
+        self._witness.stop()
+        self._health_probe.stop()
+        self._types.stop()
+        self._readiness.stop()
+        self._inspector.close()
+        self._background_inspector.close()
+        self._announcer.stop()
+        self._interfaces.stop()
+        self._certificates.stop()
+        self._streams.stop()
+        self._heartbeats.stop()
+        self._store.close()
+        self._rollback.close()
+
+    # --- Network ------------------------------------------------------------------------------------------------------
+
+    def _receive_heartbeats(self) -> tuple[ReceivedHeartbeat, ...]:
+        received = self._heartbeats.take()
+        for each in received:
+            self._round_trips.record(each)
+            applied = self._peer_progress.record(each.heartbeat, each.received_ms)
+            if applied:
+                self._logs.remind(int(each.heartbeat.sender), applied)
+            if each.acknowledged_ms is None:
+                # The peer does not receive this node's heartbeats, or has only just begun to.
+                seq, quiet_ms = self._native.statistics()["composed"], REVERT_DETECTION_LEASES * self._timing.lease_ms
+                boot = remembered_later_boot(
+                    each, NodeId(self._node_config.node_id), boot=self._boot, seq=seq, quiet_ms=quiet_ms
+                )
+                if boot:
+                    self._handle_reverted(each.heartbeat.sender, boot)
+        return received
+
+    def _handle_reverted(self, by: NodeId, boot: int) -> None:
+        """Stop the service because this node was reverted: a peer has seen later heartbeats and rejects the current
+        ones as replays.
+        """
+        self._rollback.mark_reverted(f"node {by} has seen a later incarnation of it, which has ended")
+        raise_boot(self._node_config, boot)
+        self.die("this machine was reverted to an earlier state while the service was running; restart the service")
+
+    def _renew_heartbeat(self, action: SendHeartbeats) -> None:
+        if self._lost_log:
+            # Send no heartbeats. The node would be admitted and given groups, but without a log it could not learn of
+            # that.
+            return
+        self._fencing.feed_watchdog(action.until_ms)
+        if not self._has_lease_to_lose and action.phase is not NodePhase.STARTING:
+            self._has_lease_to_lose = True
+            self._raise_priority()
+        if self._watched != (action.watched, action.watch_ms):
+            self._watched = action.watched, action.watch_ms
+            self._native.watch(action.watched, action.watch_ms)
+        self._native.vouch(
+            until_ms=0 if action.suppressed else action.until_ms,
+            grants_until_ms=action.grants_until_ms,
+            interval_ms=action.interval_ms,
+            phase=PHASES.index(action.phase),
+            attempt=action.attempt,
+            incarnation=action.incarnation,
+            index=action.index,
+            voters_version=action.voters_version,
+            marks=health_bits(action),
+            at_once=action.at_once,
+            probe=action.probe,
+        )
+
+    def _set_peers(self, action: SetPeers) -> None:
+        if self._flags.observer_flag:
+            return
+        self._log_storage.remember_members(action)
+        addresses = {
+            node: tuple((address, peer.port) for address in peer.addresses) for node, peer in action.peers.items()
+        }
+        self._peer_addresses = addresses
+        self._heartbeats.set_peers(addresses, self._clock.now_ms(), action.internal)
+        self._streams.set_peers({int(node): _in_use(where, action.internal) for node, where in addresses.items()})
+        self._will.set_targets(tuple(where for each in addresses.values() for where in each))
+
+    def _reached_peers(self) -> Mapping[NodeId, tuple[tuple[str, int], ...]]:
+        connected = self._streams.statistics().connected
+        return {node: where for node, where in self._peer_addresses.items() if int(node) in connected}
+
+    def _handle_interfaces(self, event: InterfacesChanged) -> None:
+        self._inbox.put(event)
+        troubled = {position for position, link in event.links.items() if link.problem}
+        self._streams.avoid(
+            {
+                int(node): frozenset(
+                    address
+                    for position, address in enumerate(where)
+                    if position in troubled or (node, position) not in event.reachable
+                )
+                for node, where in self._peer_addresses.items()
+            }
+        )
+
+    def _use_timing(self, action: UseTiming) -> None:
+        timing = self._timing = action.timing
+        self._interfaces.use_timing(timing.lease_ms)
+        self._logs.use_timing(timing)
+        if self._has_lease_to_lose:
+            self._raise_priority()
+
+    def _raise_priority(self) -> None:
+        for shortcoming in change_priority(self._timing.lease_ms):
+            if shortcoming not in self._shortcomings:
+                self._shortcomings += (shortcoming,)
+                log.warning("service.shortcoming", because=shortcoming)
+
+    # --- Replicated log -----------------------------------------------------------------------------------------------
+
+    def _propose(self, action: Propose) -> None:
+        request, generation = action.proposal.request, self._logs.quorum.generation
+
+        def failed(fate: ProposalFailure, detail: str) -> None:
+            event = ProposalFailed(request=request, fate=fate, detail=detail)
+            self._inbox.put(FromLog(generation=generation, event=event))
+
+        def done(outcome: Outcome) -> None:
+            # Report only failures here. The core learns of a committed proposal when the log applies it.
+            if outcome.kind is not OutcomeKind.COMMITTED:
+                fate = ProposalFailure.NOT_APPLIED if outcome.kind is OutcomeKind.REFUSED else ProposalFailure.UNKNOWN
+                failed(fate, outcome.detail)
+
+        try:
+            command = codec.encode_proposal(action.proposal)
+        except ClusterError as error:
+            failed(ProposalFailure.UNENCODABLE, error.message)
+            return
+        self._logs.propose(command, action.timeout_ms / 1000, done)
+
+    def _change_log_members(self, action: AddLogMember | RemoveLogMember) -> None:
+        what = "log.add-member" if isinstance(action, AddLogMember) else "log.remove-member"
+
+        def done(outcome: Outcome) -> None:
+            # Log only changes: the request is retried for as long as a node is unreachable.
+            if self._member_changes.get(action.node) != (what, outcome):
+                self._member_changes[action.node] = what, outcome
+                log.info(what, node=action.node, outcome=outcome.kind.value, detail=outcome.detail)
+
+        self._logs.change_members(action, done)
+
+    # --- Resource monitors --------------------------------------------------------------------------------------------
+
+    def _make_monitor(self, name: str) -> MonitorClient:
+        return MonitorClient(
+            (
+                *(sys.executable, "-m", "clussvc.service.monitor_main"),
+                *("--parallel-starts", str(self._node_config.parallel_starts)),
+                *("--key-file", str(self._node_config.keys / "heartbeat.key")),
+                *("--release-budget", str(self._timing.release_budget_ms)),
+                *(arg for means in self._node_config.self_fence for arg in ("--self-fence", means)),
+            ),
+            monitor_directory(self._node_config.run, name),
+            lambda report: self._handle_monitor_report(name, report),
+        )
+
+    def _handle_monitor_report(self, name: str, report: MonitorReport) -> None:
+        self._inbox.put(MonitorReported(monitor=name, report=self.secrets.report(report)))
+
+    def _start_monitor(self, action: StartMonitor) -> None:
+        try:
+            mark_dirty(self._node_config.run, action.monitor)
+        except OSError as error:
+            self._handle_monitor_report(action.monitor, MonitorDied(why=f"its directory cannot be written: {error}"))
+            return
+        self._monitors.start(action.monitor)
+
+    def _stop_monitor(self, action: StopMonitor) -> None:
+        mark_clean(self._node_config.run, action.monitor)
+        self._monitors.stop(action.monitor)
+
+    def _command_monitor(self, action: CommandMonitor) -> None:
+        self._monitors.send(action.monitor, action.command)
+
+    # --- Eviction -----------------------------------------------------------------------------------------------------
+
+    def _has_evicted(self, node: int) -> bool:
+        """Return whether a node was evicted. An eviction is final, because node ids are never reused, but only a node
+        with quorum may report it.
+        """
+        config = self._core.config
+        return config is not None and NodeId(node) in config.evicted and self._view.holds_quorum
+
+    def _handle_applied(self, event: Committed | ConfigInstalled) -> None:
+        super()._handle_applied(event)
+        self._types.update_config(event.config)
+        self._readiness.update_config(event.config)
+        self._monitors.update_config(event.config)
+        self._metrics.on_config(event.config)
+        self._console.update_config(event.config)
+        update = event.proposal.update if isinstance(event, Committed) and event.refusal is None else None
+        self._console.sessions.on_config(event.config, update)
+        self._audit.update_config(event.config)
+        if isinstance(update, AddJoinToken) and self._view.phase is NodePhase.MEMBER:
+            self._join_handler.track_token(update)
+        if NodeId(self._node_config.node_id) in event.config.evicted:
+            self._handle_eviction("the log")
+
+    def _handle_unknown_caller(self, node: int) -> None:
+        """Handle a connection from an unknown node: stop if this node was reverted to a time when it was the only node.
+
+        Such a node would have quorum by itself and must not use it. A reverted node that knows other nodes is safe,
+        because it cannot act without one that has the newer state.
+        """
+        config = self._core.config
+        if config is None or self._flags.observer_flag or self._logs.may_know(node):
+            return
+        if not was_reverted_to_single_node(config, caller=node, highest_known=self._highest_known):
+            return
+        reason = (
+            f"this machine was reverted to a time before node {node} joined the cluster {self._node_config.cluster}"
+        )
+        self._rollback.mark_outdated(reason)
+        self.die(reason)
+
+    def _handle_eviction(self, source: str) -> None:
+        """Stop the service because this node was evicted. May be called from any thread."""
+        if self._view.phase is NodePhase.MEMBER or self._flags.observer_flag or self.evicted_because:
+            # A current member is never evicted, so such a report comes from a diverged history of the cluster.
+            return
+        self.evicted_because = (
+            f"this node was evicted from the cluster {self._node_config.cluster} (according to {source})"
+        )
+        log.warning("node.was-evicted", because=self.evicted_because)
+        self.stop_service()
+
+    # --- Logging and fencing ------------------------------------------------------------------------------------------
+
+    def _log_entry(self, entry: HistoryEntry) -> None:
+        if not (self._flags.nogroupinfoevtlogging and entry.record.name in GROUP_EVENTS):
+            record_to_log(entry.record, cursor=entry.cursor, at_ms=entry.at_ms)
+            if self._core.config is not None and self._view.phase is NodePhase.MEMBER:
+                self._notifier.submit(self._core.config, entry, is_sender=self._view.coordinator == self._view.node)
+
+    def _note(self, action: LogRecord) -> None:
+        record = self.secrets.record(action.record)
+        record_to_log(record)
+        if self._core.config is not None:
+            entry = HistoryEntry(cursor=0, at_ms=self._clock.wall_ms(), record=record)
+            self._notifier.submit(self._core.config, entry, is_sender=True)
+
+    def _fence_self(self, action: FenceSelf) -> None:
+        config = self._core.config
+        self._fencing.fence_self(with_suspects(action.reason, config, self._view.node) if config else action.reason)
+
+    def _fence_node(self, action: FenceNode) -> None:
+        self._fencing.fence_node(action.order, self.config().node_name(action.order.devices[0].node))
+
+    def _silence_of(self, node: NodeId) -> tuple[int | None, int]:
+        peer = self.view().peers.get(node)
+        return peer.silent_ms if peer is not None else None, self._timing.down_after_ms()
+
+    # --- Certificates and keys ----------------------------------------------------------------------------------------
+
+    def _authorities_of_others(self) -> Iterator[bytes]:
+        return fetch_authorities([where[0] for where in list(self._peer_addresses.values()) if where])
+
+    def _may_renew_authority(self) -> bool:
+        config, view = self._core.config, self._view
+        return config is not None and config.level >= 1 and view.holds_quorum and view.coordinator == view.node
+
+    def _use_keys(self, ring: KeyRing) -> None:
+        """Switch to new keys. Remote administration, the console and the monitors read the files on each use
+        instead.
+        """
+        if ring == self._keys_in_use:
+            return
+        secret, other = ring.files["heartbeat.key"], ring.files["other.key"]
+        self._native.use_keys(secret, other or secret)
+        self._will.write()
+        server_tls, self._announcer.tls = load_tls_contexts(self._node_config.keys)
+        self._streams.use_certificates(server_tls, self._announcer.tls, ring.files["ca.pem"])
+        if self._keys_in_use and self._keys_in_use.files["other.key"] and not other:
+            self._streams.reconnect_all()
+        self._issuer.authority = self._certificates.authority = ring.authority
+        self._balancers.use_secrets(secret, other)
+        self._keys_in_use = ring
+
+    def _warn_of_certificate(self, problem: str) -> None:
+        log.warning("certificate.ends", because=problem)
+        config = self._core.config
+        if config is not None and config.level >= 1 and self._view.holds_quorum:
+            node = self._view.node
+            self.execute(ReportNodeFault(node=node, because=f"On {config.node_name(node)} {problem}"))
+
+    def _report_problem(self, problem: str) -> None:
+        """Add a warning about this node to the event history, if the node has quorum and the level allows it."""
+        node = self.node_id()
+        self.execute(ReportNodeFault(node=node, because=f"On {self.config().node_name(node)} {problem}"))
+
+    # --- Warnings -----------------------------------------------------------------------------------------------------
+
+    @property
+    def _file_changed(self) -> str:
+        """A notice if the node configuration file has changed since the start; otherwise empty."""
+        if self.config_path is None:
+            return ""
+        try:
+            changed = read_node_config(self.config_path) != self._node_config
+        except ClusterError as error:
+            return f"the service could not be started again: {error.message}"
+        return (
+            "the node configuration file was changed; that takes effect when the service is restarted"
+            if changed
+            else ""
+        )
+
+    def _current_shortcomings(self) -> tuple[str, ...]:
+        """Return the warnings from start-up, followed by the current problems of the components."""
+        missing = [
+            f"the machine does not have the address {address} from its configuration file; it is used as soon as it "
+            "is assigned"
+            for address in self._interfaces.missing
+        ]
+        problems = (
+            self._logs.problem if self._rollback.reverted_reason else "",
+            self._announcer.problem,
+            self._metrics.problem,
+        )
+        missing += self._notifier.problems(self._core.config) if self._core.config is not None else ()
+        now = (*problems, self._keys.problem, self._hot_restart.problem, self._file_changed, *missing)
+        return (*self._shortcomings, *(each for each in now if each and each not in self._shortcomings))
+
+
+def _first_peers(bootstrap: Bootstrap, config: Config | None, own: int) -> dict[NodeId, PeerAddress]:
+    """Return the peers to contact before the log has been read."""
+    if config is not None:
+        return {
+            node.id: PeerAddress(name=node.name, addresses=node.addresses, port=node.port)
+            for node in config.nodes.values()
+            if node.id != own
+        }
+    return {
+        NodeId(node): PeerAddress(name=name, addresses=addresses, port=port)
+        for node, (name, addresses, port) in bootstrap.members.items()
+        if node != own
+    }
+
+
+def _in_use(where: tuple[tuple[str, int], ...], internal: tuple[int, ...] | None) -> tuple[tuple[str, int], ...]:
+    """Return the addresses of a peer for TCP streams, best first. If none is on an internal network, all are used."""
+    wanted = tuple(where[position] for position in internal or () if position < len(where))
+    return wanted or where
+
+
+def _ignore(_queued: bool) -> None:
+    """Ignore the result of a send; the log's protocol retransmits whatever could not be queued."""

@@ -1,0 +1,247 @@
+"""Storage of the replicated logs in this node's data directory: opens, creates and discards them.
+
+It also records in ``birth.json`` which log this node takes part in.
+"""
+
+from __future__ import annotations
+
+import shutil
+import threading
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+from clussvc import codec
+from clussvc.comms.wire import FrameKind
+from clussvc.consensus.diagnosis import diagnose_disk, diagnose_journal
+from clussvc.consensus.disk.thread import DiskLogThread
+from clussvc.consensus.engines import DiskEngine, LogEngine, LostLogEngine, NoEngine, RaftEngine
+from clussvc.consensus.raft.api import (
+    SNAPSHOT_NAME,
+    DiskStorage,
+    RaftSettings,
+    RaftThread,
+    decode_snapshot,
+    encode_snapshot,
+)
+from clussvc.consensus.raft.persistence.initial_snapshot import initial_snapshot, store_initial_snapshot
+from clussvc.consensus.raft.values import PriorProgress
+from clussvc.consensus.state_machine import ReplicatedState
+from clussvc.core.actions import SetPeers, SwitchLog
+from clussvc.core.events import Event, FromLog, LeadershipChanged
+from clussvc.model.config import Config
+from clussvc.model.ids import NodeId
+from clussvc.model.quorum import Quorum
+from clussvc.model.settings import PROFILES, Timing, disk_timing
+from clussvc.service.start_flags import StartFlags
+from clussvc.setup.bootstrap import INITIAL_SNAPSHOT_NAME, Bootstrap, write_bootstrap
+from clussvc.setup.node_config import NodeConfig
+from clussvc.setup.quorum_choice import opener, standbys_can_read
+from clussvc.setup.rollback_detection import RollbackDetector
+
+IndexedConfig = tuple[int, Config]
+"""A log index and the configuration at that index."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LogContext:
+    """The parts of the service that a replicated log needs."""
+
+    notify: Callable[[Event], None]
+    send: Callable[[int, FrameKind, int, bytes], None]
+    """Sends a frame; the arguments are the log generation, the frame kind, the node and the frame."""
+    timing: Callable[[], Timing]
+    failed: Callable[[Exception], None]
+
+
+class LogStorage:
+    """The logs of one node. The first is opened by the start-up thread, later ones by a separate thread."""
+
+    def __init__(
+        self,
+        file: NodeConfig,
+        bootstrap: Bootstrap,
+        flags: StartFlags,
+        rollback: RollbackDetector,
+        context: LogContext,
+        *,
+        boot: int,
+        started_ms: int,
+    ) -> None:
+        """``started_ms`` is the node's start time on its own clock."""
+        self._node_config = file
+        self._bootstrap = bootstrap
+        self._bootstrap_lock = threading.Lock()
+        self._flags = flags
+        self._rollback = rollback
+        self._context = context
+        self._boot = boot
+        self._started_ms = started_ms
+
+    # --- birth.json -------------------------------------------------------------------------------------------------
+
+    def remember_members(self, action: SetPeers) -> None:
+        """Store the members in birth.json, so that the node can find them and rebuild a lost database from the log."""
+        file = self._node_config
+        members = {file.node_id: (file.node, file.addresses, file.port)} | {
+            int(node): (peer.name, peer.addresses, peer.port) for node, peer in action.peers.items()
+        }
+        with self._bootstrap_lock:
+            if action.peers and members != self._bootstrap.members:
+                self._save_bootstrap(replace(self._bootstrap, members=members))
+
+    def _save_bootstrap(self, bootstrap: Bootstrap) -> None:
+        self._bootstrap = bootstrap
+        write_bootstrap(self._node_config, bootstrap)
+
+    # --- Opening, creating and discarding logs ------------------------------------------------------------------------
+
+    def open_first(self, stored: IndexedConfig | None, quorum: Quorum, lost: str) -> LogEngine:
+        """Open the log that this node used when it last ran. ``lost`` is the reason why that log is unusable, or an
+        empty string.
+        """
+        bootstrap = self._bootstrap
+        if self._flags.observer_flag:
+            return self._no_engine(quorum, stored)
+        if lost:
+            return LostLogEngine(stored[0] if stored else 0, lost)
+        if quorum.on_disk:
+            engine = self._open_disk_log(quorum, stored, reset_log=self._flags.resetquorumlog)
+        else:
+            members = frozenset(bootstrap.members)
+            engine = self._open_raft(
+                quorum,
+                members,
+                first_boot=not bootstrap.log_made,
+                joining=bootstrap.joining,
+                applied=stored[0] if stored else 0,
+            )
+        if not bootstrap.log_made:
+            self._save_bootstrap(replace(bootstrap, log_made=True))
+        return engine
+
+    def begin(self, action: SwitchLog) -> LogEngine:
+        """Create and open the log of a new generation. Runs in its own thread.
+
+        The initial snapshot is made durable first. Only then does ``birth.json`` record that this node takes part in
+        the new log. If the node crashes before that, it reads the quorum change from the previous log again.
+        """
+        file, quorum = self._node_config, action.quorum
+        directory = file.log_directory(quorum.generation)
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.mkdir(mode=0o700)
+        snapshot = (
+            decode_snapshot(action.initial_snapshot, cluster_id=file.cluster_id, source="from another node")
+            if action.initial_snapshot
+            else initial_snapshot(
+                cluster_id=file.cluster_id,
+                members=frozenset(map(int, action.config.voters)),
+                index=action.index,
+                image=codec.encode_config(action.config),
+            )
+        )
+        if quorum.on_disk:
+            DiskStorage().replace(directory / INITIAL_SNAPSHOT_NAME, encode_snapshot(snapshot))
+            engine = self._open_disk_log(quorum, (action.index, action.config))
+        else:
+            members, initialized = store_initial_snapshot(directory, DiskStorage(), snapshot, node_id=file.node_id)
+            engine = self._open_raft(quorum, members, first_boot=True, joining=not initialized, initialized=initialized)
+        with self._bootstrap_lock:
+            self._save_bootstrap(replace(self._bootstrap, quorum=quorum, log_made=True))
+        return engine
+
+    def discard(self, generation: int) -> None:
+        """Delete a log that is no longer needed."""
+        shutil.rmtree(self._node_config.log_directory(generation), ignore_errors=True)
+
+    def snapshot(self, generation: int) -> bytes | None:
+        """Return a snapshot of that log generation, from which a node that has none of its entries can start."""
+        return DiskStorage().read(self._node_config.log_directory(generation) / SNAPSHOT_NAME)
+
+    # --- Engines ------------------------------------------------------------------------------------------------------
+
+    def _no_engine(self, quorum: Quorum, stored: IndexedConfig | None) -> LogEngine:
+        file = self._node_config
+        index, config = stored or (0, None)
+        diagnosis = ""
+        if self._flags.noquorumlogging and quorum.on_disk:
+            diagnosis = diagnose_disk(opener(file, quorum), quorum, file.cluster_id, config)
+        elif self._flags.noquorumlogging:
+            diagnosis = diagnose_journal(file.log_directory(quorum.generation), file.cluster_id, file.node_id)
+        return NoEngine(index, self._flags.observer_flag, diagnosis)
+
+    def _open_raft(
+        self,
+        quorum: Quorum,
+        members: frozenset[int],
+        *,
+        first_boot: bool,
+        joining: bool,
+        initialized: bool = False,
+        applied: int = 0,
+    ) -> LogEngine:
+        file, context, timing, generation = self._node_config, self._context, self._context.timing(), quorum.generation
+        settings = RaftSettings(heartbeat_ms=timing.raft_heartbeat_ms, election_timeout_ms=timing.raft_election_ms)
+        directory = file.log_directory(generation)
+        directory.mkdir(mode=0o700, exist_ok=True)
+
+        def leader_changed(leader: int | None, is_leader: bool, members: frozenset[int]) -> None:
+            self._leader_changed(generation, leader, is_leader, members)
+
+        def keep_past(reached: tuple[int, int, int], has_forgotten: bool) -> None:
+            rollback.record_position((generation, *reached))
+            if has_forgotten:
+                rollback.mark_reverted("another node has seen a later state of it")
+            else:
+                rollback.clear_reverted()
+
+        rollback = self._rollback
+        raft = RaftThread(
+            node_id=file.node_id,
+            cluster_id=file.cluster_id,
+            members=members,
+            directory=directory,
+            first_boot=first_boot,
+            joining=joining,
+            initialized=initialized,
+            prior=PriorProgress(applied=applied, reverted=bool(rollback.reverted_reason)),
+            on_progress=keep_past,
+            state_machine=ReplicatedState(
+                context.notify, generation=generation, node_and_boot=(NodeId(file.node_id), self._boot)
+            ),
+            settings=settings,
+            send=lambda node, frame: context.send(generation, FrameKind.RAFT, node, frame),
+            on_fatal=context.failed,
+            on_leader_changed=lambda leader, is_leader: leader_changed(leader, is_leader, raft.members),
+        )
+        if rollback.detect_rollback((generation, *raft.reached)):
+            raft.mark_reverted()
+        return RaftEngine(raft, leader_changed, lambda: rollback.reverted_reason)
+
+    def _open_disk_log(self, quorum: Quorum, stored: IndexedConfig | None, *, reset_log: bool = False) -> LogEngine:
+        file, context, timing, generation = self._node_config, self._context, self._context.timing(), quorum.generation
+        index, config = stored or (0, None)
+        disk = DiskLogThread(
+            node_id=file.node_id,
+            cluster_id=file.cluster_id,
+            boot=self._boot,
+            quorum=quorum,
+            timing=disk_timing(PROFILES[timing.profile], quorum.hold_ms),
+            open_device=opener(file, quorum),
+            state_machine=ReplicatedState(context.notify, config, generation=generation),
+            index=index,
+            send=lambda node, frame: context.send(generation, FrameKind.DISK_LOG, node, frame),
+            notify=lambda event: context.notify(FromLog(generation=generation, event=event)),
+            on_leader_changed=lambda leader, is_leader: self._leader_changed(
+                generation, leader, is_leader, frozenset()
+            ),
+            on_fatal=context.failed,
+            reset_log=reset_log,
+            service_started_ms=self._started_ms,
+            standby_reads=standbys_can_read(quorum),
+        )
+        return DiskEngine(disk, quorum, timing)
+
+    def _leader_changed(self, generation: int, leader: int | None, is_leader: bool, members: frozenset[int]) -> None:
+        taking_part = frozenset(map(NodeId, members))
+        event = LeadershipChanged(leader=NodeId(leader) if leader else None, is_leader=is_leader, members=taking_part)
+        self._context.notify(FromLog(generation=generation, event=event))

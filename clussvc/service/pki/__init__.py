@@ -1,0 +1,1 @@
+"""Certificates and keys of a running node: loading, issuing, renewal and key rotation."""

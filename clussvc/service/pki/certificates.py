@@ -1,0 +1,149 @@
+"""Certificate renewal: a running node renews its certificates automatically, long before they expire.
+
+Every node has the key of the certificate authority (CA), so each renews its own certificate. The CA certificate must be
+the same on all nodes, because a join token identifies it by fingerprint. Only the coordinator renews it, and the other
+nodes fetch it with the request that joining machines use, which every member answers. The CA key stays the same, so the
+old and new CA certificates validate the same certificates, and the order of the switch does not matter.
+
+Releases below functional level 1 do not support this, and would attribute a token with another CA certificate to
+another cluster. The CA certificate is not renewed while such a release may take part.
+
+A wrong clock does no harm, because a certificate is only ever replaced by one that expires later.
+
+Renewal is certificate rotation with unchanged keys. :mod:`clussvc.service.pki.key_rotation` replaces the keys too.
+"""
+
+from __future__ import annotations
+
+import datetime
+import threading
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import AbstractContextManager
+from itertools import chain, repeat
+from pathlib import Path
+from typing import Final
+
+import structlog
+
+from clussvc.comms.authority import VALID_DAYS, Authority, KeyPair, certificates_in, expiry_of, today
+from clussvc.linux.files import write_atomically
+from clussvc.model.errors import ClusterError
+
+RENEW_BELOW: Final = datetime.timedelta(days=VALID_DAYS // 3)
+"""Remaining validity below which a certificate is renewed. It is more than three years, which leaves time to find
+whatever prevents a renewal.
+"""
+
+WARN_BELOW: Final = datetime.timedelta(days=365)
+CHECK_INTERVAL_S: Final = 6 * 3600.0
+SECOND_CHECK_S: Final = 60.0
+"""Delay of the second check. The first runs at start-up, before the node has found its peers."""
+
+log = structlog.get_logger()
+
+
+class CertificateManager:
+    """Renews ``ca.pem`` and ``node.pem`` in a background thread."""
+
+    def __init__(
+        self,
+        keys: Path,
+        authority: Authority,
+        *,
+        query_peers: Callable[[], Iterable[bytes]],
+        may_renew_authority: Callable[[], bool],
+        use: Callable[[Authority], None],
+        warn: Callable[[str], None],
+        lock: AbstractContextManager[object] | None = None,
+    ) -> None:
+        """``query_peers`` returns the CA certificates (PEM) of the other members. ``may_renew_authority`` returns
+        whether this node should renew the CA certificate now. ``use`` is called after the files have changed. ``warn``
+        reports a certificate that expires soon although it should have been renewed. ``lock`` is held while files
+        change.
+        """
+        self._lock = lock or threading.Lock()
+        self.authority = authority
+        self._keys = keys
+        self._query_peers = query_peers
+        self._may_renew_authority = may_renew_authority
+        self._use = use
+        self._warn = warn
+        self._stopping = threading.Event()
+        self._thread = threading.Thread(target=self._run, name="certificates", daemon=True)
+
+    def start(self) -> None:
+        """Check now, and then every few hours."""
+        self._thread.start()
+
+    def stop(self) -> None:
+        """Stop checking. A check in progress runs to its end."""
+        self._stopping.set()
+
+    def expiry_dates(self) -> Mapping[str, datetime.datetime]:
+        """Return the expiry dates of this node's certificate and of the CA certificate."""
+        return {"node": expiry_of(self._own.read_bytes()), "authority": expiry_of(self.authority.pair.certificate)}
+
+    def check(self) -> None:
+        """Renew the certificates that are due, and warn about those that could not be renewed."""
+        problem = ""
+        try:
+            others = list(self._query_peers())
+            with self._lock:
+                changed = self._update_authority(others)
+                if self._renew_own() or changed:
+                    self._use(self.authority)
+        except (ClusterError, OSError) as error:
+            problem = str(error)
+            log.warning("certificate.not-renewed", because=problem)
+        for whose, end in self.expiry_dates().items():
+            if end - today() < WARN_BELOW:
+                reason = (
+                    problem or "it is renewed once every node runs this release and 'cluster /upgrade' has been run"
+                )
+                self._warn(f"the certificate of the {whose} expires on {end:%Y-%m-%d}: {reason}")
+
+    def _run(self) -> None:
+        for pause_s in chain((0.0, SECOND_CHECK_S), repeat(CHECK_INTERVAL_S)):
+            if self._stopping.wait(pause_s):
+                return
+            try:
+                self.check()
+            except (ClusterError, OSError) as error:
+                # The files are unreadable at the moment; nothing depends on them before the next check.
+                log.warning("certificate.not-seen", because=str(error))
+
+    def _update_authority(self, others: Iterable[bytes]) -> bool:
+        """Adopt the newest CA certificate of any node, or renew it. Returns whether it has changed."""
+        before = self.authority
+        for known in others:
+            if self.authority.is_succeeded_by(known):
+                pair = KeyPair(certificate=known, key=self.authority.pair.key)
+                self.authority = Authority(cluster_id=self.authority.cluster_id, pair=pair)
+        if _due(self.authority.pair.certificate) and self._may_renew_authority():
+            self.authority = self.authority.renewed()
+        if self.authority is before:
+            return False
+        try:
+            write_atomically(self._keys / "ca.pem", self.authority.pair.certificate, mode=0o600)
+        except ClusterError:
+            self.authority = before
+            raise
+        log.info("certificate.renewed", whose="authority", ends=str(self.expiry_dates()["authority"].date()))
+        return True
+
+    def _renew_own(self) -> bool:
+        own = self._own.read_bytes()
+        if not _due(own):
+            return False
+        first, *links = certificates_in(own)
+        write_atomically(self._own, self.authority.renew(first) + b"".join(links), mode=0o600)
+        log.info("certificate.renewed", whose="node", ends=str(self.expiry_dates()["node"].date()))
+        return True
+
+    @property
+    def _own(self) -> Path:
+        return self._keys / "node.pem"
+
+
+def _due(certificate: bytes) -> bool:
+    return expiry_of(certificate) - today() < RENEW_BELOW

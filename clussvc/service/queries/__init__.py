@@ -1,0 +1,1 @@
+"""Node queries: the fan-out RPC for facts that only each node knows, and its topics."""

@@ -1,0 +1,63 @@
+"""Remote configuration checks: runs a server's configuration checker for another node, or on another node."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Final
+
+from clussvc import codec
+from clussvc.groups.config_checks import check_on
+from clussvc.model.config import Config, Resource
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId
+from clussvc.model.resources.config_check import CANNOT_CHECK, ConfigCheck
+from clussvc.ports import ClusterAccess
+from clussvc.resources.known_types import check_private, find_type
+from clussvc.service.resource_types.inspector import TypeInspector
+
+TOPIC: Final = "check config"
+VALIDATE_TIMEOUT_S: Final = 6.0
+"""Time after which a validation starts no further checker, so that the node's reply is not late."""
+
+
+def check_on_node(access: ClusterAccess, inspector: TypeInspector, check: ConfigCheck, node: str) -> Sequence[str]:
+    """Run a checker on a node; see ``ClusterAccess.check_config``."""
+    if not inspector.has_checker(check):
+        return ()
+    answer = access.inquire({"topic": TOPIC, "check": codec.to_plain(check)}, [node]).get(node, {})
+    if "problems" not in answer:
+        raise ClusterError(CANNOT_CHECK, str(answer.get("unchecked") or answer.get("silent") or "it is unknown"))
+    return [str(each) for each in answer["problems"]]
+
+
+def answer_check(inspector: TypeInspector, question: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Run a checker on behalf of the requesting node."""
+    try:
+        return {"problems": inspector.check_config(codec.from_plain(ConfigCheck, question["check"]))}
+    except ClusterError as error:
+        return {"unchecked": error.message}
+
+
+def check_stored(
+    inspector: TypeInspector, config: Config, resources: Iterable[Resource], node: NodeId
+) -> tuple[dict[str, Sequence[str]], list[str]]:
+    """Check stored values. Returns the problems by resource name, and the names that were skipped for lack of time."""
+    deadline_s = time.monotonic() + VALIDATE_TIMEOUT_S
+    found: dict[str, Sequence[str]] = {}
+    skipped = []
+    for resource in resources:
+        info = find_type(config, resource.type)
+        if info is None or check_private(config, info, resource.private):
+            continue
+        check = check_on(config, resource, node)
+        # A missing program is reported by the entry point "ready".
+        with contextlib.suppress(ClusterError):
+            if not inspector.has_checker(check):
+                continue
+            if time.monotonic() >= deadline_s:
+                skipped.append(resource.name)
+            elif problems := inspector.problems(check.type, check.values) or inspector.check_config(check):
+                found[resource.name] = problems
+    return found, skipped

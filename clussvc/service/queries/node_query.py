@@ -1,0 +1,274 @@
+"""Node queries: a fan-out RPC for facts that only each node knows about itself. It needs no quorum.
+
+  =========  =========================================================================================================
+  topic      reply
+  =========  =========================================================================================================
+  machine    hardware and system, disk speed, warnings, and the fence devices that do not respond
+  release    the release that ``runs``, and the one that is ``installed``
+  keys       see :mod:`clussvc.service.pki.key_rotation`
+  restart    see :mod:`clussvc.service.hot_restart`
+  clock      only ``ahead_ms``
+  sessions   the console ``sessions``, or those that were closed because their id or name is ``end``
+  nlb        the ``verdict`` or ``status`` of the NLB host; see :mod:`clussvc.nlb.host.claim_relay`
+  listen     the ``ports`` on which the node echoes, for a while, datagrams that begin with ``word``
+  ways       test results for the network paths (``ways``) to the nodes that are ``listening``
+  ready      why the node cannot run the resources of ``groups`` (all if empty), and their fingerprints
+  check ...  see :mod:`clussvc.service.queries.config_checks`
+  paths      which of the ``paths`` exist, and why they cannot be checkpointed
+  probe      see :mod:`clussvc.service.queries.probes`
+  log        service log ``lines`` from ``since_ms`` to ``until_ms`` after ``skip``, and whether there are ``more``
+  history    ``entries`` of the event history ``after`` a cursor, up to the first gap
+  =========  =========================================================================================================
+
+The quorum topics are in :mod:`clussvc.service.queries.quorum`.
+
+Each reply has ``ahead_ms``, the offset of that node's clock from this one's. A failed query has only ``silent``, the
+reason.
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+import os
+import threading
+import time
+from collections.abc import Callable, Collection, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc import codec
+from clussvc.comms.net_probe import probe_paths, start_echo
+from clussvc.comms.request import query_member
+from clussvc.comms.wire import FrameKind
+from clussvc.eventlog.reading import read_log
+from clussvc.groups.networks import properties_on_node
+from clussvc.insight.network_paths import paths_from
+from clussvc.linux import archives
+from clussvc.linux.storage.reserved_disks import reports_reservations
+from clussvc.linux.syscalls import boottime_s
+from clussvc.membership.connectivity import reported_interface
+from clussvc.model.config import Node
+from clussvc.model.errors import ClusterError
+from clussvc.model.records import GAP
+from clussvc.model.resources.probes import PROBE_TOPIC
+from clussvc.model.states import ResourceState
+from clussvc.ports import ClusterAccess
+from clussvc.resources.checkpoints import PATHS_TOPIC
+from clussvc.service.pki.key_files import load_tls_contexts
+from clussvc.service.queries import config_checks
+from clussvc.service.queries.probes import answer_probes
+from clussvc.service.resource_types.inspector import TypeInspector
+from clussvc.setup.node_config import NodeConfig
+from clussvc.setup.survey import inventory, releases
+
+CONCURRENT_MAX: Final = 4
+"""Maximum number of queries that a node answers at once. It sends queries to four times as many nodes at once."""
+LOG_CHARS_MAX: Final = 300_000
+DEVICE_TIMEOUT_MS: Final = 8_000
+_QUOTING: Final = frozenset({"problems", "unchecked", "mute_devices", "shortcomings", "silent"})
+"""The reply fields that may quote property values or the output of programs."""
+
+Payload = Mapping[str, Any]
+
+
+class NodeQueries:
+    """Client and server of node queries on one node. Must not be used from the core thread."""
+
+    def __init__(
+        self,
+        access: ClusterAccess,
+        file: NodeConfig,
+        inspector: TypeInspector,
+        more: Mapping[str, Callable[[Payload], Payload]],
+    ) -> None:
+        self._access, self._node_config, self._inspector = access, file, inspector
+        self._more = more
+        self._slots = threading.Semaphore(CONCURRENT_MAX)
+
+    def inquire(self, question: Payload, nodes: Collection[str] = ()) -> dict[str, Payload]:
+        """Query these nodes, or all; see ``ClusterAccess.inquire``."""
+        asked = [each for each in self._access.config().nodes.values() if not nodes or each.name in nodes]
+        with ThreadPoolExecutor(4 * CONCURRENT_MAX, "inquiry") as pool:
+            return dict(pool.map(lambda node: (node.name, self._query_node(node, question)), asked))
+
+    def _query_node(self, node: Node, question: Payload) -> Payload:
+        view, sent = self._access.view(), [0]
+
+        def build_reply() -> bytes:
+            sent[0] = _wall_ms()
+            return json.dumps({**question, "sent_ms": sent[0], "index": view.index}).encode()
+
+        if node.id == view.node:
+            return {**json.loads(self.answer(build_reply())), "ahead_ms": 0}
+        peer = view.peers.get(node.id)
+        if peer is None or peer.silent_ms is None or peer.silent_ms > self._access.config().timing.silence_ms():
+            return {"silent": f"it is unreachable: {peer.problem}" if peer and peer.problem else "it is unreachable"}
+        try:
+            reply = query_member(
+                node.id,
+                self._address(node),
+                node.port,
+                load_tls_contexts(self._node_config.keys)[1],
+                FrameKind.NODE_QUERY,
+                build_reply,
+            )
+            back_ms, answer = _wall_ms(), json.loads(reply)
+        except (OSError, ValueError, ClusterError) as error:
+            return {"silent": f"it does not respond, or runs an earlier release ({error})"}
+        if "lines" in answer and not answer.get("redacted"):
+            # An earlier release recognises fewer secrets.
+            answer["lines"] = [*map(self._access.redactor().log_line, answer["lines"])]
+        least_ms, most_ms = answer["left_ms"] - back_ms, answer["came_ms"] - sent[0]
+        # Report no offset if the clocks may agree, since one direction of the round trip may have been slower.
+        return {**answer, "ahead_ms": 0 if least_ms <= 0 <= most_ms else (least_ms + most_ms) // 2}
+
+    def _address(self, node: Node) -> str:
+        """Return the node's address on the first internal network on which it is reachable."""
+        config = self._access.config()
+        me = config.nodes.get(self._access.node_id(), node)
+        shared = (at for at in config.internal_positions if at < min(len(me.addresses), len(node.addresses)))
+        works = (
+            at
+            for at in shared
+            if node.id not in reported_interface(me, at).silent and not reported_interface(me, at).trouble
+        )
+        return node.addresses[next(works, 0)]
+
+    def answer(self, asked: bytes) -> bytes:
+        """Answer a query. Never raises."""
+        received_ms, reply = _wall_ms(), {"silent": "it is busy with other queries", "busy": True}
+        topics: dict[str, Callable[[Payload], Payload]] = {
+            "release": lambda _: releases(),
+            **self._more,
+            "clock": lambda _: {},
+            "sessions": self._access.console_sessions().answer,
+            "listen": self._listen,
+            "ways": self._test_paths,
+            "machine": self._machine,
+            "ready": self._ready,
+            PROBE_TOPIC: lambda question: answer_probes(self._access, self._inspector, self._node_config.run, question),
+            config_checks.TOPIC: lambda question: config_checks.answer_check(self._inspector, question),
+            PATHS_TOPIC: lambda question: {"paths": archives.describe(question["paths"])},
+            "log": self._log,
+            "history": self._history,
+        }
+        if self._slots.acquire(timeout=5):
+            try:
+                question = json.loads(asked)
+                reply = dict(topics[question["topic"]]({**question, "ahead_ms": received_ms - question["sent_ms"]}))
+            except Exception as error:  # noqa: BLE001 -- a query must not crash the service
+                reply = {"silent": f"it cannot answer ({type(error).__name__}: {error})"}
+            finally:
+                self._slots.release()
+        if quoting := reply.keys() & _QUOTING:
+            reply |= {name: self._access.redactor().redact_nested(reply[name]) for name in quoting}
+        return json.dumps({**reply, "came_ms": received_ms, "left_ms": _wall_ms()}).encode()
+
+    def _machine(self, question: Payload) -> Payload:
+        return {
+            **inventory(self._node_config.run),
+            "disks": {each: reports_reservations(each) for each in self._disks() if question.get("devices")},
+            "self_fence": bool(self._node_config.self_fence),
+            "shortcomings": self._access.shortcomings(),
+            "mute_devices": self._unresponsive_devices() if question.get("devices") else {},
+        }
+
+    def _disks(self) -> set[str]:
+        config = self._access.config()
+        of_groups = {str(each.private["Disk"]) for each in config.resources.values() if "Disk" in each.private}
+        return of_groups | {config.quorum.disk}
+
+    def _listen(self, question: Payload) -> Payload:
+        return {"ports": start_echo(question["word"], self._node_config.addresses)}
+
+    def _test_paths(self, question: Payload) -> Payload:
+        config = self._access.config()
+        networks = {
+            each.name: {
+                one.name: one.addresses[each.position]
+                for one in config.nodes.values()
+                if one.addresses[each.position :]
+            }
+            for each in config.all_networks
+            if each.role
+        }
+        me = config.node_name(self._access.node_id())
+        return {"ways": probe_paths(question["word"], paths_from(me, networks, question["listening"]))}
+
+    def _unresponsive_devices(self) -> dict[str, str]:
+        """Test the fence devices of the node that precedes this one among the nodes that are up, and return the errors
+        by device.
+
+        Only one node tests each device, because devices allow few sessions. It is another node, because no node fences
+        itself with a device.
+        """
+        config, mute = self._access.config(), {}
+        up = sorted({self._access.node_id(), *(each.id for each in config.nodes.values() if each.up)})
+        for device in config.fence_devices.values():
+            if device.node == up[up.index(self._access.node_id()) - 1]:
+                try:
+                    self._access.use_fence_device(device, "monitor", DEVICE_TIMEOUT_MS)
+                except ClusterError as error:
+                    mute[device.name] = error.message
+        return mute
+
+    def _ready(self, question: Payload) -> Payload:
+        self._access.wait_for_index(question["index"], 2_000)
+        config, me = self._access.config(), self._access.node_id()
+        here = (each for each in config.resources.values() if config.groups[each.group].owned == me)
+        runs = {
+            each.instance_of or each.id for each in here if each.state is ResourceState.ONLINE or each.state.pending
+        }
+        asked = [
+            each
+            for each in config.resources.values()
+            if each.instance_of is None
+            and me in (config.nodes if each.possible_owners is None else each.possible_owners)
+            and each.group in (question["groups"] or config.groups)
+        ]
+        found = self._inspector.validate(
+            [(each.type, properties_on_node(config, each, me), each.id in runs) for each in asked]
+        )
+        named = list(zip((each.name for each in asked), found, strict=True))
+        sound = (each for each, (problems, _) in zip(asked, found, strict=True) if not problems)
+        rejected, unchecked = config_checks.check_stored(self._inspector, config, sound, me)
+        wrong = {name: problems for name, (problems, _) in named if problems} | rejected
+        return {
+            "problems": dict([(name, problems[:3]) for name, problems in wrong.items()][:200]),
+            "unchecked": unchecked[:200],
+            "fingerprints": {name: mark[:16] for name, (_, mark) in named if mark},
+        }
+
+    def _log(self, question: Payload) -> Payload:
+        # Round the offset to seconds, so that all pages of a long reply count from the same line.
+        since_ms, until_ms = (question[name] + round(question["ahead_ms"], -3) for name in ("since_ms", "until_ms"))
+        found = read_log(self._node_config.data / "service.log", since_ms, until_ms, question.get("cursors"))
+        lines, room = [], LOG_CHARS_MAX
+        for line in itertools.islice(found, question.get("skip", 0), None):
+            if (room := room - len(line)) < 0:
+                break
+            lines.append(line)
+        return {"lines": [*map(self._access.redactor().log_line, lines)], "more": room < 0, "redacted": True}
+
+    def _history(self, question: Payload) -> Payload:
+        oldest = self._access.history(after=0, limit=1)
+        reaches = oldest and (oldest[0].cursor <= question["after"] or oldest[0].record.name == "cluster.formed")
+        entries = self._access.history(after=question["after"], limit=200) if reaches else []
+        known = list(itertools.takewhile(lambda each: each.record.name != GAP, entries))
+        is_newest = reaches and not entries and self._access.view().index >= question["index"]
+        return {"entries": codec.to_plain(known), "whole": bool(known or is_newest)}
+
+
+def machine_up_ms() -> int:
+    """Return the time since process 1 started, which is also correct in a container."""
+    try:
+        ticks = int(Path("/proc/1/stat").read_text().rpartition(")")[2].split()[19])
+    except OSError:
+        ticks = 0
+    return round(1000 * (boottime_s() - ticks / os.sysconf("SC_CLK_TCK")))
+
+
+def _wall_ms() -> int:
+    return time.time_ns() // 1_000_000

@@ -1,0 +1,69 @@
+"""The ``probe`` node query: finds resources that are active on this node outside the cluster's control."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import unquote
+
+from clussvc import codec
+from clussvc.groups.probing import managed_on
+from clussvc.model.config import INSTANCE_SIGN
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import ResourceId
+from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
+from clussvc.ports import ClusterAccess
+from clussvc.resources.sdk.probing import can_probe, run_probes
+from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.service.resource_types.inspector import TypeInspector
+
+IN_PROCESS: Final = frozenset({"IP Address", "IPv6 Address", "Generic Application"})
+"""Types whose probes only query the kernel. They do not need the inspector process, which takes a while to start."""
+_MANAGED: Final = Activity(text="the cluster runs it", evidence=Evidence.SKIPPED)
+
+
+def answer_probes(
+    access: ClusterAccess, inspector: TypeInspector, run: Path, question: Mapping[str, Any]
+) -> Mapping[str, Any]:
+    """Probe the requested resources. ``run`` is the node's run directory."""
+    me = access.node_id()
+    probes = [
+        each
+        for each in codec.from_plain(list[ResourceProbe], question["probes"])
+        if me in question["owners"][each.resource]
+    ]
+    managed = _managed(access, run)
+    name = access.config().node_name(me)
+    waiting = [each for each in probes if each.resource not in managed and _may_have_probe(inspector, each.type)]
+    found = run_probes([each for each in waiting if each.type in IN_PROCESS], name)
+    if others := [each for each in waiting if each.type not in IN_PROCESS]:
+        try:
+            found |= inspector.probe(others, name)
+        except ClusterError as error:
+            found |= {each.resource: Activity(text=error.message, evidence=Evidence.UNKNOWN) for each in others}
+    # The cluster may have started a resource meanwhile.
+    managed |= _managed(access, run)
+    found |= {each.resource: _MANAGED for each in probes if each.resource in managed}
+    redactor = access.redactor()  # An agent may print its parameters.
+    return {
+        "active": codec.to_plain({key: replace(each, text=redactor.redact(each.text)) for key, each in found.items()})
+    }
+
+
+def _may_have_probe(inspector: TypeInspector, type_name: str) -> bool:
+    """Return whether a type may have a probe. Third-party types are never imported here, so only the inspector process
+    knows.
+    """
+    return not inspector.is_built_in(type_name) or can_probe(TypeCatalogue().find(type_name))
+
+
+def _managed(access: ClusterAccess, run: Path) -> set[ResourceId]:
+    """Return the resources that the cluster runs here. The monitors' cleanup records add those whose start is not in
+    the configuration yet.
+    """
+    config, me = access.config(), access.node_id()
+    recorded = {ResourceId(unquote(path.stem).partition(INSTANCE_SIGN)[0]) for path in run.glob("*/state/*.json")}
+    here = (each for group in config.groups_owned_by(me) for each in config.resources_of(group.id))
+    return recorded | {each.instance_of or each.id for each in here if me in managed_on(config, each)}

@@ -1,0 +1,103 @@
+"""Node queries about the quorum disk, the witness and round-trip times.
+
+===============  ===================================================================================================
+topic            reply
+===============  ===================================================================================================
+quorum-access    the error (``trouble``) of the node's last check of the disk or witness
+quorum-disk      the error on opening the prepared disk of a ``quorum`` that is not in use yet
+witness-marker   the error on performing ``step`` (write, find, remove) with a ``marker`` file
+round-trips      ``round_trips_ms`` to the other nodes, by name
+===============  ===================================================================================================
+"""
+
+from __future__ import annotations
+
+import queue
+import threading
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+from clussvc import codec
+from clussvc.consensus.disk.device_worker import check_identity
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId
+from clussvc.model.quorum import Quorum
+from clussvc.model.witness import Witness
+from clussvc.ports import ClusterAccess
+from clussvc.quorum.devices import FileShareWitness, WitnessWriter
+from clussvc.setup.node_config import NodeConfig
+from clussvc.setup.quorum_choice import opener, standbys_can_read
+
+STORAGE_TIMEOUT_S: Final = 3.0
+"""Timeout of a storage check. Storage that takes longer counts as unreachable."""
+WAITING_MAX: Final = 4
+"""Maximum number of threads that may hang on unresponsive storage."""
+
+Payload = Mapping[str, Any]
+
+
+class QuorumQueries:
+    """The quorum topics of :class:`clussvc.service.queries.node_query.NodeQueries`."""
+
+    def __init__(
+        self,
+        access: ClusterAccess,
+        file: NodeConfig,
+        writer: WitnessWriter,
+        round_trips_ms: Callable[[], Mapping[NodeId, int]],
+    ) -> None:
+        self._access, self._node_config, self._writer = access, file, writer
+        self._round_trips_ms = round_trips_ms
+        self._waiting = threading.Semaphore(WAITING_MAX)
+        self.topics: Mapping[str, Callable[[Payload], Payload]] = {
+            "quorum-access": self._last_check,
+            "quorum-disk": self._prepared_disk,
+            "witness-marker": self._marker,
+            "round-trips": self._round_trips,
+        }
+
+    def _last_check(self, question: Payload) -> Payload:
+        view = self._access.view()
+        return {"trouble": view.disk_problem if self._access.config().quorum.on_disk else view.witness_problem}
+
+    def _prepared_disk(self, question: Payload) -> Payload:
+        quorum: Quorum = codec.from_plain(Quorum, question["quorum"])
+
+        def check() -> None:
+            device = opener(self._node_config, quorum)()
+            try:
+                check_identity(device, quorum, self._node_config.cluster_id)
+            finally:
+                device.close()
+
+        return {"trouble": self._run_check(check) if standbys_can_read(quorum) else None}
+
+    def _marker(self, question: Payload) -> Payload:
+        witness = Witness(path=question["path"], token=question["token"])
+        share = FileShareWitness(witness, self._node_config.cluster_id, self._writer)
+        step = {"write": share.write_marker, "find": share.find_marker, "remove": share.remove_marker}[question["step"]]
+        return {"trouble": self._run_check(lambda: step(int(question["marker"])))}
+
+    def _round_trips(self, question: Payload) -> Payload:
+        config = self._access.config()
+        return {"round_trips_ms": {config.node_name(node): ms for node, ms in self._round_trips_ms().items()}}
+
+    def _run_check(self, check: Callable[[], None]) -> str:
+        """Run a check that may hang, and return its error; empty if it passed."""
+        outcome: queue.SimpleQueue[str] = queue.SimpleQueue()
+
+        def run() -> None:
+            try:
+                check()
+                outcome.put("")
+            except ClusterError as error:
+                outcome.put(error.message)
+            finally:
+                self._waiting.release()
+
+        if self._waiting.acquire(blocking=False):
+            threading.Thread(target=run, name="quorum-check", daemon=True).start()
+        try:
+            return outcome.get(timeout=STORAGE_TIMEOUT_S)
+        except queue.Empty:
+            return f"the storage has not responded for {STORAGE_TIMEOUT_S:.0f} s"

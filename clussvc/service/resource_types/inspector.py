@@ -1,0 +1,213 @@
+"""Type inspector: queries the resource types installed on this node without endangering the service.
+
+Built-in types are called in this process. Third-party types and administrators' scripts are called in a separate
+process, which is started on demand, stopped when idle, and killed if it hangs.
+"""
+
+from __future__ import annotations
+
+import json
+import select
+import subprocess
+import sys
+import threading
+from collections.abc import Mapping, Sequence
+from importlib.metadata import entry_points
+from typing import Any, Final
+
+from clussvc import codec
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import ResourceId
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
+from clussvc.model.resources.resource_type import TypeDeclaration
+from clussvc.resources.sdk.probing import LIMIT_S as PROBE_LIMIT_S
+from clussvc.resources.types.base import ResourceType
+from clussvc.resources.types.catalogue import ENTRY_POINT_GROUP, TypeCatalogue, built_in_declarations
+from clussvc.resources.types.config_check import CHECK_TIMEOUT_S, ConfigCheck, has_checker
+
+REPLY_TIMEOUT_S: Final = 10.0
+"""Timeout of one request, which covers starting the interpreter, importing a package and running a check."""
+READY_TIMEOUT_S: Final = 2.0
+"""Timeout of a type's readiness check. A type that exceeds it is not called for its remaining resources."""
+BATCH_SIZE: Final = 50
+"""Maximum number of resources per request."""
+IDLE_S: Final = 30.0
+REPLY_BYTES_MAX: Final = 4 << 20
+
+
+class TypeInspector:
+    """Client of the inspector process. Thread-safe; requests to the process are serialised."""
+
+    def __init__(self, *, background: bool = False) -> None:
+        """With ``background``, no caller is waiting for the replies, and the process runs at a lower priority."""
+        self._background = background
+        self._lock = threading.Lock()
+        self._process: subprocess.Popen[bytes] | None = None
+        self._idle_timer: threading.Timer | None = None
+        self._built_in: tuple[TypeDeclaration, ...] = ()
+
+    def installed(self) -> tuple[tuple[TypeDeclaration, ...], Mapping[str, str]]:
+        """Return the declarations of all installed types, and the errors of the unusable ones by name.
+
+        Raises ClusterError(``type-stuck``) if the packages cannot be inspected.
+        """
+        self._built_in = self._built_in or built_in_declarations()
+        if not entry_points(group=ENTRY_POINT_GROUP):
+            return self._built_in, {}
+        with self._lock:
+            # Use a new process, since a package may have changed.
+            self._close()
+            reply = self._request({"ask": "declarations"})
+        declared = tuple(codec.from_plain(TypeDeclaration, each) for each in reply["declared"])
+        return (*self._built_in, *declared), reply["troubles"]
+
+    def problems(self, type_name: str, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Run a type's own check of these values; see ``ClusterAccess.value_problems``."""
+        if (trusted := self._trusted(type_name)) is not None:
+            return trusted.check(values)
+        with self._lock:
+            reply = self._request({"ask": "check", "type": type_name, "values": codec.to_plain(dict(values))})
+        if "error" in reply:
+            raise ClusterError(*reply["error"])
+        return [str(each) for each in reply["problems"]]
+
+    def is_built_in(self, type_name: str) -> bool:
+        """Return whether the type is built in."""
+        self._built_in = self._built_in or built_in_declarations()
+        return any(each.name.casefold() == type_name.casefold() for each in self._built_in)
+
+    def probe(self, probes: Sequence[ResourceProbe], node_name: str) -> dict[ResourceId, Activity]:
+        """Return which of these resources are active on this node. Raises ClusterError(``type-stuck``)."""
+        question = {"ask": "probe", "probes": codec.to_plain(probes), "node": node_name}
+        with self._lock:
+            reply = self._request(question, PROBE_LIMIT_S + REPLY_TIMEOUT_S / 2)
+            found = codec.from_plain(dict[ResourceId, Activity], reply["active"])
+            if any(each.evidence is Evidence.UNKNOWN for each in found.values()):
+                self._close()  # A probe may still be running in it.
+        return found
+
+    def _trusted(self, type_name: str) -> type[ResourceType] | None:
+        """Return the class of a built-in type that runs no administrator's code, and so may be called in the
+        service.
+        """
+        if not self.is_built_in(type_name):
+            return None
+        found = TypeCatalogue().find(type_name)
+        return None if found.runs_foreign_code else found
+
+    def has_checker(self, check: ConfigCheck) -> bool:
+        """Return whether the type may have a configuration checker for these values; True if this node cannot tell."""
+        if check.can_be_skipped:
+            return False
+        if (trusted := self._trusted(check.type)) is not None:
+            return has_checker(trusted, check.values)
+        with self._lock:
+            reply = self._request(
+                {"ask": "has checker", "type": check.type, "values": codec.to_plain(dict(check.values))}
+            )
+        return bool(reply.get("has", True))
+
+    def check_config(self, check: ConfigCheck) -> Sequence[str]:
+        """Run the server's own checker on this node. Raises ClusterError if it cannot decide."""
+        question = {"ask": "check config", "type": check.type, "values": codec.to_plain(dict(check.values))}
+        with self._lock:
+            reply = self._request({**question, "check": codec.to_plain(check)}, CHECK_TIMEOUT_S + REPLY_TIMEOUT_S / 2)
+        if "error" in reply:
+            raise ClusterError(*reply["error"])
+        return [str(each) for each in reply["problems"]]
+
+    def ready(self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]]) -> list[Sequence[str]]:
+        """Return, for each type and its private properties, why this node cannot run the resource.
+
+        Raises ClusterError(``type-stuck``).
+        """
+        found: list[Sequence[str]] = []
+        for at in range(0, len(questions), BATCH_SIZE):
+            some = [[name, codec.to_plain(dict(values))] for name, values in questions[at : at + BATCH_SIZE]]
+            limit_s = REPLY_TIMEOUT_S + READY_TIMEOUT_S * len({name for name, _ in some})
+            with self._lock:
+                found += self._request({"ask": "ready", "resources": some, "limit_s": READY_TIMEOUT_S}, limit_s)[
+                    "problems"
+                ]
+        return found
+
+    def validate(
+        self, questions: Sequence[tuple[str, Mapping[str, PropertyValue], bool]]
+    ) -> list[tuple[list[str], str]]:
+        """Return the problems and the fingerprint of each resource on this node, for ``cluster validate``.
+
+        Each question holds the type, the private properties, and whether the resource runs on this node. A running
+        resource is reported without problems, although its port is in use.
+        """
+        found: list[tuple[list[str], str]] = []
+        for at in range(0, len(questions), BATCH_SIZE):
+            some = [
+                [name, codec.to_plain(dict(values)), runs] for name, values, runs in questions[at : at + BATCH_SIZE]
+            ]
+            with self._lock:
+                found += self._request({"ask": "drill", "resources": some}, 2 * REPLY_TIMEOUT_S)["found"]
+        return found
+
+    def close(self) -> None:
+        """Kill the process, if there is one, without waiting for a request in progress."""
+        if process := self._process:
+            process.kill()
+        self._stop_process()
+
+    def _stop_process(self) -> None:
+        with self._lock:
+            self._close()
+
+    # --- The inspector process (hold the lock) ------------------------------------------------------------------------
+
+    def _request(self, question: Mapping[str, Any], limit_s: float | None = None) -> dict[str, Any]:
+        if self._idle_timer is not None:
+            self._idle_timer.cancel()
+        if self._process is None or self._process.poll() is not None:
+            self._close()
+            self._process = subprocess.Popen(
+                [
+                    sys.executable,
+                    "-m",
+                    "clussvc.service.type_inspector_main",
+                    *(["patient"] if self._background else []),
+                ],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                start_new_session=True,
+            )
+        try:
+            reply = self._exchange(self._process, json.dumps(question).encode() + b"\n", limit_s or REPLY_TIMEOUT_S)
+        except (OSError, ValueError) as error:
+            self._close()
+            raise ClusterError("type-stuck", f"it does not respond on this node: {error}", retryable=True) from error
+        self._idle_timer = threading.Timer(IDLE_S, self._stop_process)
+        self._idle_timer.daemon = True
+        self._idle_timer.start()
+        return reply
+
+    def _exchange(self, process: subprocess.Popen[bytes], line: bytes, limit_s: float) -> dict[str, Any]:
+        assert process.stdin is not None
+        assert process.stdout is not None
+        process.stdin.write(line)
+        process.stdin.flush()
+        answer = b""
+        while not answer.endswith(b"\n"):
+            if not select.select([process.stdout], [], [], limit_s)[0]:
+                raise ValueError(f"no reply within {limit_s:.0f} s")
+            # Read what has arrived, without waiting for more.
+            chunk = process.stdout.read1(65_536)  # type: ignore[attr-defined]  # it is a BufferedReader
+            if not chunk or len(answer) > REPLY_BYTES_MAX:
+                raise ValueError("its process exited" if not chunk else "its reply is too long")
+            answer += chunk
+        reply: dict[str, Any] = json.loads(answer)
+        return reply
+
+    def _close(self) -> None:
+        if self._idle_timer is not None:
+            self._idle_timer.cancel()
+        process, self._process, self._idle_timer = self._process, None, None
+        if process is not None:
+            process.kill()
+            process.communicate()

@@ -1,0 +1,125 @@
+"""Readiness check: periodically tests whether this node could run the other nodes' resources, and reports problems.
+
+Nothing is moved or started. The ``ready`` entry point of each type is called in a separate process that exits between
+rounds. Administrators thus learn that a program is missing on a standby node before a failover needs it.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final
+
+import structlog
+
+from clussvc.global_update.updates import ReportUnready, Update
+from clussvc.groups.networks import properties_on_node
+from clussvc.model.config import Config, Resource
+from clussvc.model.errors import ClusterError
+from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.reports import Report
+
+ROUND_S: Final = 300.0
+"""Interval between full checks. Programs and disks appear and disappear without the cluster being notified."""
+PAUSE_S: Final = 5.0
+"""Delay between a configuration change and its check. Changes come in bursts, which are then checked together."""
+REPORTED_MAX: Final = 200
+"""Maximum number of unready resources in a report. A larger number is likely to have a single cause."""
+REASON_LENGTH_MAX: Final = 300
+
+ReadinessQuery = tuple[str, Mapping[str, PropertyValue]]
+
+log = structlog.get_logger()
+
+
+class ReadinessChecker:
+    """The readiness check of one node. ``start`` and ``stop`` may be called once each."""
+
+    def __init__(
+        self,
+        node: NodeId,
+        *,
+        ready: Callable[[Sequence[ReadinessQuery]], Sequence[Sequence[str]]],
+        config: Callable[[], Config],
+        execute: Callable[[Update], Report | None],
+        pause_s: float = PAUSE_S,
+    ) -> None:
+        """``ready`` returns, for each type and its private properties, why this node cannot run the resource."""
+        self._node = node
+        self._ready = ready
+        self._config = config
+        self._execute = execute
+        self._pause_s = pause_s
+        self._resources: Mapping[ResourceId, Resource] | None = None
+        self._checked: object = None
+        self._checked_s = 0.0
+        self._changed = threading.Event()
+        self._stopping = threading.Event()
+        self._thread = threading.Thread(target=self._run, name="rehearsal", daemon=True)
+
+    def start(self) -> None:
+        """Start the background thread."""
+        self._thread.start()
+
+    def stop(self) -> None:
+        """Stop soon, without waiting for a check in progress."""
+        self._stopping.set()
+        self._changed.set()
+
+    def update_config(self, config: Config) -> None:
+        """Schedule a check if the resources have changed. Does not block."""
+        if config.types and config.resources is not self._resources:
+            self._resources = config.resources
+            self._changed.set()
+
+    def _run(self) -> None:
+        while True:
+            self._changed.wait(ROUND_S)
+            if self._stopping.wait(self._pause_s):
+                return
+            self._changed.clear()
+            try:
+                self._round(self._config())
+            except ClusterError as error:
+                log.warning("rehearsal.failed", because=error.message)
+
+    def _round(self, config: Config) -> None:
+        own = config.nodes.get(self._node)
+        if own is None or not own.up or not config.types:
+            return
+        concerned = self._candidates(config)
+        questions = [(each.type, properties_on_node(config, each, self._node)) for each in concerned]
+        checked = own.incarnation, [each.id for each in concerned], questions
+        if checked == self._checked and time.monotonic() < self._checked_s + ROUND_S:
+            return
+        answers = self._ready(questions)
+        unready = {
+            each.id: "; ".join(problems)[:REASON_LENGTH_MAX]
+            for each, problems in zip(concerned, answers, strict=True)
+            if problems
+        }
+        reported = dict(list(unready.items())[:REPORTED_MAX])
+        refusal = self._execute(ReportUnready(node=self._node, resources=reported)) if reported != own.unready else None
+        if refusal is None:
+            self._checked, self._checked_s = checked, time.monotonic()
+        else:
+            # Retry later; an election may be in progress.
+            self._changed.set()
+
+    def _candidates(self, config: Config) -> list[Resource]:
+        """Return the resources that could move to this node. Offline ones count too, since they may be in the middle of
+        being set up.
+        """
+        found = []
+        # Skip parallel groups of which this node already has an instance. It gets no second one, and the check would
+        # find the port in use.
+        has = {group.instance_of for group in config.groups_owned_by(self._node)} - {None}
+        for resource in config.resources.values():
+            group = config.groups[resource.group]
+            here = group.owned == self._node or (group.move is not None and group.move.to == self._node)
+            possible = resource.possible_owners is None or self._node in resource.possible_owners
+            if possible and not here and not group.parallel and group.instance_of not in has:
+                found.append(resource)
+        return found

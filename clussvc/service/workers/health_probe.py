@@ -1,0 +1,120 @@
+"""Node health probe: checks that the data directory is writable and that the other nodes can be connected to.
+
+One thread repeatedly writes, syncs and removes a small file. It is separate because a hung disk blocks it. A second
+thread polls that result and the connections a few times per second, and notifies the core of changes. The core decides
+what follows (:mod:`clussvc.membership.node_health`).
+"""
+
+from __future__ import annotations
+
+import os
+import threading
+import time
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Final
+
+from clussvc.core.events import HealthProbed
+from clussvc.membership.node_health import NodeProbeResult
+from clussvc.model.ids import NodeId
+
+POLL_INTERVAL_S: Final = 0.25
+WRITE_INTERVAL_S: Final = 5.0
+WRITE_RETRY_S: Final = 1.0
+"""Delay after a failed write, and while the node is not a member."""
+STUCK_S: Final = 5.0
+"""Time after which a write counts as hung. Busy disks occasionally take seconds."""
+
+MEMBER_BYTES: Final = 4_096
+JOINING_BYTES: Final = 1_048_576
+"""Size of the test write while the node is not a member. It must have room for more than the next few log entries, or
+it would be given groups and fail at once.
+"""
+
+FILE_NAME: Final = "probe"
+
+
+def try_to_write(directory: Path, size: int) -> str:
+    """Write, sync and remove a file of that size. Returns the error message, or an empty string."""
+    path = directory / FILE_NAME
+    try:
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
+        try:
+            left = memoryview(bytes(size))
+            while left:
+                left = left[os.write(descriptor, left) :]
+            os.fdatasync(descriptor)
+        finally:
+            os.close(descriptor)
+            os.unlink(path)
+    except OSError as error:
+        return f"{directory} cannot be written: {error.strerror}"
+    return ""
+
+
+class HealthProber:
+    """The health probe of one node. ``start`` and ``stop`` may be called once each."""
+
+    def __init__(
+        self,
+        directory: Path,
+        *,
+        unreached: Callable[[], Mapping[int, str]],
+        is_member: Callable[[], bool],
+        notify: Callable[[HealthProbed], None],
+    ) -> None:
+        """``unreached`` returns the nodes without a connection, with the reasons. ``notify`` is called in the probe's
+        own thread.
+        """
+        self._directory = directory
+        self._unreached = unreached
+        self._is_member = is_member
+        self._notify = notify
+        self._unwritable = ""
+        self._began_s: float | None = None
+        """When the current write began."""
+        self._stopping = threading.Event()
+        self._writer = threading.Thread(target=self._write, name="probe", daemon=True)
+        self._poller = threading.Thread(target=self._poll, name="abilities", daemon=True)
+
+    def first_check(self) -> NodeProbeResult:
+        """Check the disk once, before the node asks to be admitted. Blocks on the disk."""
+        self._unwritable = try_to_write(self._directory, JOINING_BYTES)
+        return NodeProbeResult(unwritable=self._unwritable)
+
+    def start(self) -> None:
+        """Start both threads."""
+        self._writer.start()
+        self._poller.start()
+
+    def stop(self) -> None:
+        """Stop the threads. One that is blocked on the disk is abandoned."""
+        self._stopping.set()
+        for thread in (self._poller, self._writer):
+            if thread.is_alive():
+                thread.join(1)
+
+    def _write(self) -> None:
+        while not self._stopping.is_set():
+            member = self._is_member()
+            self._began_s = time.monotonic()
+            self._unwritable = try_to_write(self._directory, MEMBER_BYTES if member else JOINING_BYTES)
+            self._began_s = None
+            self._stopping.wait(WRITE_INTERVAL_S if member and not self._unwritable else WRITE_RETRY_S)
+
+    def _poll(self) -> None:
+        reported: NodeProbeResult | None = None
+        while not self._stopping.wait(POLL_INTERVAL_S):
+            began_s = self._began_s
+            stuck = began_s is not None and time.monotonic() - began_s > STUCK_S
+            reason = (
+                f"a write to {self._directory} has not finished for more than {STUCK_S:.0f} s"
+                if stuck
+                else self._unwritable
+            )
+            unreached = {NodeId(node): problem for node, problem in self._unreached().items()}
+            result = NodeProbeResult(unwritable=reason, stuck=stuck, unreachable=unreached)
+            if result != reported:
+                reported = result
+                self._notify(HealthProbed(probe=result))

@@ -1,0 +1,106 @@
+"""Maintenance commands: ``/hold``, ``/rotatekeys``, ``/backup``, ``/recover``, ``/update`` and ``/outcome``."""
+
+from __future__ import annotations
+
+import base64
+import re
+from pathlib import Path
+from typing import Final
+
+from clussvc.linux.files import write_atomically
+from clussvc.model.maintenance_mode import NOT_IN_MAINTENANCE
+from cluster_cli import render
+from cluster_cli.commands import common
+from cluster_cli.grammar.syntax import Invocation
+from cluster_cli.render import Screen
+from cluster_cli.session import CommandFailed, Session
+
+UNIT_S: Final = {"s": 1, "m": 60, "h": 3_600, "d": 86_400}
+_SPAN: Final = r"([0-9]{1,6}) ?(s(?:ec|econds?)?|m(?:in|inutes?)?|h(?:ours?)?|d(?:ays?)?) ?"
+NOT_FOUND: Final = 1168
+
+
+def hold(invocation: Invocation, session: Session) -> Screen:
+    """Start or end maintenance mode for the command's object."""
+    text = (invocation.argument("hold") or "1h").casefold()
+    if not re.fullmatch(f"off|0|(?:{_SPAN})+", text):
+        raise CommandFailed(87, f"/hold:{text} must be a duration such as 30m, 4h or 2d, or 'off'.", "bad-argument")
+    seconds = sum(int(count) * UNIT_S[unit[0]] for count, unit in re.findall(_SPAN, text))
+    session.change("Upkeep", "hold", invocation.object, invocation.name or "", seconds)
+    not_held = [note for note in session.client.notes if note.endswith(NOT_IN_MAINTENANCE.rpartition("}")[2])]
+    session.client.notes.clear()
+    # Run any query, because its answer carries the notes on what is in maintenance mode.
+    session.call("Cluster", "version")
+    if not_held:
+        return common.done(not_held[0])
+    return common.done(
+        "Maintenance mode is on: the cluster restarts and moves nothing there, even if a node fails.\nCommands still "
+        "work, a node without quorum still stops its resources, and an unreachable node is still fenced."
+        if seconds
+        else "Maintenance mode has ended. Resources that are unhealthy now count as failed."
+    )
+
+
+def rotate_keys(invocation: Invocation, session: Session) -> Screen:
+    """Rotate the keys. With /whatif, every node is queried but nothing changes."""
+    if invocation.argument("changepassword"):
+        session.note("The password is not used: nodes authenticate each other with keys that they generate.")
+    reply = session.call("Upkeep", "rotate_keys", session.whatif, session.reason)
+    nodes = ", ".join(reply["nodes"])
+    lines = [
+        *["An earlier key rotation was incomplete; this command completes it."] * reply["unfinished"],
+        f"The keys can be rotated on {nodes}. Nothing was changed."
+        if session.whatif
+        else f"The keys were rotated on {nodes}.",
+        f"Certificates that stay valid ('cluster admincert /list'): {', '.join(reply['kept']) or 'none'}.",
+        "All other certificates and all join tokens become invalid. Make a new backup afterwards.",
+    ]
+    return common.done("\n".join(lines), reply)
+
+
+def backup(invocation: Invocation, session: Session) -> Screen:
+    """Write a backup atomically to a file that only its owner can read."""
+    path, content, size = Path(invocation.argument("backup") or "").expanduser(), b"", 1
+    while len(content) < size:
+        reply = session.call("Upkeep", "backup", len(content))
+        if not reply["piece"]:
+            raise CommandFailed(
+                1726, "The connection was lost during the backup; nothing was written.", "connection-lost"
+            )
+        content, size = content + base64.b64decode(reply["piece"]), reply["size"]
+    if path.exists() and not path.is_file():
+        raise CommandFailed(87, f"{path} is not a file; write /backup:DIRECTORY/cluster.zip.", "bad-argument")
+    write_atomically(path, content, mode=0o600)
+    return common.done(
+        f"The backup is in {path}. It contains all keys and passwords, so keep it safe.", {"file": str(path)}
+    )
+
+
+def recover(invocation: Invocation, session: Session) -> Screen:
+    """Recreate a cluster from a backup on this machine (disaster recovery)."""
+    named = [f"--cluster={invocation.cluster}"] if invocation.cluster else []
+    reply = common.service_program(["recover", invocation.argument("recover") or "", *named], quiet=True)
+    return common.done("\n".join(reply))
+
+
+def update(invocation: Invocation, session: Session) -> Screen:
+    """Show the nodes' releases and the next step of a rolling upgrade. Changes nothing."""
+    reply = session.call("Upkeep", "update")
+    rows = render.RELEASES.lines(
+        (each["name"], each["runs"] or "?", each["installed"] or "?") for each in reply["nodes"]
+    )
+    steps = ["Next:", *(f"  {each}" for each in reply["steps"]), "Then run this again: cluster /update"]
+    over = ["All nodes run the newest installed release. To start a rolling upgrade, install a newer one on a node."]
+    return Screen(text="\n".join([*rows, "", *(steps if reply["steps"] else over)]), data=reply)
+
+
+def outcome(invocation: Invocation, session: Session) -> Screen:
+    """Look up a change whose answer was lost, and exit as its command would have."""
+    reply = session.call("Upkeep", "outcome", invocation.argument("outcome"))
+    if not reply["known"]:
+        raise CommandFailed(
+            NOT_FOUND, f"The request is not among the last {reply['among']} that the cluster decided.", "not-known"
+        )
+    if refusal := reply["refusal"]:
+        raise CommandFailed(refusal["status"], refusal["message"], refusal["code"])
+    return common.done("The change was made.")

@@ -1,0 +1,110 @@
+"""``/create`` and ``/addnodes`` with ``/nodes:HOST,...``: set up machines as nodes over ssh."""
+
+from __future__ import annotations
+
+import ipaddress
+import json
+
+from clussvc.admin.client import certificate_folder
+from clussvc.global_update.checks.names import check_name
+from clussvc.insight.findings import FAIL, PASS
+from cluster_cli import ssh
+from cluster_cli.commands import certificates, node, validate
+from cluster_cli.grammar.syntax import Invocation
+from cluster_cli.render import Screen
+from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, WaitState
+from cluster_cli.survey import Survey, survey
+
+UP_WITHIN_S = 120.0
+
+
+def create(invocation: Invocation, session: Session, name: str) -> Screen:
+    """Create a cluster of the machines, and save an administrator certificate for the current user."""
+    if bad := check_name("cluster", name):
+        raise CommandFailed(bad.status, bad.message, bad.code)
+    directory = certificate_folder(name)
+    if (directory / "key.pem").exists():
+        raise CommandFailed(
+            87, f"{directory} holds the certificate of another cluster; move it away first.", "bad-argument"
+        )
+    found = _validated(invocation, session, name)
+    (first, host), *others = found.hosts.items()
+    session.progress(
+        f"Creating {name} on {first}, with the networks {', '.join(found.networks)} and the profile {found.profile}..."
+    )
+    args = [f"--quorum={invocation.argument('quorumresource') or 'majority'}", *["--force"] * invocation.has("force")]
+    args += [f"--max-log-size={invocation.argument('maxlogsize') or 0}", f"--profile={found.profile}"]
+    ssh.run(host, "clussvc", "create", f"--cluster={name}", *args, *found.node_arguments(first))
+    _start(host)
+    output = ssh.run(
+        host,
+        "cluster",
+        "--output=json",
+        "admincert",
+        certificates.account(),
+        "/role:administrator",
+        "/folder:-",
+        "/wait",
+    )
+    certificates.save_certificate(json.JSONDecoder().raw_decode(output, output.index('{\n  "'))[0], None)
+    if len(others) == 1 and not invocation.argument("quorumresource"):
+        session.note(f"Two nodes need a witness to tolerate the loss of one: cluster {name} /quorum /witness:PATH")
+    return _join(session, found, dict(others))
+
+
+def add(invocation: Invocation, session: Session) -> Screen:
+    """Add the machines to the cluster, with addresses on its existing networks in their order."""
+    networks = [each for each in session.call("Network", "status") if each["address"]]
+    subnets = tuple(str(ipaddress.ip_network(f"{each['address']}/{each['mask']}")) for each in networks)
+    found = _validated(invocation, session, session.call("Cluster", "version")["cluster"], subnets)
+    if tuple(found.networks) != subnets:
+        raise CommandFailed(
+            87, f"Each machine needs an address in {', '.join(subnets)}; or use /join there.", "bad-argument"
+        )
+    return _join(session, found, found.hosts)
+
+
+def _validated(invocation: Invocation, session: Session, cluster: str, subnets: tuple[str, ...] = ()) -> Survey:
+    if invocation.has("ipaddress") or invocation.has("node") or invocation.argument("addnodes"):
+        raise CommandFailed(
+            87, "With /nodes, names and addresses are read from the machines; do not give them.", "bad-argument"
+        )
+    session.progress("Validating the machines...")
+    found = survey(invocation, cluster, subnets)
+    text = "\n".join(validate.lines([each for each in found.findings if each["level"] != PASS]))
+    if any(each["level"] == FAIL for each in found.findings):
+        raise CommandFailed(validate.NOT_VALID, f"{text}\nNothing was done.", "not-valid")
+    session.progress(text)
+    return found
+
+
+def _join(session: Session, found: Survey, hosts: dict[str, str]) -> Screen:
+    for at, (name, host) in enumerate(hosts.items()):
+        session.progress(f"Adding {name}...")
+        try:
+            token = session.call("Cluster", "make_join_token", name, 600)
+            ssh.run(host, "clussvc", "join", "-", *found.node_arguments(name), stdin_text=token)
+        except CommandFailed as failed:
+            rest = f"cluster {session.target or '.'} /addnodes /nodes:{','.join([*hosts.values()][at:])}"
+            raise CommandFailed(
+                failed.report.status, f"{failed}\nFix that, then continue with: {rest}", failed.report.code
+            ) from failed
+        _start(host)
+        _wait_up(session, name)
+        certificates.update_addresses(session)
+    return node.status(session, None)
+
+
+def _start(host: str) -> None:
+    ssh.run(host, "systemctl", "enable", "--now", "clussvc")
+
+
+def _wait_up(session: Session, name: str) -> None:
+    def poll() -> WaitState:
+        up = any((each["name"], each["state"]) == (name, "Up") for each in session.call("Node", "status"))
+        return WaitState.DONE if up else WaitState.PENDING
+
+    if session.wait(poll, UP_WITHIN_S) is not WaitState.DONE:
+        raise CommandFailed(
+            STATUS_PENDING, f"{name} has joined but is not up yet; see 'journalctl -u clussvc' there.", "not-up"
+        )

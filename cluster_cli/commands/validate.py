@@ -1,0 +1,92 @@
+"""``cluster validate`` and ``cluster diagnose``: findings as text, as data, or as a self-contained HTML report."""
+
+from __future__ import annotations
+
+import itertools
+import time
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from clussvc.model.service_log.lines import format_time
+from cluster_cli import documents, drawings
+from cluster_cli.commands.insight import time_argument
+from cluster_cli.drawings import Rows, text
+from cluster_cli.grammar.syntax import Invocation
+from cluster_cli.render import Screen
+from cluster_cli.session import Session
+
+STYLE: Final = Path(__file__).parents[1] / "console" / "pages" / "style.css"
+NOT_VALID: Final = 13
+"""ERROR_INVALID_DATA."""
+
+
+def run(invocation: Invocation, session: Session) -> Screen:
+    """Run the command."""
+    if invocation.has("nodes"):
+        from cluster_cli.survey import survey
+
+        title, found = "Validation", survey(invocation, invocation.cluster or "").findings
+    elif invocation.object == "validate":
+        title, found = "Validation", session.call("Insight", "validate", list(invocation.args))
+    else:
+        title, found = "Diagnosis", session.call("Insight", "diagnose", time_argument(invocation, "since"))
+    if file := invocation.argument("report"):
+        documents.write(
+            file,
+            _render_page(title, "this machine", found, {})
+            if invocation.has("nodes")
+            else report_page(session, title, found),
+        )
+        session.note(f"The report was written to {file}.")
+    status = NOT_VALID if any(each["level"] == "fail" for each in found) else 0
+    return Screen(text="\n".join([*lines(found), "", summary(found)]).lstrip(), data=found, status=status)
+
+
+def lines(found: Rows) -> Iterator[str]:
+    """Yield each finding, followed by its remedy."""
+    for each in found:
+        yield f"{each['level'].upper():<8}{each['area']:<15}{each['text']}"
+        if each["remedy"]:
+            yield f"{'':<23}{each['remedy']}"
+
+
+def summary(found: Rows) -> str:
+    """Return the number of findings of each level, as one line."""
+    count = Counter(each["level"] for each in found)
+    return (
+        f"Failed: {count['fail']}. Warnings: {count['warning']}. Passed: {count['pass']}."
+        if found
+        else "Nothing found."
+    )
+
+
+def report_page(session: Session, title: str, found: Rows) -> str:
+    """Return an HTML report with the findings and diagrams of the cluster."""
+    status, resources = session.call("Cluster", "status"), session.call("Insight", "dependencies")
+    pictures = {
+        "Networks": drawings.networks(session.call("NetInterface", "status")),
+        "Disks": drawings.disks(resources),
+    }
+    for group, own in itertools.groupby(sorted(resources, key=lambda one: one["group"]), lambda one: one["group"]):
+        pictures[f"Group {group}"] = drawings.dependencies(list(own))
+    return _render_page(f"{title} of {status['name']}", status["node"], found, pictures)
+
+
+def _render_page(title: str, seen_by: str, found: Rows, pictures: dict[str, str]) -> str:
+    rows = "".join(
+        f'<tr><td><span class="pill {text(each["level"])}">{text(each["level"])}</span><td>{text(each["area"])}'
+        f'<td>{text(each["text"])}<div class="quiet">{text(each["remedy"])}</div>'
+        for each in found
+    )
+    head = text(title)
+    return (
+        '<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">'
+        "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">"
+        f"<title>{head}</title><style>{STYLE.read_text()}</style><main><h1>{head}</h1>"
+        f"<p>{summary(found)} Seen by {text(seen_by)} at {format_time(time.time_ns() // 1_000_000)}.</p>"
+        + (f"<section><table><tr><th>Level<th>Area<th>Finding{rows}</table></section>" if rows else "")
+        + "".join(f"<section><h2>{text(name)}</h2>{picture}</section>" for name, picture in pictures.items() if picture)
+        + "</main></html>\n"
+    )

@@ -1,0 +1,1 @@
+"""The command-line grammar of ``cluster``: option tables, parser and help."""

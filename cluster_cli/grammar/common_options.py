@@ -1,0 +1,100 @@
+"""Options that several objects of ``cluster`` share."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from cluster_cli.grammar.spec import ANY_ACTION, ANY_CHANGE, Argument, OptionSpec, action, modifier
+
+LISTINGS: Final = ("properties", "privproperties")
+
+WAIT = OptionSpec(
+    name="wait",
+    argument=Argument.OPTIONAL,
+    modifier=True,
+    argument_help="[:SECONDS]",
+    help="Wait for the outcome; without a number, wait indefinitely.",
+    harmless=True,
+)
+
+_PROPERTIES = OptionSpec(
+    name="properties",
+    aliases=("prop", "props"),
+    argument=Argument.PROPERTIES,
+    argument_help=" [NAME=VALUE[,VALUE...][:FORMAT] ...]",
+    help="Show or set the common properties; /prop:NAME,... /usedefault resets them.",
+)
+
+_PRIVATE = OptionSpec(
+    name="privproperties",
+    aliases=("priv", "privprop", "privprops"),
+    argument=Argument.PROPERTIES,
+    argument_help=" [NAME=VALUE[,VALUE...][:FORMAT] ...]",
+    help="Show or set the private properties.",
+)
+
+_USE_DEFAULT = OptionSpec(name="usedefault", modifier=True, help="With /prop or /priv: reset the named properties.").of(
+    *LISTINGS, harmless=True
+)
+
+HELP = OptionSpec(name="help", aliases=("?",), modifier=True, help="Show this help.", actions=ANY_ACTION)
+
+RENAME = OptionSpec(
+    name="rename",
+    aliases=("ren",),
+    argument=Argument.REQUIRED,
+    needs_name=True,
+    argument_help=":NEWNAME",
+    help="Rename it.",
+)
+
+REASON = OptionSpec(
+    name="reason",
+    argument=Argument.REQUIRED,
+    modifier=True,
+    argument_help=':"TEXT"',
+    help="With any change: a reason, which the event history records with your name.",
+    may_be_empty=True,
+    actions=ANY_CHANGE,
+    harmless=True,
+)
+
+WHAT_IF = OptionSpec(
+    name="whatif",
+    modifier=True,
+    help="With any change: dry run. Show the change and its consequences without making it.",
+    actions=ANY_CHANGE,
+    harmless=True,
+)
+
+COMMON = (_PROPERTIES, _PRIVATE, _USE_DEFAULT, REASON, WHAT_IF, HELP)
+
+HOLD = action(
+    "hold", "[:TIME|off]", "Maintenance mode: no automatic restarts or moves for this long (30m, 4h; default 1h)."
+)
+
+NODES = modifier("nodes", ":HOST,...", "Machines that are not nodes yet; they must be reachable as root over ssh.")
+
+ON_NODE = OptionSpec(
+    name="node",
+    argument=Argument.REQUIRED,
+    modifier=True,
+    argument_help=":NODE",
+    help="Only what this node owns; for a parallel group, the instance on this node.",
+    only_lists=LISTINGS,
+)
+
+
+def status(help_: str) -> OptionSpec:
+    """Declare an object's /status action."""
+    return OptionSpec(name="status", aliases=("stat", "state"), help=help_, read_only=True)
+
+
+def secret_options(*actions: str) -> tuple[OptionSpec, ...]:
+    """Return the options for secrets, which set private properties by themselves or together with these actions."""
+    marks = modifier("secret", ":NAME[,NAME...]", "Mark private properties as secret, so that they are never shown.")
+    files = modifier("secretfile", ":NAME=FILE[,...]", "Set secret private properties from files; - is standard input.")
+    return (
+        marks.of("secret", "secretfile", "privproperties", *(each for each in actions if each == "create")),
+        files.of("secretfile", "secret", "privproperties", *actions),
+    )

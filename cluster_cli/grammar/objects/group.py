@@ -1,0 +1,68 @@
+"""Options of ``cluster group``."""
+
+from __future__ import annotations
+
+from cluster_cli.grammar.common_options import COMMON, HOLD, LISTINGS, ON_NODE, RENAME, WAIT, secret_options, status
+from cluster_cli.grammar.spec import Argument, ObjectSpec, OptionSpec
+
+GROUP = ObjectSpec(
+    name="group",
+    aliases=("resourcegroup", "resgroup"),
+    help="The resource groups.",
+    options=(
+        status("Show the state of the group or of all groups (the default)."),
+        ON_NODE.of("status", "create", "online", "offline", *LISTINGS),
+        OptionSpec(name="create", needs_name=True, help="Create a group, empty or from a template."),
+        OptionSpec(
+            name="template",
+            argument=Argument.FILLED,
+            modifier=True,
+            argument_help=":TEMPLATE [NAME=VALUE ...]",
+            help="With /create: also create the resources of a whole service, offline.",
+        ).of("create"),
+        OptionSpec(name="templates", help="Show the templates and the values that they take.", read_only=True),
+        OptionSpec(name="delete", aliases=("del",), needs_name=True, help="Delete the empty group."),
+        RENAME,
+        OptionSpec(
+            name="moveto",
+            aliases=("move",),
+            argument=Argument.OPTIONAL,
+            needs_name=True,
+            argument_help="[:NODE]",
+            help="Move the group (switchover); without a node, to the best available one.",
+        ),
+        OptionSpec(
+            name="from",
+            argument=Argument.REQUIRED,
+            modifier=True,
+            argument_help=":NODE",
+            help="With /moveto: move the instance of a parallel group that is on this node.",
+        ).of("moveto"),
+        OptionSpec(
+            name="online",
+            aliases=("on",),
+            argument=Argument.OPTIONAL,
+            needs_name=True,
+            argument_help="[:NODE]",
+            help="Bring all its resources online, on that node if one is given.",
+        ),
+        OptionSpec(name="offline", aliases=("off",), needs_name=True, help="Take all its resources offline."),
+        OptionSpec(name="listowners", needs_name=True, help="Show the preferred owners.", read_only=True),
+        OptionSpec(
+            name="setowners",
+            argument=Argument.OPTIONAL,
+            needs_name=True,
+            argument_help=":NODE[,NODE...]",
+            help="Set the preferred owners, most preferred first; an empty list clears them.",
+            may_be_empty=True,
+        ),
+        OptionSpec(
+            name="explain", needs_name=True, help="Explain why the group is on its current node.", read_only=True
+        ),
+        HOLD._replace(needs_name=True),
+        OptionSpec(name="clearfailures", needs_name=True, help="Reset its fail counts, and retry what has failed."),
+        WAIT.of("moveto", "online", "offline"),
+        *secret_options("create"),
+        *COMMON,
+    ),
+)

@@ -1,0 +1,283 @@
+"""Lab cluster: a cluster on the lab's machines, formed and administered with ordinary commands.
+
+``Cluster`` uses only the ``cluster`` program, on any node that responds, so it sees exactly what a user would see. The
+program runs inside this process, because a new process for every command and every poll would overload the host.
+"""
+
+from __future__ import annotations
+
+import io
+import itertools
+import json
+import re
+import subprocess
+import sys
+from collections.abc import Callable, Sequence
+from contextlib import redirect_stderr, redirect_stdout
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc.model.states import NodePhase
+from cluster_cli.execution import execute
+from cluster_cli.lab.lab import REPOSITORY, VIP, Lab, Node, eventually
+
+NAME: Final = "DEMO"
+TOKEN: Final = re.compile(r"clj1-\S+")
+GROUP: Final = "WEB"
+WEB_SERVER: Final = REPOSITORY / "resource_scripts" / "web_server.py"
+WORKER: Final = Path(__file__).with_name("demo_app.py")
+WEB_RESOURCES: Final = ("WEB IP", "WEB Server", "WEB Worker")
+STEP_TIMEOUT_S: Final = 60.0
+"""Timeout of one step. A step takes a few seconds at most, but the host may be busy."""
+
+
+class CommandFailed(AssertionError):
+    """A ``cluster`` command failed. The message contains all of its output."""
+
+    def __init__(self, node: Node, words: Sequence[str], result: subprocess.CompletedProcess[str]) -> None:
+        super().__init__(
+            f"on {node.name}: cluster {' '.join(words)}: exit code {result.returncode}\n{result.stdout}{result.stderr}"
+        )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class GroupState:
+    """One row of ``cluster group``."""
+
+    node: str
+    state: str
+
+
+class Cluster:
+    """A cluster in the lab, controlled through its command line."""
+
+    def __init__(self, lab: Lab) -> None:
+        self.lab = lab
+        self.worker_file = lab.directory / "worker.txt"
+        self.used_tokens: list[str] = []
+        self._worker_lines_skipped = 0
+
+    def command(self, *words: str, on: Node | None = None) -> str:
+        """Run a command on a node (default: NODE1) and return its output. Raises CommandFailed if it fails."""
+        node = on or self.lab[1]
+        # A node on an older release must use the program of that release.
+        result = run_cli(node.socket, words) if node.release is None else node.cluster(*words)
+        if result.returncode:
+            raise CommandFailed(node, words, result)
+        return result.stdout
+
+    def query(self, *words: str, on: Node) -> Any:
+        """Run a command and return its parsed JSON output, or None if it fails or the node does not respond."""
+        result = run_cli(on.socket, words, as_data=True)
+        return None if result.returncode else json.loads(result.stdout)
+
+    def node_states(self, on: Node) -> dict[str, str]:
+        """Return the state of each node as seen from ``on``. The result is empty if that node does not respond."""
+        return {node["name"]: node["state"] for node in self.query("node", on=on) or ()}
+
+    def group(self, name: str = GROUP, *, on: Node) -> GroupState | None:
+        """Return the owner and state of a group as seen from ``on``."""
+        for group in self.query("group", name, on=on) or ():
+            return GroupState(node=group["node"], state=group["state"])
+        return None
+
+    def resource_states(self, on: Node) -> dict[str, str]:
+        """Return the state of each resource as seen from ``on``."""
+        return {resource["name"]: resource["state"] for resource in self.query("res", on=on) or ()}
+
+    def is_active_member(self, node: Node) -> bool:
+        """Return whether the node reports that it is a member and has quorum."""
+        status = self.query("cluster", on=node)
+        return bool(status and status["holds_quorum"] and status["phase"] == NodePhase.MEMBER.value)
+
+    def coordinator(self, on: Node) -> str | None:
+        """Return the name of the coordinator as seen from ``on``."""
+        status = self.query("cluster", on=on)
+        return status["coordinator"] if status else None
+
+    def wait_nodes(self, expected: dict[str, str], *, on: Node, timeout_s: float = STEP_TIMEOUT_S) -> None:
+        """Wait until ``on`` reports these node states."""
+        self._wait(lambda: self.node_states(on), expected, f"{on.name} reports the nodes as", timeout_s)
+
+    def wait_all_up(self, *, on: Node | None = None, timeout_s: float = STEP_TIMEOUT_S) -> None:
+        """Wait until all nodes are Up, as seen from ``on`` or by default from every node."""
+        for node in [on] if on else self.lab.nodes:
+            # A service that has just started still reports the state from before it stopped.
+            self._wait(partial(self.is_active_member, node), True, f"active membership of {node.name} is", timeout_s)
+            self.wait_nodes({one.name: "Up" for one in self.lab.nodes}, on=node, timeout_s=timeout_s)
+
+    def wait_group(self, node: str, state: str = "Online", *, on: Node, timeout_s: float = STEP_TIMEOUT_S) -> None:
+        """Wait until ``on`` reports the web group on ``node`` in this state."""
+        expected = GroupState(node=node, state=state)
+        self._wait(lambda: self.group(on=on), expected, f"{on.name} reports group {GROUP} as", timeout_s)
+
+    def owner(self, *, on: Node, timeout_s: float = STEP_TIMEOUT_S) -> Node:
+        """Wait until the web group is Online, and return its owner."""
+        seen: list[GroupState | None] = [None]
+
+        def online() -> bool:
+            seen[0] = self.group(on=on)
+            return seen[0] is not None and seen[0].state == "Online"
+
+        eventually(online, f"{on.name} reports group {GROUP} as online", timeout_s=timeout_s)
+        assert seen[0] is not None
+        return self.lab.named(seen[0].node)
+
+    def _wait(self, poll: Callable[[], object], expected: object, what: str, timeout_s: float) -> None:
+        seen: list[object] = [None]
+
+        def matches() -> bool:
+            seen[0] = poll()
+            return seen[0] == expected
+
+        try:
+            eventually(matches, what, timeout_s=timeout_s)
+        except AssertionError:
+            logs = "\n".join(node.tail() for node in self.lab.nodes)
+            raise AssertionError(
+                f"timed out after {timeout_s:g} s waiting until {what} {expected}; last seen: {seen[0]}\n{logs}"
+            ) from None
+
+    def reset(self) -> None:
+        """Undo all faults, move the web group back to NODE1 and clear its failure counts."""
+        first, *_ = self.lab.nodes
+        for node in self.lab.nodes:
+            if not node.up:
+                node.boot()
+            node.heal()
+            node.thaw()
+            if node.service() is None:
+                node.start_service()
+        self.wait_all_up()
+        # An automatic failback may be in progress, and a second move is refused until it has finished.
+        preferred = ("group", GROUP, f"/moveto:{first.name}", "/wait:60")
+        self._wait(
+            lambda: run_cli(first.socket, preferred).stderr, "", "the error output of the move back is", STEP_TIMEOUT_S
+        )
+        self.command("group", GROUP, "/clearfailures")
+        for node in self.lab.nodes:
+            self.wait_group(first.name, on=node)
+
+    def delete_group(self, group: str) -> None:
+        """Delete an empty group. The instances of a parallel group disappear shortly after its last resource."""
+        eventually(lambda: not self.query("group", group, on=self.lab[1])[0]["instances"], f"{group} has no instances")
+        self.command("group", group, "/delete")
+
+    def fail_back(self, group: str, preferred: Node) -> None:
+        """Make a powered-off machine the preferred owner of a group, boot it, and wait for the failback."""
+        via = next(node for node in self.lab.nodes if node.up)
+        self.command("group", group, f"/setowners:{preferred.name}", on=via)
+        self.command("group", group, "/prop", "AutoFailbackType=1", "FailbackDelay=0", on=via)
+        preferred.boot()
+        preferred.start_service()
+        expected = GroupState(node=preferred.name, state="Online")
+        self._wait(lambda: self.group(group, on=via), expected, f"group {group} is", STEP_TIMEOUT_S)
+
+    # --- the demo application -----------------------------------------------------------------------------------------
+
+    def check_worker(self) -> None:
+        """Assert that two instances of the demo application never ran at the same time.
+
+        All instances append to one file, and each continues from the last number in it.
+        """
+        lines = [line.split() for line in self.worker_file.read_text().splitlines()][self._worker_lines_skipped :]
+        wrong = [pair for pair in itertools.pairwise(lines) if int(pair[1][1]) != int(pair[0][1]) + 1]
+        assert lines and not wrong, f"two instances of the application ran at the same time: {wrong[:5]}"
+
+    def skip_worker_history(self) -> None:
+        """Exclude the numbers written so far from ``check_worker``, and wait until the application writes another.
+
+        When a frozen machine resumes, its resources run briefly until the deadman timer fires, and the application
+        writes a number in that interval. No cluster can prevent this without fencing.
+        """
+        self._worker_lines_skipped = self._worker_lines()
+        eventually(lambda: self._worker_lines() > self._worker_lines_skipped, "the application writes another number")
+
+    def _worker_lines(self) -> int:
+        return len(self.worker_file.read_text().splitlines())
+
+    def group_footprint(self, node: Node) -> list[str]:
+        """Return the address and the processes of the web group that exist on a machine."""
+        found = [f"address {VIP}"] if VIP in node.addresses() else []
+        programs = {str(WEB_SERVER), str(WORKER)}
+        return found + [f"process {one.pid}" for one in node.processes() if programs & set(one.argv)]
+
+    def process(self, node: Node, program: Path) -> int | None:
+        """Return the id of the process that runs ``program`` on a machine."""
+        return next((one.pid for one in node.processes() if str(program) in one.argv), None)
+
+    # --- forming the cluster ------------------------------------------------------------------------------------------
+
+    def create(self, profile: str, quorum: str = "majority") -> None:
+        """Create a one-node cluster on NODE1."""
+        first = self.lab[1]
+        first.clussvc(
+            *("create", "--cluster", NAME, "--profile", profile, "--quorum", quorum),
+            *("--node", first.name, *_addresses(first)),
+            *first.paths,
+        )
+        first.start_service()
+        self.wait_nodes({first.name: "Up"}, on=first)
+
+    def tokens(self) -> list[str]:
+        """Return a one-time join token for each of the other nodes, in node order."""
+        names = [node.name for node in self.lab.nodes[1:]]
+        tokens = TOKEN.findall(self.command(f"/addnodes:{','.join(names)}")) if names else []
+        assert len(tokens) == len(names), f"requested {len(names)} tokens but received {len(tokens)}"
+        return tokens
+
+    def join(self, node: Node, token: str) -> None:
+        """Join a machine to the cluster and start its service."""
+        node.clussvc(
+            *("join", token, "--node", node.name, *_addresses(node)),
+            *node.paths,
+        )
+        self.used_tokens.append(token)
+        node.start_service()
+
+    def form(self, profile: str, quorum: str = "majority") -> None:
+        """Create the cluster, join all other machines, and wait until every node is up."""
+        self.create(profile, quorum)
+        for node, token in zip(self.lab.nodes[1:], self.tokens(), strict=True):
+            self.join(node, token)
+            self.wait_nodes({one.name: "Up" for one in self.lab.nodes[: node.number]}, on=self.lab[1])
+        self.wait_all_up()
+
+    def create_web_group(self, *, failback: bool, report: Callable[[str], None] = lambda _: None) -> None:
+        """Create the web group (an IP address, a web server and an application) and bring it online."""
+        names = ",".join(node.name for node in self.lab.nodes)
+        ip, server, worker = WEB_RESOURCES
+        for words in (
+            ("group", GROUP, "/create"),
+            ("group", GROUP, f"/setowners:{names}"),
+            ("group", GROUP, "/prop", f"AutoFailbackType={int(failback)}", *(["FailbackDelay=0"] if failback else [])),
+            ("res", ip, "/create", f"/group:{GROUP}", "/type:IP Address"),
+            ("res", ip, "/priv", f"Address={VIP}", "SubnetMask=255.255.255.0"),
+            ("res", server, "/create", f"/group:{GROUP}", "/type:Generic Script"),
+            ("res", server, "/priv", f"ScriptFilepath={WEB_SERVER}", "Port=80:dword"),
+            ("res", server, f"/adddep:{ip}"),
+            ("res", worker, "/create", f"/group:{GROUP}", "/type:Generic Application"),
+            ("res", worker, "/priv", f"CommandLine={sys.executable} {WORKER} {self.worker_file}"),
+            ("res", worker, f"/adddep:{server}"),
+            ("group", GROUP, f"/online:{self.lab[1].name}", "/wait:60"),
+        ):
+            report(format_command(words))
+            self.command(*words)
+
+
+def run_cli(socket: Path, words: Sequence[str], *, as_data: bool = False) -> subprocess.CompletedProcess[str]:
+    """Run the ``cluster`` program inside this process, at a twentieth of the cost of a new process."""
+    with io.StringIO() as stdout, io.StringIO() as stderr, redirect_stdout(stdout), redirect_stderr(stderr):
+        status = execute(tuple(words), json=as_data, socket_path=str(socket))
+        return subprocess.CompletedProcess(words, status, stdout.getvalue(), stderr.getvalue())
+
+
+def format_command(words: Sequence[str]) -> str:
+    """Format a command as a user would type it."""
+    return " ".join(["cluster", *(f'"{word}"' if " " in word else word for word in words)])
+
+
+def _addresses(node: Node) -> list[str]:
+    return [word for address in node.configured_addresses for word in ("--address", address)]

@@ -1,0 +1,156 @@
+"""Control server of ``script/lab``: executes requests on the machines of a running lab.
+
+A request is one line of JSON, a list of arguments, sent to the Unix socket ``control.sock`` in the lab's directory. The
+response is one line of JSON. It has either ``status`` and ``text``, or ``words``, the command prefix that enters a
+machine.
+"""
+
+from __future__ import annotations
+
+import json
+import socket
+import subprocess
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from cluster_cli.lab import private_dirs
+from cluster_cli.lab.lab import REPOSITORY, Lab, LabError, Node, eventually
+
+SOCKET: Final = "control.sock"
+REQUEST_TIMEOUT_S: Final = 5.0
+START_TIMEOUT_S: Final = 60.0
+STOP_TIMEOUT_S: Final = 120.0
+INACTIVE: Final = 3
+"""The exit status of systemctl for a unit that is not running."""
+
+Response = dict[str, Any]
+
+
+class ControlServer:
+    """The control socket of one lab. ``down`` becomes true when a client has requested a shutdown."""
+
+    def __init__(self, lab: Lab) -> None:
+        self._lab = lab
+        self._split_off: list[Node] = []
+        self.down = False
+        self.enabled: set[str] = set()
+        """The nodes whose service starts at boot."""
+        (lab.directory / "home").mkdir()
+        (lab.directory / "home" / "clussvc").symlink_to(REPOSITORY)
+        (lab.directory / "lab").write_text(f'#!/bin/sh\nexec {private_dirs.lab_command(lab.directory)} "$@"\n')
+        (lab.directory / "lab").chmod(0o755)
+        self.listener = socket.socket(socket.AF_UNIX)
+        self.listener.bind(str(lab.directory / SOCKET))
+        Path(lab.directory / SOCKET).chmod(0o600)
+        self.listener.listen()
+
+    def serve_one(self) -> None:
+        """Wait for one request and respond to it."""
+        with self.listener.accept()[0] as client:
+            client.settimeout(REQUEST_TIMEOUT_S)
+            try:
+                with client.makefile() as lines:
+                    action, *words = json.loads(lines.readline())
+                client.sendall(json.dumps(self._respond(action, words)).encode() + b"\n")
+            except (OSError, ValueError):
+                return  # The client was interrupted.
+
+    def _respond(self, action: str, words: Sequence[str]) -> Response:
+        try:
+            return self._execute(action, words) or {}
+        except (AssertionError, LabError, subprocess.SubprocessError) as problem:
+            return {"status": 1, "text": str(problem)}
+
+    def _execute(self, action: str, words: Sequence[str]) -> Response | None:
+        match action:
+            case "down":
+                self.down = True
+            case "status":
+                return {"text": "\n".join(map(self._status, self._lab.nodes))}
+            case "on":
+                client = words[0].casefold() == "client"
+                return {"words": self._lab.enter_client() if client else self._node(words[0]).enter()}
+            case "systemctl":
+                return self._systemctl(self._node(words[0]), words[1:])
+            case "start":
+                _start(self._node(words[0]), *words[1:])
+            case "split":
+                assert not self._split_off, "the network is already split; run 'join' first"
+                self._split_off = [self._node(word) for word in words]
+                self._lab.split(*self._split_off)
+            case "join":
+                assert self._split_off, "the network is not split"
+                self._lab.unsplit(*(node for node in self._split_off if node.up))
+                self._split_off = []
+            case "cut" | "mute" | "heal":
+                for node in self._nodes(words[0]):
+                    network = int(words[1]) - 1 if words[1:] else None
+                    assert network is None or network < self._lab.networks, f"the lab has no network {words[1]}"
+                    getattr(node, action)(network)
+            case _:
+                for node in self._nodes(words[0]):
+                    self._machine_actions()[action](node)
+        return None
+
+    def _machine_actions(self) -> dict[str, Callable[[Node], None]]:
+        return {
+            "boot": self._boot,
+            "crash": Node.crash,
+            "freeze": Node.freeze,
+            "thaw": Node.thaw,
+            "stop": _stop,
+            "kill": Node.kill_service,
+        }
+
+    def _boot(self, node: Node) -> None:
+        node.boot()
+        if node.name in self.enabled:
+            _start(node)
+
+    def _status(self, node: Node) -> str:
+        state = "off" if not node.up else "on, service running" if node.service() else "on, service stopped"
+        return f"{node.name}  {', '.join(node.network_addresses)}  {state}"
+
+    def _nodes(self, word: str) -> list[Node]:
+        return self._lab.nodes if word.casefold() == "all" else [self._node(word)]
+
+    def _node(self, word: str) -> Node:
+        found = [node for node in self._lab.nodes if word.upper() in (node.name, str(node.number))]
+        assert found, f"there is no machine {word!r}; there are {', '.join(node.name for node in self._lab.nodes)}"
+        return found[0]
+
+    def _systemctl(self, node: Node, words: Sequence[str]) -> Response | None:
+        verb = next((word for word in words if not word.startswith("-")), "")
+        now, running = "--now" in words, node.service() is not None
+        if verb in ("status", "is-active"):
+            return {"status": 0 if running else INACTIVE, "text": "active" if running else "inactive"}
+        known = ("start", "stop", "restart", "enable", "disable", "daemon-reload")
+        assert verb in known, f"the lab's systemctl supports only {', '.join(known)}, status and is-active"
+        if verb == "enable":
+            self.enabled.add(node.name)
+        if verb == "disable":
+            self.enabled.discard(node.name)
+        if running and (verb in ("stop", "restart") or (verb == "disable" and now)):
+            _stop(node)
+        if node.service() is None and (verb in ("start", "restart") or (verb == "enable" and now)):
+            _start(node)
+        return None
+
+
+def _start(node: Node, *switches: str) -> None:
+    """Start the service, and wait until it listens or has exited."""
+    assert node.service() is None, f"the service of {node.name} is already running"
+    node.start_service(*switches)
+    eventually(lambda: _listens(node) or node.service_exited, f"{node.name} starts", timeout_s=START_TIMEOUT_S)
+    assert not node.service_exited, f"the service of {node.name} did not start\n{node.tail()}"
+
+
+def _listens(node: Node) -> bool:
+    with socket.socket(socket.AF_UNIX) as probe:
+        return probe.connect_ex(str(node.socket)) == 0
+
+
+def _stop(node: Node) -> None:
+    node.stop_service()
+    node.wait_service_exit(STOP_TIMEOUT_S)

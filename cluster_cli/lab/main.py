@@ -1,0 +1,203 @@
+"""Command line of ``script/lab``: create machines on this computer, run commands on them, crash and disconnect them.
+
+See docs/getting-started/lab.md.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import shutil
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final, NoReturn
+
+from clussvc.model.settings import PROFILES
+from cluster_cli.lab import private_dirs
+from cluster_cli.lab.control_server import SOCKET, ControlServer
+from cluster_cli.lab.lab import Lab, LabError
+
+NODES_MAX: Final = 16
+MARKER: Final = "lab.out"
+"""Output file of the lab's server. It also marks a lab: ``down`` removes a directory only if it contains this file."""
+DOWN_TIMEOUT_S: Final = 60.0
+POLL_S: Final = 0.05
+_ON_MACHINES: Final = {
+    "crash": "power off a machine; its files are kept",
+    "boot": "power on a machine; the cluster service starts if it is enabled",
+    "freeze": "pause all processes of a machine",
+    "thaw": "undo freeze",
+    "stop": "stop the cluster service of a machine cleanly",
+    "kill": "kill the cluster service of a machine with SIGKILL",
+}
+_ON_CABLES: Final = {
+    "cut": "unplug a machine; it sees its links go down",
+    "mute": "drop a machine's traffic at the switch; its links stay up",
+    "heal": "undo cut and mute",
+}
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(prog="lab", description="Machines on this computer for trying out a cluster.")
+    default = os.environ.get("CLUSSVC_LAB") or Path(tempfile.gettempdir(), f"clussvc-lab-{os.getuid()}")
+    parser.add_argument("--dir", type=Path, default=default, help="the lab's directory (default: %(default)s)")
+    actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
+    for up in (actions.add_parser("up", help="create the machines NODE1, NODE2, ..."), actions.add_parser("serve")):
+        up.add_argument("--nodes", type=int, default=3, choices=range(1, NODES_MAX + 1), metavar=f"1..{NODES_MAX}")
+        up.add_argument("--networks", type=int, default=1, choices=(1, 2))
+        up.add_argument("--cluster", nargs="?", const="lan", choices=sorted(PROFILES), help="also form a cluster")
+    actions.add_parser("down", help="shut down the lab and delete its files").set_defaults(words=[])
+    actions.add_parser("status", help="list the machines").set_defaults(words=[])
+    for name, text in {
+        "on": "run a shell command, or a shell, on a machine or on 'client'",
+        "start": "start the cluster service of a machine, with the switches of 'clussvc run'",
+        "systemctl": "run the lab's replacement for systemctl on a machine",
+    }.items():
+        action = actions.add_parser(name, help=text)
+        action.add_argument("machine")
+        action.add_argument("words", nargs=argparse.REMAINDER)
+    for name, text in {**_ON_MACHINES, **_ON_CABLES}.items():
+        action = actions.add_parser(name, help=text)
+        action.add_argument("machine", help="NODE1, 1, or all")
+        action.set_defaults(words=[])
+        if name in _ON_CABLES:
+            action.add_argument("--network", dest="words", nargs=1, choices=("1", "2"), default=[])
+    actions.add_parser("split", help="separate these machines from the others").add_argument("words", nargs="+")
+    actions.add_parser("join", help="undo split").set_defaults(words=[])
+    return parser
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Return the exit code: 0 on success, 1 on failure, 2 for bad arguments. ``on`` exits as its command does."""
+    options = _parser().parse_args(arguments)
+    directory = options.dir.resolve()
+    try:
+        match options.action:
+            case "up":
+                return _up(directory, options)
+            case "serve":
+                return _serve(directory, options)
+            case "down":
+                return _down(directory)
+            case "on":
+                _enter(directory, options.machine, options.words)
+        machine = [options.machine] if "machine" in options else []
+        answer, _ = _request(directory, options.action, *machine, *options.words)
+    except LabError as problem:
+        print(f"lab: {problem}", file=sys.stderr)
+        return 1
+    if answer.get("text"):
+        print(answer["text"])
+    return int(answer.get("status", 0))
+
+
+def _up(directory: Path, options: argparse.Namespace) -> int:
+    if os.geteuid():
+        raise LabError("the lab needs root, because the machines run servers under several accounts; use sudo")
+    if directory.exists() and any(directory.iterdir()):
+        raise LabError(
+            f"{directory} is not empty; remove the lab there with 'down', or choose another directory with --dir"
+        )
+    directory.mkdir(parents=True, exist_ok=True)
+    words = [f"--nodes={options.nodes}", f"--networks={options.networks}"]
+    words += [f"--cluster={options.cluster}"] if options.cluster else []
+    with (directory / MARKER).open("wb") as output:
+        server = subprocess.Popen(
+            [sys.executable, "-m", "cluster_cli.lab.main", "--dir", str(directory), "serve", *words],
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            cwd="/",
+            start_new_session=True,
+        )
+    while not _is_running(directory):
+        if server.poll() is not None:
+            reason = (directory / MARKER).read_text().strip().removeprefix("lab: ")
+            shutil.rmtree(directory)
+            raise LabError(reason)
+        time.sleep(POLL_S)
+    print(_request(directory, "status")[0]["text"])
+    print(f"All machines share {private_dirs.SHARED}. The output of each service is in {directory}/nN/service.out.")
+    return 0
+
+
+def _serve(directory: Path, options: argparse.Namespace) -> int:
+    from cluster_cli.lab.cluster import Cluster
+
+    with Lab(directory=directory, nodes=options.nodes, networks=options.networks, own_files=True) as lab:
+        if options.cluster:
+            Cluster(lab).form(options.cluster)
+        control = ControlServer(lab)
+        control.enabled = {node.name for node in lab.nodes if options.cluster}
+        while not control.down:
+            control.serve_one()
+    # Close the listener last: 'down' deletes the files as soon as it is closed.
+    control.listener.close()
+    return 0
+
+
+def _down(directory: Path) -> int:
+    if not (directory / MARKER).exists() and not _is_running(directory):
+        raise LabError(f"there is no lab in {directory}")
+    if _is_running(directory):
+        _request(directory, "down")
+    deadline_s = time.monotonic() + DOWN_TIMEOUT_S
+    while _is_running(directory):
+        if time.monotonic() > deadline_s:
+            raise LabError(f"the lab did not shut down within {DOWN_TIMEOUT_S:g} s; see {directory / MARKER}")
+        time.sleep(POLL_S)
+    if (directory / MARKER).exists():
+        shutil.rmtree(directory)
+    return 0
+
+
+def _is_running(directory: Path) -> bool:
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.setblocking(False)
+        try:
+            probe.connect(str(directory / SOCKET))
+        except OSError as error:
+            return isinstance(error, BlockingIOError)
+        return True
+
+
+def _request(directory: Path, *words: str) -> tuple[dict[str, Any], int]:
+    """Send a request, and return the server's response and its process id."""
+    with socket.socket(socket.AF_UNIX) as server:
+        try:
+            server.connect(str(directory / SOCKET))
+        except OSError as error:
+            raise LabError(f"no lab is reachable in {directory} ({error.strerror}); create one with 'up'") from error
+        pid, _, _ = struct.unpack("3i", server.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i")))
+        server.sendall(json.dumps(words).encode() + b"\n")
+        with server.makefile() as lines:
+            answer: dict[str, Any] = json.loads(lines.readline() or '{"status": 1, "text": "the lab has shut down"}')
+    if answer.get("status") == 1:
+        raise LabError(answer["text"])
+    return answer, pid
+
+
+def _enter(directory: Path, machine: str, command: Sequence[str]) -> NoReturn:
+    """Exec a shell or a command on the machine. One argument is a shell command line; several are an argv."""
+    answer, server = _request(directory, "on", machine)
+    words = list(answer["words"])
+    if os.readlink(f"/proc/{server}/ns/pid") != os.readlink("/proc/self/ns/pid"):
+        # The demo runs in its own namespaces, and the process ids in the response are valid only there.
+        user = ["--user", "--preserve-credentials"] if os.geteuid() else []
+        words = ["nsenter", "-t", str(server), *user, "--mount", "--pid", "--net", "--", *words]
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("CLUSSVC_")}
+    path = ("/usr/local/bin", os.environ.get("PATH", ""), "/usr/sbin", "/sbin", str(Path(sys.executable).parent))
+    environment |= {"PATH": ":".join(path), "HOME": str(directory / "home"), "PS1": f"{machine.upper()}# "}
+    program = ["bash", "--norc"] if not command else command if command[1:] else ["bash", "-c", *command]
+    os.execvpe(words[0], [*words, "sh", "-c", 'cd && exec "$@"', "sh", *program], environment)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,1 @@
+"""The ``nlb`` command for network load balancing: its parser and its commands."""

@@ -1,0 +1,595 @@
+"""The commands of ``nlb``: host control, queries, and the functions of NLB Manager.
+
+The output follows nlb.exe where its format is known: one block per cluster, headed ``Cluster a.b.c.d``.
+"""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc.admin.client import CommandRefused, connect, listed_target
+from clussvc.model.errors import ClusterError
+from clussvc.model.user_input.text import read_text
+from cluster_cli import render
+from cluster_cli.nlb.syntax import NlbInvocation
+from cluster_cli.render import Screen
+from cluster_cli.session import CommandFailed, Session
+
+OK, ALREADY, DRAIN_STOP, BAD_PARAMS, NOT_FOUND = 1000, 1001, 1002, 1003, 1004
+STOPPED, CONVERGING, CONVERGED, DEFAULT, DRAINING, SUSPENDED = 1005, 1006, 1007, 1008, 1009, 1013
+DISCONNECTED = 1014
+ATTEMPTS_MAX: Final = 5
+"""How many times a command is tried if it conflicts with a concurrent one."""
+HOST_LIST_BYTES_MAX: Final = 1 << 20
+HOST_LIST_LINES_MAX: Final = 1_000
+
+_SUCCESS_TEXTS: Final = {
+    ("start", OK): "started",
+    ("start", ALREADY): "is already started",
+    ("start", DRAIN_STOP): "started; draining was cancelled",
+    ("stop", OK): "stopped",
+    ("stop", ALREADY): "is already stopped",
+    ("stop", DRAIN_STOP): "stopped; draining was cancelled",
+    ("drainstop", OK): "is draining and will then stop",
+    ("drainstop", ALREADY): "is already draining",
+    ("suspend", OK): "suspended",
+    ("suspend", ALREADY): "is already suspended",
+    ("suspend", DRAIN_STOP): "suspended; draining was cancelled",
+    ("resume", OK): "accepts control commands again, and is stopped",
+    ("resume", ALREADY): "already accepts control commands",
+    ("enable", OK): "handles these port rules",
+    ("enable", ALREADY): "already handles these port rules",
+    ("disable", OK): "no longer handles these port rules",
+    ("disable", ALREADY): "already has these port rules disabled",
+    ("drain", OK): "accepts no new connections for these port rules",
+    ("drain", ALREADY): "is already draining these port rules",
+}
+_FAILURE_TEXTS: Final = {
+    BAD_PARAMS: "has invalid parameters; 'nlb diagnose' lists them",
+    NOT_FOUND: "has no port rule with that port",
+    STOPPED: "is stopped; start it first ('nlb start')",
+    DRAINING: "is draining to stop; start it first ('nlb start')",
+    SUSPENDED: "is suspended and accepts only 'nlb resume' and 'nlb query'",
+}
+
+_DESIRED_STATE_TEXTS: Final = {"start": "started", "stop": "stopped", "drainstop": "draining", "suspend": "suspended"}
+
+_QUERY_STATUS: Final = {
+    "converged": CONVERGED,
+    "default": DEFAULT,
+    "converging": CONVERGING,
+    "draining": DRAINING,
+    "suspended": SUSPENDED,
+    "disconnected": DISCONNECTED,
+}
+"""The documented nlb.exe status for each host state. All other states are STOPPED."""
+
+
+def run(invocation: NlbInvocation, session: Session) -> Screen:
+    """Run the command."""
+    command = invocation.command
+    if command in ("start", "stop", "drainstop", "suspend", "resume", "enable", "disable", "drain"):
+        return _control(invocation, session)
+    return _HANDLERS[command](invocation, session)
+
+
+# --- control --------------------------------------------------------------------------------------------------------
+
+
+def _control(invocation: NlbInvocation, session: Session) -> Screen:
+    blocks, data, worst = [], [], 0
+    for cluster in _clusters(invocation, session):
+        answers = _command(invocation, session, cluster)
+        lines = [_done_line(invocation.command, one) for one in answers]
+        blocks.append("\n".join([f"Cluster {cluster['cluster_ip']}", *lines]))
+        data.append({"cluster": cluster["cluster_ip"], "hosts": answers})
+        worst = worst or next((one["status"] for one in answers if one["status"] not in (OK, ALREADY, DRAIN_STOP)), 0)
+    return Screen(text="\n\n".join(blocks), data=data, status=worst)
+
+
+def _command(invocation: NlbInvocation, session: Session, cluster: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """Run a control command, and return the result for each host. Retries if the state changed after it was read."""
+    parts = (cluster["name"], invocation.command, _host(invocation, cluster), invocation.ports.text())
+    attempt = 1
+    while True:
+        answers: list[dict[str, Any]] = session.call("Nlb", "judge", *parts)
+        if not any(one["status"] in (OK, DRAIN_STOP) for one in answers):
+            return answers
+        try:
+            session.change("Nlb", "control", *parts)
+        except CommandRefused as refused:
+            if refused.report.code != "property-changed" or attempt == ATTEMPTS_MAX:
+                raise
+            attempt += 1
+            continue
+        return answers
+
+
+def _done_line(command: str, answer: Mapping[str, Any]) -> str:
+    status = answer["status"]
+    parts = _SUCCESS_TEXTS.get((command, status)) or _FAILURE_TEXTS[status]
+    return f"Host {answer['id']} ({answer['node']}) {parts}."
+
+
+def _host(invocation: NlbInvocation, cluster: Mapping[str, Any]) -> str:
+    """Return the host that the command selects; empty for all hosts of the cluster."""
+    scope = invocation.scope
+    if scope.host is not None and "local" not in invocation.options:
+        return scope.host
+    if scope.host is not None:
+        own = [host for host in cluster["hosts"] if host["node"] == cluster["here"]]
+        if not any(_is_host(host, scope.host, {"default_host": None}) for host in own):
+            problem = f"/local means {cluster['here']}, but the command names the host {scope.host!r}"
+            raise CommandFailed(87, f"{problem}. Nothing was done; leave one of the two out.", "bad-argument")
+    if "local" in invocation.options or (scope.cluster is None and not scope.everywhere):
+        return str(cluster["here"])
+    return ""
+
+
+def _clusters(invocation: NlbInvocation, session: Session) -> list[dict[str, Any]]:
+    """Return the selected clusters; by default those in which the answering node is a host."""
+    named = invocation.scope.cluster or (invocation.args[0] if invocation.args else None)
+    found: list[dict[str, Any]] = session.call("Nlb", "clusters", named)
+    if named is None:
+        mine = [one for one in found if any(host["node"] == one["here"] for host in one["hosts"])]
+        if not mine:
+            names = ", ".join(f"{one['cluster_ip']} ({one['name']})" for one in found)
+            remedy = f"name one of: {names}" if names else "create one with 'nlb create'"
+            here = (
+                f"{found[0]['here']} is not a host of any load-balanced cluster"
+                if found
+                else "There is no load-balanced cluster"
+            )
+            raise CommandFailed(1005, f"{here}; {remedy}.", "no-balanced-cluster")
+        return mine
+    return found
+
+
+# --- queries --------------------------------------------------------------------------------------------------------
+
+
+def _query(invocation: NlbInvocation, session: Session) -> Screen:
+    blocks, data, status = [], [], 0
+    for cluster in _clusters(invocation, session):
+        answer = session.call("Nlb", "status", cluster["name"])
+        wanted = _host(invocation, cluster)
+        hosts = [host for host in answer["hosts"] if not wanted or _is_host(host, wanted, answer)]
+        if not hosts:
+            raise CommandFailed(NOT_FOUND, f"{cluster['cluster_ip']} has no host {wanted!r}.", "host-not-found")
+        lines = [line for host in hosts for line in _state_lines(host)]
+        if answer["detail"]:
+            session.note(answer["detail"])
+        blocks.append("\n".join([f"Cluster {cluster['cluster_ip']}", *lines]))
+        codes = [_QUERY_STATUS.get(host["state"], STOPPED) for host in hosts]
+        data.append(answer | {"hosts": [host | {"status": code} for host, code in zip(hosts, codes, strict=True)]})
+    return Screen(text="\n\n".join(blocks), data=data, status=status)
+
+
+def _is_host(host: Mapping[str, Any], wanted: str, answer: Mapping[str, Any]) -> bool:
+    if wanted == "0":
+        return bool(host["id"] == answer["default_host"])
+    return wanted.casefold() in (str(host["id"]), host["node"].casefold(), host["dip"].split("/")[0])
+
+
+def _state_lines(host: Mapping[str, Any]) -> list[str]:
+    who = f"Host {host['id']}"
+    members = ", ".join(map(str, host["members"]))
+    follows = "with the following host(s) as part of the cluster:"
+    match host["state"]:
+        case "default":
+            return [f"{who} converged as DEFAULT {follows}", members]
+        case "converged":
+            return [f"{who} converged {follows}", members]
+        case "converging":
+            lines = []
+            if host["entered"]:
+                lines = [
+                    f"{who} has entered a converging state {host['entered']} time(s) since joining the cluster",
+                    "  and is still in a state of convergence.",
+                ]
+            reason = [f"  {host['because']}"] if host["because"] else []
+            return [*lines, *reason, f"{who} converging {follows}", members]
+        case "draining":
+            return [f"{who} draining {follows}", members]
+        case "suspended":
+            return [f"{who} is suspended and takes no traffic."]
+        case "stopped":
+            return [f"{who} is stopped and does not know convergence status of the cluster."]
+        case "disconnected":
+            return [f"{who} has lost its link and takes no traffic."]
+    return [f"{who} ({host['node']}) is unknown: {host['because'] or 'no heartbeat was received from it'}."]
+
+
+def _query_port(invocation: NlbInvocation, session: Session) -> Screen:
+    blocks, data, status = [], [], 0
+    for cluster in _clusters(invocation, session):
+        answer = session.call("Nlb", "port_status", cluster["name"], invocation.ports.text())
+        wanted = _host(invocation, cluster)
+        lines = []
+        for rule in answer["rules"]:
+            lines.append(f"Retrieving state for port rule {rule['title']}")
+            for host in rule["hosts"]:
+                if wanted and not _is_host(host, wanted, answer):
+                    continue
+                share = "" if host["buckets"] is None else f", {host['buckets']} of {cluster['buckets']} buckets"
+                lines.append(f"Host {host['id']}: rule is {host['state']}{share}")
+                lines += [f"  {host['because']}"] if host["because"] else []
+                lines += [f"  Packets: {_counted(host['packets'])}"] if host["packets"] else []
+        if answer["packets"] and answer["rules"]:
+            lines.append(f"Packets of all rules here: {_counted(answer['packets'])}")
+        if not answer["rules"]:
+            lines, status = [f"Port rule not found: no rule contains {invocation.ports.text()}"], NOT_FOUND
+        blocks.append("\n".join([f"Cluster {cluster['cluster_ip']}", *lines]))
+        data.append(answer)
+    return Screen(text="\n\n".join(blocks), data=data, status=status)
+
+
+def _counted(packets: Mapping[str, Any]) -> str:
+    """Format packet counters as nlb.exe does."""
+    return f"Accepted={packets['accepted']}, Dropped={packets['dropped']}"
+
+
+def _packet_lines(packets: Mapping[str, Any] | None) -> list[str]:
+    """Return a table of packet counters by rule, and one by reason if there are any."""
+    if not packets:
+        return ["Unknown: the host is not running on this node."]
+    rows = [*packets.get("by_rule", {}).items(), ("(total, including those without a rule)", packets)]
+    lines = [f"{'Port rule':<40} {'Accepted':>12} {'Dropped':>12}", f"{'-' * 40} {'-' * 12} {'-' * 12}"]
+    lines += [f"{title:<40} {counted['accepted']:>12} {counted['dropped']:>12}" for title, counted in rows]
+    reasons = packets.get("by_reason", {})
+    if reasons:
+        lines += ["", f"{'Reason':<40} {'Packets':>12}", f"{'-' * 40} {'-' * 12}"]
+        lines += [f"{reason:<40} {count:>12}" for reason, count in reasons.items()]
+    return lines
+
+
+def _params(invocation: NlbInvocation, session: Session) -> Screen:
+    def block(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
+        return [
+            "Retrieving parameters",
+            *_parameter_lines(answer["parameters"]),
+            "",
+            *_rule_lines(answer["rules"]),
+            "",
+            "Statistics:",
+            "",
+            f"{'Number of active connections':<36}= {_or_unknown(answer['statistics'].get('connections'))}",
+            f"{'Number of descriptors allocated':<36}= {_or_unknown(answer['statistics'].get('descriptors'))}",
+        ]
+
+    return _local_blocks(invocation, session, "params", block)
+
+
+def _display(invocation: NlbInvocation, session: Session) -> Screen:
+    def block(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
+        here = [host for host in answer["hosts"] if host["node"] == cluster["here"]]
+        return [
+            "=== Configuration: ===",
+            "",
+            *_parameter_lines(answer["parameters"]),
+            "",
+            *_rule_lines(answer["rules"]),
+            "",
+            "=== Event messages: ===",
+            "",
+            *(f"{render.utc(one['at_ms'])}  {one['id']:>3}  {one['text']}" for one in answer["events"]),
+            "",
+            "=== IP configuration: ===",
+            "",
+            *answer["addresses"],
+            "",
+            "=== Packets: ===",
+            "",
+            *_packet_lines(answer["packets"]),
+            "",
+            "=== Current state: ===",
+            "",
+            *(line for host in here for line in _state_lines(host)),
+        ]
+
+    return _local_blocks(invocation, session, "display", block)
+
+
+def _local_blocks(
+    invocation: NlbInvocation,
+    session: Session,
+    method: str,
+    block: Callable[[Mapping[str, Any], Mapping[str, Any]], list[str]],
+) -> Screen:
+    blocks, data = [], []
+    for cluster in _clusters(invocation, session):
+        answer = session.call("Nlb", method, cluster["name"])
+        blocks.append("\n".join([f"Cluster {cluster['cluster_ip']}", *block(cluster, answer)]))
+        data.append(answer)
+    return Screen(text="\n\n".join(blocks), data=data)
+
+
+def _parameter_lines(pairs: Iterable[Sequence[Any]]) -> list[str]:
+    return [f"{name:<26}= {value}".rstrip() for name, value in pairs]
+
+
+_RULE_HEADER: Final = (
+    "      VIP       Start  End  Prot   Mode   Pri Load Affinity",
+    "--------------- ----- ----- ---- -------- --- ---- --------",
+)
+
+
+def _rule_lines(rules: Sequence[Mapping[str, Any]]) -> list[str]:
+    lines = [f"PortRules ({len(rules)}):", "", *_RULE_HEADER]
+    for rule in rules:
+        priority = rule["priority"] if rule["mode"] == "Single" else ""
+        load = ("Eql" if rule["load"] is None else rule["load"]) if rule["mode"] == "Multiple" else ""
+        affinity = rule["affinity"] if rule["mode"] == "Multiple" else ""
+        lines.append(
+            f"{rule['vip']:<15} {rule['start']:>5} {rule['end']:>5} {rule['protocol']:<4} {rule['mode']:<8}"
+            f" {priority!s:>3} {load!s:>4} {affinity}".rstrip()
+        )
+    return lines
+
+
+def _or_unknown(value: object) -> object:
+    return "unknown (the host is stopped)" if value is None else value
+
+
+def _reload(invocation: NlbInvocation, session: Session) -> Screen:
+    def block(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
+        if answer["in_use"]:
+            return ["The current parameters are in use; changes are applied automatically."]
+        return [answer["because"]]
+
+    return _local_blocks(invocation, session, "reload", block)
+
+
+def _connections(invocation: NlbInvocation, session: Session) -> Screen:
+    def block(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
+        table = [
+            f"{one['protocol']:<5} {one['client']:<47} {one['server']:<47} {one['state']}".rstrip()
+            for one in answer["connections"]
+        ]
+        return [f"{answer['count']} connection(s) are tracked", *table]
+
+    return _local_blocks(invocation, session, "connections", block)
+
+
+def _history(invocation: NlbInvocation, session: Session) -> Screen:
+    def block(cluster: Mapping[str, Any], answer: Mapping[str, Any]) -> list[str]:
+        lines = [f"{render.utc(one['at_ms'])}  {one['state']:<12} {one['because']}".rstrip() for one in answer["steps"]]
+        return lines or ["This node has not converged since it started."]
+
+    return _local_blocks(invocation, session, "history", block)
+
+
+def _explain(invocation: NlbInvocation, session: Session) -> Screen:
+    cluster, protocol, client, server = invocation.args
+    flags = invocation.options.get("flags", "")
+    answer = session.call("Nlb", "explain", cluster, protocol, client, server, flags)
+    text = "\n".join([f"Cluster {answer['cluster_ip']}", *answer["sentences"]])
+    return Screen(text=text, data=answer)
+
+
+def _ip2mac(invocation: NlbInvocation, session: Session) -> Screen:
+    import ipaddress
+
+    from clussvc.nlb.mac import OperationMode, cluster_mac, mac_text
+
+    given = invocation.args[0]
+    try:
+        address = ipaddress.ip_address(given)
+    except ValueError:
+        raise CommandFailed(87, f"{given!r} is not an address; give one such as 192.0.2.10.", "bad-argument") from None
+    macs = {mode.value: mac_text(cluster_mac(mode, address)) for mode in OperationMode}
+    lines = [
+        f"{'Cluster:':<22}{address}",
+        f"{'Unicast MAC:':<22}{macs['unicast']}",
+        f"{'Multicast MAC:':<22}{macs['multicast']}",
+        f"{'IGMP Multicast MAC:':<22}{macs['igmp']}",
+    ]
+    return Screen(text="\n".join(lines), data={"cluster": str(address), **macs})
+
+
+# --- NLB Manager functions --------------------------------------------------------------------------------------------
+
+
+def _rule(invocation: NlbInvocation, session: Session) -> Screen:
+    cluster, *rest = invocation.args
+    if len(rest) == 1 or (rest and rest[0].casefold() not in ("add", "remove", "set")):
+        raise CommandFailed(87, f'After {cluster!r} write: add "RULE", remove "RULE" or set "RULE".', "bad-argument")
+    if rest:
+        options = invocation.options
+        follows = (options.get("resource", ""), _as_probe(options.get("probe", "")))
+        rule = re.sub(r"(?<=probe=)https?://\S+", lambda url: _as_probe(url[0]), rest[1])
+        _change_with_retry(session, "edit_rules", cluster, rest[0].casefold(), rule, *follows)
+    answer = session.call("Nlb", "clusters", cluster)[0]
+    lines = [f"Cluster {answer['cluster_ip']}", *_rule_lines(answer["rules"])]
+    bound = [f"{one['title']} is bound to resource '{one['resource']}'" for one in answer["rules"] if one["resource"]]
+    bound += [f"{one['title']} is probed: {one['probe']}" for one in answer["rules"] if one["probe"]]
+    return Screen(text="\n".join([*lines, *([""] if bound else []), *bound]), data=answer)
+
+
+def _as_probe(text: str) -> str:
+    """Convert a local URL to a probe: http://localhost:8080/health becomes http:8080/health."""
+    url = re.fullmatch(r"http://(localhost|127\.0\.0\.1|\[::1\])(?::(\d+))?(/.*)?", text, re.IGNORECASE)
+    if url is not None:
+        return f"http:{url[2] or ''}{url[3] or '/'}"
+    if "://" in text:
+        reason = "each host probes its own server; write http:PORT/PATH, such as http:8080/health"
+        raise CommandFailed(87, f"{text!r} is not a valid probe: {reason}.", "bad-argument")
+    return text
+
+
+def _weight(invocation: NlbInvocation, session: Session) -> Screen:
+    _change_with_retry(session, "set_weight", *invocation.args)
+    return _hosts_screen(session, invocation.args[0])
+
+
+def _add_host(invocation: NlbInvocation, session: Session) -> Screen:
+    options = invocation.options
+    _change_with_retry(session, "add_host", *invocation.args, options.get("priority", ""), options.get("dip", ""))
+    return _hosts_screen(session, invocation.args[0])
+
+
+def _remove_host(invocation: NlbInvocation, session: Session) -> Screen:
+    _change_with_retry(session, "remove_host", *invocation.args)
+    return _hosts_screen(session, invocation.args[0])
+
+
+def _change_with_retry(session: Session, method: str, *parts: str) -> None:
+    """Make a read-modify-write change, and retry it if it conflicts with a concurrent one."""
+    for attempt in range(1, ATTEMPTS_MAX + 1):
+        try:
+            session.change("Nlb", method, *parts)
+            return
+        except CommandRefused as refused:
+            if refused.report.code != "property-changed" or attempt == ATTEMPTS_MAX:
+                raise
+            time.sleep(0.05 * attempt)
+
+
+def _hosts_screen(session: Session, cluster: str) -> Screen:
+    answer = session.call("Nlb", "clusters", cluster)[0]
+    lines = [f"Cluster {answer['cluster_ip']}"]
+    for host in answer["hosts"]:
+        extra = "".join(f" {name}={value}" for name, value in host["shares"])
+        state = _DESIRED_STATE_TEXTS[host["wish"]]
+        lines.append(f"Host {host['id']:<2} {host['node']:<15} {host['dip'] or '-':<18} {state}{extra}")
+    return Screen(text="\n".join(lines), data=answer)
+
+
+def _create(invocation: NlbInvocation, session: Session) -> Screen:
+    name = invocation.args[0]
+    if ":" in name:
+        raise CommandFailed(
+            87,
+            f"The name {name!r} must not contain a colon, which separates cluster and host in commands.",
+            "bad-argument",
+        )
+    options = invocation.options
+    missing = [f"/{option}" for option in ("ip", "mask", "hosts") if not options.get(option)]
+    if missing:
+        raise CommandFailed(
+            87, f"'nlb create' needs {', '.join(missing)}; 'nlb help' shows the syntax.", "bad-argument"
+        )
+    hosts = [host.strip() for host in options["hosts"].split(",") if host.strip()]
+    group = options.get("group") or name
+    known = {str(one["name"]).casefold() for one in session.call("Group", "status")}
+    parameters = {
+        "ClusterIPAddress": options["ip"].strip("[]"),
+        "ClusterNetworkMask": options["mask"],
+        "OperationMode": options.get("mode") or "unicast",
+        "ClusterName": options.get("fullname") or "",
+        "Interface": options.get("interface") or "",
+    }
+    private = [_wire_assignment(key, [value]) for key, value in parameters.items() if value]
+    private.append(
+        _wire_assignment("HostParameters", [f"{host} priority={at}" for at, host in enumerate(hosts, start=1)])
+    )
+    rules = [rule for rule in invocation.repeated.get("rule", ()) if rule]
+    if rules:
+        private.append(_wire_assignment("PortRules", rules))
+    changes: list[list[Any]] = []
+    if group.casefold() not in known:
+        changes.append(["Group", "create", group])
+        changes.append(["Group", "set_properties", group, [_wire_assignment("GroupType", ["Parallel"])], []])
+        changes.append(["Group", "set_owners", group, hosts])
+    changes.append(["Resource", "create", name, "Network Load Balancing", group, False, [], private])
+    nodes = [str(one["name"]) for one in session.call("Node", "status")]
+    other_nodes = [node for node in nodes if node.casefold() not in {host.casefold() for host in hosts}]
+    changes += [["Resource", "remove_owner", name, node] for node in other_nodes]
+    session.change_many(changes)
+    session.note(f"Start it with 'cluster group \"{group}\" /online'.")
+    return _hosts_screen(session, name)
+
+
+def _wire_assignment(name: str, values: Sequence[str]) -> dict[str, Any]:
+    return {"name": name, "text": ",".join(values), "parts": list(values), "format": None}
+
+
+def _diagnose(invocation: NlbInvocation, session: Session) -> Screen:
+    blocks, data = [], []
+    worst = 0
+    named = invocation.scope.cluster
+    for cluster in session.call("Nlb", "clusters", named):
+        answer = session.call("Nlb", "diagnose", cluster["name"])
+        findings = answer["findings"]
+        lines = findings or ["No problems were found, and all hosts agree."]
+        worst = BAD_PARAMS if findings else worst
+        blocks.append("\n".join([f"Cluster {cluster['cluster_ip']}", *lines]))
+        data.append(answer)
+    return Screen(text="\n\n".join(blocks) or "There is no load-balanced cluster.", data=data, status=worst)
+
+
+def _host_list(invocation: NlbInvocation, session: Session) -> Screen:
+    what, file = invocation.args
+    if what.casefold() == "save":
+        return _save_host_list(session, Path(file))
+    if what.casefold() == "load":
+        return _load_host_list(Path(file))
+    raise CommandFailed(87, f"{what!r} is neither save nor load.", "bad-argument")
+
+
+def _save_host_list(session: Session, path: Path) -> Screen:
+    addresses = session.call("Nlb", "host_list")
+    try:
+        path.write_text("".join(f"{address}\n" for address in addresses))
+    except OSError as error:
+        raise CommandFailed(1, f"{path} cannot be written: {error.strerror}.", "file") from error
+    return Screen(text=f"{len(addresses)} host(s) were written to {path}.", data=addresses)
+
+
+def _load_host_list(path: Path) -> Screen:
+    """Query every host in the file. Those that cannot be administered are shown with the reason."""
+    try:
+        with path.open("rb") as file:
+            raw = file.read(HOST_LIST_BYTES_MAX + 1)
+        text = read_text(raw)
+    except OSError as error:
+        raise CommandFailed(1, f"{path} cannot be read: {error.strerror}.", "file") from error
+    except ValueError as error:
+        raise CommandFailed(87, f"{path}: {error}.", "bad-argument") from error
+    targets = [target for line in text.splitlines() if (target := listed_target(line))]
+    if len(raw) > HOST_LIST_BYTES_MAX or len(targets) > HOST_LIST_LINES_MAX:
+        raise CommandFailed(
+            87, f"{path} is too long; a host list has at most {HOST_LIST_LINES_MAX} lines.", "bad-argument"
+        )
+    lines, data = [], []
+    for target in targets:
+        try:
+            with connect(target) as client:
+                found = client.call("Nlb", "clusters", None)
+        except CommandRefused as refused:
+            lines.append(f"{target}: {refused.report.message}")
+            data.append({"target": target, "error": refused.report.message})
+            continue
+        except ClusterError as error:
+            lines.append(f"{target}: {error.message}")
+            data.append({"target": target, "error": error.message})
+            continue
+        names = ", ".join(f"{one['cluster_ip']} ({one['name']})" for one in found)
+        here = found[0]["here"] if found else "it"
+        lines.append(f"{target}: {here} knows {names or 'no load-balanced cluster'}")
+        data.append({"target": target, "clusters": found})
+    return Screen(text="\n".join(lines) or f"{path} lists no hosts.", data=data)
+
+
+_HANDLERS: Final[Mapping[str, Callable[[NlbInvocation, Session], Screen]]] = {
+    "query": _query,
+    "queryport": _query_port,
+    "reload": _reload,
+    "display": _display,
+    "params": _params,
+    "ip2mac": _ip2mac,
+    "explain": _explain,
+    "connections": _connections,
+    "history": _history,
+    "create": _create,
+    "addhost": _add_host,
+    "removehost": _remove_host,
+    "rule": _rule,
+    "weight": _weight,
+    "hostlist": _host_list,
+    "diagnose": _diagnose,
+}

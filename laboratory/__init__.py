@@ -1,1 +1,0 @@
-"""Machines made of namespaces, and a cluster on them: for tests, demonstration and benchmarks."""

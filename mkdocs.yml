@@ -1,0 +1,153 @@
+# The documentation site. Run "mkdocs serve" to read it, or "mkdocs build" to write it to build/site.
+site_name: clussvc
+site_description: High-availability failover clustering for Linux
+site_dir: build/site
+strict: true
+
+theme:
+  name: material
+  font: false # The site loads nothing from the network.
+  icon:
+    logo: material/server-network
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+  features:
+    - content.code.copy
+    - navigation.footer
+    - navigation.tabs
+    - navigation.top
+    - search.highlight
+
+extra_css:
+  - site.css
+
+plugins:
+  - search:
+      # Also split at slashes, colons and the like, so that "moveto" finds "/moveto:NODE2".
+      separator: '[\s\-,:;!=\[\]()"/|]+|\.(?!\d)'
+
+markdown_extensions:
+  - tables
+  - toc:
+      permalink: true
+      toc_depth: 3
+  - pymdownx.highlight
+  - pymdownx.superfences
+
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+nav:
+  - Home: index.md
+  - Getting started:
+      - getting-started/quickstart.md
+      - getting-started/lab.md
+      - getting-started/from-pacemaker.md
+      - getting-started/from-patroni.md
+      - getting-started/from-windows.md
+  - Concepts:
+      - concepts/overview.md
+      - concepts/quorum-and-split-brain.md
+      - concepts/comparison.md
+  - How-to guides:
+      - Services:
+          - how-to/postgresql-replication.md
+          - how-to/postgresql-shared-disk.md
+          - how-to/file-server.md
+          - how-to/other-servers.md
+          - how-to/virtual-machines.md
+          - how-to/distributed-transactions.md
+          - how-to/load-balancing.md
+      - Groups and resources:
+          - how-to/parallel-groups.md
+          - how-to/existing-services.md
+          - how-to/shared-disks.md
+          - how-to/dns-names.md
+          - how-to/checkpoints.md
+          - how-to/failback.md
+      - The cluster:
+          - how-to/quorum.md
+          - how-to/fencing.md
+          - how-to/networks.md
+          - how-to/timing-profiles.md
+  - Operations and troubleshooting:
+      - operations/troubleshooting.md
+      - operations/faq.md
+      - operations/monitoring.md
+      - operations/explain-and-simulate.md
+      - operations/logs.md
+      - operations/moving-groups.md
+      - operations/maintenance.md
+      - operations/adding-and-removing-nodes.md
+      - operations/rolling-upgrade.md
+      - operations/changing-properties.md
+      - operations/configuration-as-code.md
+      - operations/remote-administration.md
+      - operations/security.md
+      - operations/secrets.md
+      - operations/backup-and-restore.md
+      - operations/postgresql-restore.md
+      - operations/quorum-disk-replacement.md
+      - operations/disaster-recovery.md
+      - operations/uninstall.md
+  - Reference:
+      - man/cluster.1.md
+      - man/nlb.1.md
+      - man/clussvc.8.md
+      - reference/resource-types.md
+      - reference/writing-resources.md
+      - reference/api.md
+      - reference/limits.md
+      - reference/aliases.md
+      - reference/glossary.md
+      - releases.md
+      - performance.md
+  - Internals:
+      - architecture.md
+      - safety.md
+      - internals-glossary.md
+      - Design decisions:
+          - decisions/README.md
+          - decisions/declaring-a-node-down.md
+          - decisions/admission.md
+          - decisions/voters.md
+          - decisions/restarted-service.md
+          - decisions/last-wills.md
+          - decisions/fitness.md
+          - decisions/fencing.md
+          - decisions/timing-profiles.md
+          - decisions/log-and-database.md
+          - decisions/pysyncobj.md
+          - decisions/quorum-disk.md
+          - decisions/quorum-types.md
+          - decisions/tie-breakers.md
+          - decisions/change-of-quorum.md
+          - decisions/forced-start.md
+          - decisions/nodes-put-back.md
+          - decisions/evicted-nodes.md
+          - decisions/failback.md
+          - decisions/resource-types.md
+          - decisions/checkpoints.md
+          - decisions/parallel-groups.md
+          - decisions/copies-with-one-leader.md
+          - decisions/live-migration.md
+          - decisions/probes.md
+          - decisions/shared-disks.md
+          - decisions/checking-changes.md
+          - decisions/networks.md
+          - decisions/load-balancing-host.md
+          - decisions/load-balancing-convergence.md
+          - decisions/packet-filter.md
+          - decisions/restart-in-place.md
+          - decisions/keys.md
+          - decisions/heartbeats.md
+          - decisions/secrets.md
+          - decisions/console.md
+          - decisions/netlink.md
+          - decisions/libraries.md

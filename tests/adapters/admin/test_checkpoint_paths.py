@@ -1,0 +1,66 @@
+"""Paths of checkpoints and mount points, as an administrator types them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from clussvc.admin.checks.checkpoint_paths import path_refusal
+from clussvc.admin.checks.property_mistakes import mistake_refusal
+from clussvc.admin.client import ClusterClient, CommandRefused
+from clussvc.global_update.updates import SetResourceProperties
+from clussvc.model.config import Checkpoint
+from clussvc.model.states import ResourceState
+from clussvc.resources.checkpoints import checkpoint_id
+from tests.adapters.admin.test_configuration import apply, cluster
+from tests.unit.groups import samples
+from tests.unit.groups.test_probing import Nodes
+
+__all__ = ["cluster"]
+
+
+def listed(cluster: ClusterClient) -> list[list[str]]:
+    return [[each["path"] for each in cluster.call("Resource", "checkpoints", "A", key)] for key in (False, True)]
+
+
+def test_a_trailing_slash_is_ignored_and_a_pattern_is_refused(cluster: ClusterClient) -> None:
+    cluster.change("Resource", "add_checkpoints", "A", ["/etc//shop.d/"], False)
+    cluster.change("Resource", "remove_checkpoints", "A", ["/etc/a/"], False)
+    with pytest.raises(CommandRefused, match="is a pattern"):
+        cluster.change("Resource", "add_checkpoints", "A", ["/etc/redis/*.conf"], False)
+    assert listed(cluster) == [["/etc/shop.d"], []]
+
+
+def test_a_document_switches_a_path_in_both_directions(cluster: ClusterClient) -> None:
+    for files, keys in (([], ["/etc/a"]), (["/etc/a"], [])):
+        document = cluster.call("Configuration", "export")
+        document["groups"]["WEB"]["Resources"]["A"] |= {"Checkpoints": files, "CryptoCheckpoints": keys}
+        apply(cluster, document)
+        assert listed(cluster) == [files, keys]
+
+
+def test_an_offline_resource_keeps_its_saved_checkpoint_when_encryption_changes() -> None:
+    resource = samples.resource("R", "G", state=ResourceState.OFFLINE)
+    saved = Checkpoint(id=checkpoint_id("R", "/etc/k"), resource="R", path="/etc/k", content="x")
+    config, remarks = replace(samples.cluster(samples.group("G", 1), resource), checkpoints={saved.id: saved}), []
+
+    refusal = path_refusal(Nodes(replace(config, level=1)), resource, ["/etc/k"], remarks, secret=True)
+    assert "Bring resource 'R' online first" in refusal.message
+    assert path_refusal(Nodes(replace(config, level=2)), resource, ["/etc/k"], remarks, secret=True) is None
+    assert "stays unencrypted" in remarks[0]
+
+
+@pytest.mark.parametrize(
+    ("owner", "online", "refused", "warned"), [(1, True, True, False), (1, False, False, True), (2, True, False, False)]
+)
+def test_the_mount_point_of_another_disk_is_refused_or_warned_of(
+    owner: int, online: bool, refused: bool, warned: bool
+) -> None:
+    mine = replace(samples.resource("A", "G", 1), type="Physical Disk", private={"MountPoint": "/srv/a"})
+    other = replace(samples.resource("B", "G", owner), type="Physical Disk", private={"MountPoint": "/srv/b"})
+    config, remarks = samples.cluster(samples.group("G", 1), mine, replace(other, persistent_state=online)), []
+
+    refusal = mistake_refusal(config, SetResourceProperties(resource="A", private={"MountPoint": "/srv/b/"}), remarks)
+
+    assert (refused, warned) == (refusal is not None, bool(remarks))

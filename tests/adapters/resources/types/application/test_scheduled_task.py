@@ -1,0 +1,116 @@
+"""Scheduled Task in a real monitor. The test plays the replicated log, which carries LastRun to the next owner."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import datetime
+
+import pytest
+
+from clussvc.model.monitor_messages import BringOnline, OpenResource, PropertyChanged, TerminateResource
+from clussvc.model.states import ResourceState
+from clussvc.resources.type_info import complete_private
+from clussvc.resources.types.application.cron import CronSchedule
+from clussvc.resources.types.application.scheduled_task import ScheduledTask
+from tests.adapters.resources.conftest import alive, read_pid, spec
+
+LONG_AGO = "1999-01-01T00:00:00+00:00 succeeded"
+RARELY = "every 99999d"
+"""A schedule that is due once in the year 2000, and not again in this century."""
+
+
+class Task:
+    def __init__(self, driver, folder, then="true", **values):
+        self.driver, self.file = driver, folder / "runs"
+        self.file.touch()
+        given = {"CommandLine": f"sh -c 'echo $$ >>{self.file}; {then}'", "Schedule": RARELY, **values}
+        self.spec = spec("task", "Scheduled Task", **complete_private(ScheduledTask.info, given))
+        self.start()
+
+    def start(self):
+        self.driver.send(OpenResource(spec=self.spec))
+        self.driver.send(BringOnline(resource="task", epoch=1))
+
+    def stop(self):
+        self.driver.send(TerminateResource(resource="task", epoch=1))
+        self.driver.wait_state(self.spec, ResourceState.OFFLINE)
+
+    def notes(self, *outcomes):
+        for outcome in outcomes:
+            said = self.driver.wait(PropertyChanged)
+            assert outcome in said.value
+            self.spec = replace(self.spec, private={**self.spec.private, said.name: said.value})
+            self.driver.send(OpenResource(spec=self.spec))
+
+    @property
+    def runs(self):
+        return len(self.file.read_text().split())
+
+
+def test_a_run_starts_only_after_it_is_recorded(driver, tmp_path):
+    task = Task(driver, tmp_path, "exit 3", Schedule="every 1s")
+    task.notes("not yet", "begun", "failed", "begun", "failed")
+    assert "begun" in driver.wait(PropertyChanged).value
+    task.stop()
+    assert task.runs == 2
+
+
+def test_a_missed_run_can_be_skipped(driver, tmp_path):
+    """The first run is then at the next scheduled time."""
+    before_s = datetime.now().timestamp()
+    Task(driver, tmp_path, Schedule="every 2s", IfMissed="skip", LastRun=LONG_AGO)
+    begun = datetime.fromisoformat(driver.wait(PropertyChanged).value.split()[0])
+    assert begun.timestamp() // 2 > before_s // 2
+
+
+@pytest.mark.parametrize(("choice", "outcome"), [("skip", "interrupted"), ("run", "begun")])
+def test_a_missed_run_is_made_up_and_repeated_only_if_configured(driver, tmp_path, choice, outcome):
+    task = Task(driver, tmp_path, "sleep 1000", LastRun=LONG_AGO, IfInterrupted=choice)
+    task.notes("begun")
+    pid = read_pid(task.file)
+    task.stop()
+    assert not alive(pid)
+    task.start()
+    task.notes(outcome)
+
+
+def test_a_run_is_killed_at_its_time_limit(driver, tmp_path):
+    task = Task(driver, tmp_path, "sleep 1000", LastRun=LONG_AGO, TimeLimit=2)
+    task.notes("begun", "failed")
+    assert "TimeLimit of 2 s" in driver.wait_state(task.spec, ResourceState.FAILED).detail
+    assert not alive(read_pid(task.file))
+
+
+@pytest.mark.parametrize(
+    ("text", "zone", "after", "due"),
+    [
+        ("0 3 * * 0", "UTC", "2026-06-01T00:00", "2026-06-07T03:00"),
+        ("0 3 * * 6-7", "UTC", "2026-06-06T03:00", "2026-06-07T03:00"),
+        ("0 3 * * MON-FRI", "UTC", "2026-06-05T03:00", "2026-06-08T03:00"),
+        ("0 0 13 * fri", "UTC", "2026-06-12T00:00", "2026-06-13T00:00"),
+        ("@daily", "Europe/Berlin", "2026-06-01T00:00", "2026-06-01T22:00"),
+        ("30 2 * * *", "Europe/Berlin", "2026-10-25T00:30", "2026-10-26T01:30"),
+        ("30 2 * * *", "Europe/Berlin", "2026-03-28T01:30", "2026-03-29T01:30"),
+        ("every 15 min", "UTC", "2026-06-01T00:15", "2026-06-01T00:30"),
+    ],
+)
+def test_schedules_match_cron(text, zone, after, due):
+    assert CronSchedule(text, zone).after(datetime.fromisoformat(f"{after}Z")) == datetime.fromisoformat(f"{due}Z")
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "words"),
+    [
+        ("Schedule", "nightly", "five fields"),
+        ("Schedule", "61 * * * *", "59"),
+        ("Schedule", "0 0 30 2 *", "no such day"),
+        ("Schedule", "0 0 * * 8", "weekdays"),
+        ("TimeZone", "Berlin", "Europe/Berlin"),
+        ("IfMissed", "yes", "run or skip"),
+        ("LastRun", "never", "LastRun"),
+    ],
+)
+def test_invalid_properties_are_refused(name, value, words):
+    values = complete_private(ScheduledTask.info, {"CommandLine": "true", "Schedule": "@daily", name: value})
+    (said,) = ScheduledTask.check(values)
+    assert words in said

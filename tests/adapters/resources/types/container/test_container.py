@@ -1,0 +1,156 @@
+"""Container with the real podman and a private image store."""
+
+import re
+import shutil
+import subprocess
+import sys
+import tarfile
+from dataclasses import replace
+
+import pytest
+
+from clussvc.model.monitor_messages import ResourceLogged
+from clussvc.resources.type_info import complete_private
+from clussvc.resources.types.container.container import PODMAN, Container
+from tests.adapters.resources.types.conftest import FIRST, needs, refusal
+
+real = needs(podman="podman", busybox="busybox-static", curl="curl")
+WEB = """/busybox sh -c 'trap "echo in order >/data/end; exit" TERM; echo $WORD >>/data/index.html
+/busybox env -i /busybox httpd -p $CLUSSVC_ADDRESS:80 -h /data; /busybox sleep 999 & wait'"""
+
+
+@pytest.fixture(scope="module")
+def image(machine, tmp_path_factory):
+    packed = tmp_path_factory.mktemp("image") / "tiny.tar"
+    with tarfile.open(packed, "w", dereference=True) as archive:
+        archive.add(shutil.which("busybox"), "busybox")
+    subprocess.run([*machine[0], "podman", "import", packed, "tiny"], check=True, capture_output=True)
+    return "localhost/tiny"
+
+
+def left(site):
+    mounted = [line for line in site.run("findmnt", "-lno", "TARGET").split() if line.endswith(("merged", "data/shm"))]
+    return mounted + site.run("ss", "-Hltn").splitlines()
+
+
+@real
+def test_a_container_serves_and_leaves_nothing_after_a_kill_or_stop(site, image):
+    values = {"Image": image, "CommandLine": WEB, "Volumes": (".:/data",), "Environment": ("WORD=a b",), "Port": 80}
+    web = site.online(site.resource("Container", **values))
+    assert len(left(site)) > 1
+    site.kill(web)
+    assert left(site) == []
+
+    site.online(web)
+    assert site.curl(f"http://{FIRST}/") == "a b\na b"
+    site.offline(web)
+    assert (site.disk / "end").read_text() == "in order\n"
+    assert (left(site), site.run("podman", "ps", "--all", "--quiet")) == ([], "")
+
+
+@real
+def test_failures_report_their_cause(site, image):
+    assert "there is no image nowhere" in site.fails(site.resource("Container", Image="nowhere", CommandLine="x"))
+    ends = site.resource("Container", Image=image, CommandLine="/busybox sh -c 'echo no licence; exit 4'", Port=80)
+    assert "exit status 4: no licence" in site.fails(ends)
+
+    values = {"CommandLine": WEB, "Volumes": (".:/data",), "HealthCommand": "/busybox cat /data/index.html"}
+    ill = site.online(site.resource("Container", Image=image, is_alive_interval_ms=500, **values))
+    (site.disk / "index.html").unlink()
+    assert "HealthCommand exited with status 1: cat: can't open" in site.failure(ill)
+    site.kill(ill)
+    assert left(site) == []
+
+
+def test_invalid_properties_are_refused():
+    assert "leave --restart to the cluster" in refusal("Container", Image="a", Options="--restart=always")
+    assert "DIRECTORY:/TARGET" in refusal("Container", Image="a", Volumes=("data",))
+    assert "NAME=VALUE" in refusal("Container", Image="a", Environment=("A",))
+
+
+@pytest.mark.parametrize("option", ["--memory=64m", "--cpus 0.5", "-m64m", "--pids-limit=9", "-p8080:80", "-dP"])
+def test_options_without_an_effect_are_refused(option):
+    assert "has no effect" in refusal("Container", Image="a", Options=f"--read-only {option}")
+    assert refusal("Container", Image="a", Options="--mount=type=tmpfs,dst=/m --privileged --cap-add=KILL -it") == ""
+
+
+@pytest.fixture(scope="module")
+def database(machine, tmp_path_factory):
+    """Provide an image with two volumes, and a directory that belongs to the user of its server."""
+    packed = tmp_path_factory.mktemp("image") / "database.tar"
+    with tarfile.open(packed, "w", dereference=True) as archive:
+        archive.add(shutil.which("busybox"), "busybox")
+        directory = tarfile.TarInfo("state")
+        directory.type, directory.uid, directory.mode = tarfile.DIRTYPE, 999, 0o700
+        archive.addfile(directory)
+    volumes = ("--change=VOLUME /var/lib/db", "--change=VOLUME /data/sub")
+    subprocess.run([*machine[0], "podman", "import", *volumes, packed, "database"], check=True, capture_output=True)
+    return "localhost/database"
+
+
+def warnings(site):
+    return " ".join(each.text for each in site.driver.reports if isinstance(each, ResourceLogged))
+
+
+def ask(site, expression, **values):
+    """Evaluate an expression about the type inside the namespace that has podman's store."""
+    code = (
+        "from clussvc.resources.types.container.container import Container;"
+        "from clussvc.model.resources.probes import ResourceProbe;"
+        "from clussvc.resources.sdk.probing import run_probes;"
+        "from clussvc.resources.types.config_check import ConfigCheck, run_check;"
+        f"values = {complete_private(Container.info, values)!r}; print({expression})"
+    )
+    return site.run(sys.executable, "-c", code)
+
+
+@real
+def test_the_volumes_of_the_image_are_kept_on_the_disk(site, database):
+    files = "/var/lib/db/rows /data/sub/rows /state/rows"
+    line = f"/busybox sh -c 'echo row | /busybox tee -a {files}; /busybox httpd -f -p $CLUSSVC_ADDRESS:80'"
+    values = {"CommandLine": line, "Volumes": ("new/data:/data", "state:/state"), "Port": 80, "StopTimeout": 0}
+    # A limit that an earlier release has stored does not keep the container from starting.
+    db = site.online(
+        site.resource(
+            "Container", Image=database, Options="--pids-limit=99 --user=999 --cap-add=NET_BIND_SERVICE", **values
+        )
+    )
+    site.offline(db)
+    site.offline(site.online(db))
+
+    (kept,) = site.disk.glob(".clussvc-volumes/*/*/rows")
+    found = [each.read_text() for each in (kept, site.disk / "new/data/sub/rows", site.disk / "state/rows")]
+    assert found == ["row\nrow\n"] * 3
+    assert (site.disk / "state").stat().st_uid == 999
+    assert f"does not cover the volume /var/lib/db of the image, so its data is kept in {kept.parent}" in warnings(site)
+    assert "--pids-limit=99 has no effect" in warnings(site)
+    assert (left(site), site.run("podman", "volume", "ls", "--quiet")) == ([], "")
+
+
+@real
+def test_a_volume_without_a_disk_is_reported_and_not_deleted(site, database):
+    line = "/busybox sh -c 'echo row >/var/lib/db/rows; /busybox httpd -f -p $CLUSSVC_ADDRESS:80'"
+    db = site.resource("Container", Image=database, CommandLine=line, Port=80, StopTimeout=0)
+    site.offline(site.online(replace(db, providers=db.providers[1:])))
+
+    kept = re.search(r"volume /var/lib/db stays on this node, in (\S+)\.", warnings(site))[1]
+    assert site.run("cat", f"{kept}/rows") == "row"
+    site.run("podman", "volume", "prune", "--force")
+    check = "run_check(Container, ConfigCheck(type='Container', name='db', values=values))"
+    found = ask(site, check, Image=database, Options="--tmpfs=/data/sub")
+    assert ("declares the volume /var/lib/db" in found, "/data/sub" in found) == (True, False)
+
+
+@real
+def test_the_image_is_identified_and_a_foreign_container_is_found(site, image, database):
+    ids = ask(site, f"*(Container.fingerprint({{'Image': each}}) for each in {(image, database)})", Image="a").split()
+    assert len(set(ids)) == 2
+    probe = "run_probes([ResourceProbe(resource='r', name='r', group_name='g', type='Container', values=values)], 'N')"
+    options = ("--cgroups=disabled", "--network=host", "--ulimit=nofile=1024", "--ulimit=nproc=1024", "--name=old")
+    site.run(*PODMAN, "run", "--detach", *options, f"--volume={site.disk}:/data", image, "/busybox", "sleep", "99")
+    try:
+        found = ask(site, probe, Image=image, Volumes=(f"{site.disk}:/data",))
+        assert f"the container old runs the same image on {site.disk}', evidence=<Evidence.CERTAIN" in found
+        assert "Evidence.SIMILAR" in ask(site, probe, Image=image)
+    finally:
+        site.run(*PODMAN, "rm", "--force", "--time=0", "old")

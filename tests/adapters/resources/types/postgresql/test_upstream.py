@@ -1,0 +1,122 @@
+"""A second node's view of a real primary: failed base backups, restores, and data from before a forced quorum."""
+
+# ruff: noqa: F811 -- fixtures are imported
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import time
+from dataclasses import replace
+from functools import partial
+from types import SimpleNamespace
+
+import pytest
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import ResourceSpec, WarningChanged
+from clussvc.model.resources.replicas import WalHistory
+from clussvc.resources.monitor.wait import poll_until_true
+from clussvc.resources.types.postgresql.replication.upstream import Upstream
+from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.waiting import wait_for
+from tests.adapters.resources.conftest import spec, wait_until
+from tests.adapters.resources.types.postgresql.test_replication import (  # noqa: F401
+    fill,
+    home,
+)
+from tests.adapters.resources.types.postgresql.test_safety import (  # noqa: F401
+    FAILED,
+    Node,
+    as_postgres,
+    node,
+)
+from tests.adapters.resources.types.postgresql.test_shared_disk import (  # noqa: F401
+    PROGRAMS,
+    driver,
+    free_port,
+    new_data,
+    pytestmark,
+)
+
+
+def second_node(node: Node) -> ResourceSpec:
+    """Return a replica in another directory, once the primary accepts replicas."""
+    wait_until(lambda: node.connects("clussvc", node.home.password), "the role exists")
+    private = {**node.copy.private, "Folder": str(node.home.directory.with_name("second"))}
+    return replace(spec("second", "PostgreSQL Copy", group="second"), private=private, node_name="NODE2")
+
+
+def test_the_pause_after_a_failed_base_backup_doubles_up_to_a_limit(home: ReplicaLayout) -> None:
+    source = Upstream(SimpleNamespace(raise_warning=print), home, lambda: PROGRAMS)
+    pauses = []
+    for _ in range(9):
+        source._base_backup_failed(ClusterError("not-copied", "no space"))
+        pauses.append(round(source._retry_at_s - time.monotonic()))
+    assert [1, 2, 4, 8, 16, 32, 64, 120, 120] == pauses and not source.may_base_backup
+
+
+def test_a_failed_base_backup_names_the_tablespace_and_is_retried(node: Node) -> None:
+    node.up()
+    tablespace = node.home.directory.with_name("ts")
+    as_postgres("mkdir", tablespace)
+    node.query(f"create tablespace ts location '{tablespace}'")
+    node.start(second_node(node))
+
+    node.driver.wait(WarningChanged, lambda each: f"tablespace directory {tablespace} is not empty" in each.text)
+    node.query("drop tablespace ts")
+    node.driver.wait(WarningChanged, lambda each: each.key == "base-backup" and not each.text)
+
+
+def test_a_restored_backup_fails_before_its_start_while_another_node_is_the_primary(node: Node, new_data) -> None:
+    node.up()
+    second, folder = second_node(node), node.home.directory.with_name("second")
+    folder.mkdir()
+    subprocess.run(["cp", "-a", new_data, folder / "data"], check=True)
+    (folder / "data" / "recovery.signal").touch()
+    node.start(second)
+    assert "another node is the primary" in node.driver.wait_state(second, FAILED).detail
+
+
+def test_later_commits_from_before_a_forced_quorum_are_kept_unless_the_primary_was_forced(node: Node, new_data) -> None:
+    other = ReplicaLayout(directory=node.home.directory.with_name("second"), port=free_port(), user="postgres")
+    fill(other, new_data)
+    shutil.chown(other.directory, "postgres")
+    as_postgres(f"{PROGRAMS}/postgres", "--single", "-D", other.data, text="create table late as select 1\n")
+    as_postgres("touch", other.data / "standby.signal")
+    node.history = WalHistory(forced_start=4)
+    node.up()
+    second_node(node)
+
+    class Primary(Upstream):
+        def _query(self, *queries: str, limit_ms: int = 0) -> str:
+            place = f"host=127.0.0.1 port={node.home.port} user=clussvc dbname=postgres"
+            words = [f"{PROGRAMS}/psql", "-XAtc", queries[-1], place]
+            return subprocess.check_output(words, env={"PGPASSWORD": node.home.password}, text=True).strip()
+
+    resource = SimpleNamespace(
+        base_name="copy", log_error=print, wait_until=lambda ask, **_: wait_until(ask, "the replay ends") or True
+    )
+    source = Primary(resource, other, lambda: PROGRAMS)
+    control = (f"{PROGRAMS}/pg_ctl", "-D", other.data, "-l", other.directory / "log")
+    as_postgres(*control, "-o", f"-p {other.port} -k {other.directory} -c listen_addresses=", "start")
+    try:
+        with pytest.raises(ClusterError, match="from before a forced quorum"):
+            source.protect_later_commits()
+        node.down()
+        node.history = WalHistory(allotted=2)
+        node.up()
+        source.protect_later_commits()
+    finally:
+        as_postgres(*control, "-m", "immediate", "stop")
+
+
+def test_a_timeout_describes_the_problem_without_a_function_name() -> None:
+    def internal_name() -> bool:
+        raise ClusterError("no-answer", "the database system is starting up")
+
+    ask = partial(poll_until_true, pause=print, still_busy=print, busy_every_ms=1_000)
+    with pytest.raises(ClusterError) as raised:
+        wait_for(SimpleNamespace(wait_until=ask), internal_name, "the server did not answer", limit_ms=0)
+    expected = "the server did not answer within 0 s; the last error was the database system is starting up"
+    assert expected == raised.value.message

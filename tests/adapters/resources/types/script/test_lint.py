@@ -1,0 +1,123 @@
+"""Lint for Generic Scripts: typical mistakes are reported."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.states import ResourceState
+from clussvc.resources.types.script.generic_script import GenericScript
+from clussvc.resources.types.script.lint import find_mistakes
+from clussvc.resources.types.script.loader import load_script
+from clussvc.service.resource_types import resource_tester
+from tests.adapters.resources.conftest import spec
+from tests.adapters.service.test_resource_tester import BLIND, SCRIPTS, tried, troubles
+
+STATE = """from pathlib import Path
+state = Path(__file__).with_name("state")
+def online(resource): state.touch()
+def offline(resource): state.unlink(missing_ok=True)
+def looks_alive(resource): return state.exists()
+is_alive, terminate = looks_alive, offline
+"""
+
+
+def values(tmp_path: Path, text: str, name: str = "script") -> dict[str, str]:
+    (tmp_path / f"{name}.py").write_text(text)
+    return {"ScriptFilepath": str(tmp_path / f"{name}.py")}
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("def Offline(resource): pass", "must be spelled offline(resource)"),
+        ("def termiante(resource): pass", "must be spelled terminate(resource)"),
+        ("def start(resource): pass", "must be spelled online(resource)"),
+        ("def reload(resource, names): pass", "must be spelled reload(resource, changed)"),
+        ("def promote(resource): pass", "without demote"),
+        ("async def offline(resource): pass", "remove async"),
+        ("def online(resource): yield", "contains yield"),
+        ("def online(self, resource): pass", "wrong parameters"),
+        ("online = True", "not a function"),
+        ("def online(resource): pass\ndef online(resource): pass", "defined again in line 5"),
+        ("class Mine:\n    def online(self, resource): pass", "top level"),
+        ("def terminate(resource): os.unlink('/x')", "terminate uses the name os"),
+        ("def close(resource): resource.LogInformation('x')", "use resource.log_information"),
+        ("def open(resource): pass\ndef online(resource): open('/x', 'w')", "hides Python's own"),
+        ("def is_alive(resource): resource.run(['true'])", "returns nothing"),
+        ("import os\ndef is_alive(resource): return os.system('true')", "returns an exit status"),
+        ("def looks_alive(resource): return resource.Port", "it alone decides"),
+    ],
+)
+def test_a_mistake_in_the_text_is_named_and_does_not_prevent_a_start(tmp_path, text, words):
+    given = values(tmp_path, BLIND + text)
+    assert words in "; ".join(GenericScript.ready(given))
+    assert not GenericScript.check(given)
+
+
+def test_the_spelling_of_mscs_is_refused(tmp_path):
+    assert "spelled online(resource)" in GenericScript.check(values(tmp_path, BLIND + "def Online(resource): pass"))[0]
+    with pytest.raises(ClusterError, match="rename LooksAlive to looks_alive; rename IsAlive to is_alive"):
+        GenericScript.ready(values(tmp_path, "def LooksAlive(resource): return True\nIsAlive = LooksAlive"))
+    with pytest.raises(ClusterError, match="instead of calling exit"):
+        GenericScript.ready(values(tmp_path, "import sys\nsys.exit(0)"))
+
+
+def test_helpers_and_the_shipped_scripts_are_not_mistakes(tmp_path):
+    helpers = """
+def Online(resource):
+    global started
+    started = True
+def check(resource): return started
+def open(resource): pass
+def online(resource): return Online(resource) or check(resource) or open(resource)
+"""
+    given = values(tmp_path, BLIND + helpers)
+    assert not GenericScript.check(given) and not GenericScript.ready(given)
+    for path in SCRIPTS.glob("*.py"):
+        found = find_mistakes(load_script(str(path)), ())
+        assert [] == [each for each in found if "has no method" not in each], path
+
+
+def test_a_result_that_is_true_by_accident_fails_with_a_hint(driver, tmp_path):
+    answers = {
+        "resource.run(['false'])": "resource.run(...).status == 0",
+        "resource.run(['false']).status": "the exit status 1",
+        "subprocess.run(['false'])": "returncode == 0",
+        "subprocess.call(['false'])": "the exit status 1",
+        "Path('/none').exists": "add the parentheses",
+        "Path('/none')": "path.exists()",
+        "False, 'it is down'": "a tuple",
+        "'False'": "the text 'False'",
+        "None": "lacks a return statement",
+        "sys.exit(0)": "instead of calling exit",
+        "open('/none')": "hides Python's open()",
+        "open('/none', 'w')": "hides Python's open()",
+        "1": "",
+        "resource.add_property('Status', resource.run(['false']).status) or resource.Status == 1": "",
+        "resource.run(['true']).status == 0": "",
+    }
+    head = f"import subprocess, sys\nfrom pathlib import Path\n{BLIND}def open(resource): resource.name\n"
+    for number, (answer, words) in enumerate(answers.items()):
+        given = values(tmp_path, f"{head}def is_alive(resource): return {answer}\n", f"script{number}")
+        report = driver.online(spec(f"r{number}", "Generic Script", **given))
+        assert (ResourceState.FAILED if words else ResourceState.ONLINE) is report.state, answer
+        assert words in report.detail, report.detail
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("def is_alive(resource): return str(state)", "although everything was stopped"),
+        ("def close(resource): raise OSError('left behind')", "close of the script failed: OSError: left behind"),
+        ("def terminate(resource): offline(resource); return 'done'", "terminate of the script returned 'done'"),
+        ("import os\ndef online(resource): state.touch(); os.system('sleep 1000 &')", "although nothing runs"),
+    ],
+)
+def test_the_resource_test_finds_what_a_cluster_would_overlook(tmp_path, monkeypatch, text, words):
+    monkeypatch.setattr(resource_tester, "POLLS_S", 0.1)
+    monkeypatch.setattr(resource_tester, "NOTICE_S", 1.5)
+    outcome = tried(tmp_path, STATE + text)
+    assert words in "; ".join(troubles(outcome).values()), outcome

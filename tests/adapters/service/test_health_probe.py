@@ -1,0 +1,82 @@
+"""The health probe of a node's disk, on real directories."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+import pytest
+
+from clussvc.membership.node_health import NodeProbeResult
+from clussvc.service.workers import health_probe
+from clussvc.service.workers.health_probe import JOINING_BYTES, MEMBER_BYTES, HealthProber, try_to_write
+from cluster_cli.lab.lab import eventually
+
+REPOSITORY = Path(__file__).resolve().parents[3]
+ON_A_SMALL_DISK = f"""
+import subprocess, sys
+from pathlib import Path
+from clussvc.service.workers.health_probe import try_to_write
+folder = Path(sys.argv[1])
+subprocess.run(["mount", "-t", "tmpfs", "-o", "size=256k", "none", folder], check=True)
+print(repr(try_to_write(folder / "run", {MEMBER_BYTES})))
+print(try_to_write(folder / "run", {JOINING_BYTES}))
+subprocess.run(["mount", "-o", "remount,ro", folder], check=True)
+print(try_to_write(folder / "run", {MEMBER_BYTES}))
+"""
+
+
+def test_the_probe_file_is_removed(tmp_path: Path) -> None:
+    assert try_to_write(tmp_path / "run", JOINING_BYTES) == ""
+    assert list((tmp_path / "run").iterdir()) == []
+
+
+def test_a_file_in_the_way_is_named(tmp_path: Path) -> None:
+    (tmp_path / "run").write_text("")
+
+    assert str(tmp_path / "run") in try_to_write(tmp_path / "run", MEMBER_BYTES)
+
+
+@pytest.mark.namespaces
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounting needs root")
+def test_a_nearly_full_disk_suffices_for_a_member_but_not_for_joining(tmp_path: Path) -> None:
+    """A read-only disk suffices for neither."""
+    done = subprocess.run(
+        ["unshare", "--mount", sys.executable, "-c", ON_A_SMALL_DISK, str(tmp_path)],
+        cwd=REPOSITORY,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stderr
+    member, newcomer, read_only = done.stdout.splitlines()
+    assert member == "''"
+    assert newcomer.endswith("No space left on device")
+    assert read_only.endswith("Read-only file system")
+
+
+def test_a_hung_write_and_its_recovery_are_detected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(health_probe, "STUCK_S", 0.2)
+    monkeypatch.setattr(health_probe, "WRITE_RETRY_S", 0.05)
+    answers = threading.Event()
+    monkeypatch.setattr(health_probe.os, "fdatasync", lambda descriptor: answers.wait(60))
+    told: list[NodeProbeResult] = []
+    watcher = HealthProber(
+        tmp_path / "run",
+        unreached=lambda: {2: "no answer"},
+        is_member=lambda: False,
+        notify=lambda event: told.append(event.probe),
+    )
+    watcher.start()
+    try:
+        eventually(lambda: told and told[-1].stuck, "the core is told that the disk hangs")
+        assert told[-1].unwritable
+        assert told[-1].unreachable == {2: "no answer"}
+        answers.set()
+        eventually(lambda: not told[-1].unwritable and not told[-1].stuck, "and that it answers again")
+    finally:
+        answers.set()
+        watcher.stop()

@@ -1,0 +1,70 @@
+"""Node queries between two nodes without a network: clock offsets, long logs, and gaps in the history."""
+
+import time
+from types import SimpleNamespace
+
+import pytest
+
+from clussvc.admin.handlers.registry import make_handlers
+from clussvc.admin.roles import Caller, Role
+from clussvc.model.records import GAP, HistoryEntry, Record
+from clussvc.model.service_log.lines import parse_log_lines, stamp
+from clussvc.service.queries import node_query
+from tests.cli.fake_access import FakeAccess
+
+HOUR_MS = 3_600_000
+
+
+@pytest.fixture
+def nodes(tmp_path, monkeypatch):
+    """Two nodes, of which the second has a clock that is an hour ahead."""
+    here, there, file = FakeAccess(), FakeAccess(), SimpleNamespace(data=tmp_path, keys=None)
+    clock = [time.time_ns() // 1_000_000]
+
+    def ask_member(*words):
+        question = words[-1]()
+        with monkeypatch.context() as far:
+            far.setattr(node_query, "_wall_ms", lambda: clock[0] + HOUR_MS)
+            return node_query.NodeQueries(there, file, None, {}).answer(question)
+
+    monkeypatch.setattr(node_query, "_wall_ms", lambda: clock[0])
+    monkeypatch.setattr(node_query, "query_member", ask_member)
+    monkeypatch.setattr(node_query, "load_tls_contexts", lambda keys: (None, None))
+    here.inquire = lambda question, nodes=(): node_query.NodeQueries(here, file, None, {}).inquire(question, ["NODE2"])
+    return here, there, make_handlers(here, Caller(who="ann", role=Role.OPERATOR))
+
+
+def test_a_log_is_paged_and_uses_the_clock_of_the_caller(nodes, tmp_path, monkeypatch):
+    monkeypatch.setattr(node_query, "LOG_CHARS_MAX", 100)
+    lines = [f"{stamp(HOUR_MS + 1_000 * second)}000Z info     a.b x=1\n" for second in range(9)]
+    (tmp_path / "service.log.1").write_text("".join(lines[:4]))
+    (tmp_path / "service.log").write_text("\0\0torn\n" + "".join(lines[4:]))
+    parts = [nodes[2]["Insight"].log("NODE2", 3_000, 5_000, skip)["ok"] for skip in (0, 2)]
+    assert [each["more"] for each in parts] == [True, False]
+    assert [line.at_ms for each in parts for line in parse_log_lines("NODE2", each)] == [3_000, 4_000, 5_000]
+
+
+def test_history_gaps_are_filled_from_another_node(nodes):
+    here, there, servants = nodes
+    whole = [each.cursor for each in there._history]
+    gap = HistoryEntry(cursor=whole[4] + 999, at_ms=0, record=Record(name=GAP, message="", kind="cluster", object=""))
+    here._history[2:5] = [gap]
+
+    def read():
+        cursor, seen, lost = 0, [], False
+        while cursor < whole[-1]:
+            said = servants["EventStream"].poll(cursor, 2, 0)["ok"]
+            cursor, seen, lost = (
+                said["cursor"],
+                seen + [each["cursor"] for each in said["events"]],
+                lost or said["lost"],
+            )
+        return seen, lost
+
+    assert read() == (whole, False)
+    there._history[2:5] = [gap]
+    assert read() == (whole[:2] + whole[5:], True)
+
+
+def test_an_unknown_topic_is_answered_with_an_error(nodes):
+    assert "cannot answer" in nodes[0].inquire({"topic": "weather"})["NODE2"]["silent"]

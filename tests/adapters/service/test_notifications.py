@@ -1,0 +1,105 @@
+"""Notifications with real processes and with mail and web servers on loopback; the system log and the setup log."""
+
+import email
+import email.policy
+import json
+import queue
+import socket
+from dataclasses import replace
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from types import SimpleNamespace
+
+import pytest
+
+from clussvc.eventlog import system_log
+from clussvc.model.records import HistoryEntry, Record
+from clussvc.model.reports import Severity
+from clussvc.service.main import main
+from clussvc.service.workers import notifications
+from tests.unit.groups.samples import cluster
+
+ODD = "Resource <b>שלום</b> failed\r\nBcc: all@example.com\x1b[2J =?utf-8?q?=0A?="
+RECORD = Record(
+    name="resource.failed", message=ODD, kind="resource", object="A", event_id=1069, severity=Severity.ERROR
+)
+FAILED = HistoryEntry(cursor=7, at_ms=0, record=RECORD)
+
+
+@pytest.fixture(autouse=True)
+def complaints(monkeypatch):
+    said = queue.SimpleQueue()
+    monkeypatch.setattr(notifications, "ATTEMPT_DELAYS_S", (0.1, 0))
+    monkeypatch.setattr(notifications, "log", SimpleNamespace(warning=lambda event, **fields: said.put(fields)))
+    return said
+
+
+def tell(*entries, **properties):
+    made, config = notifications.Notifier(), replace(cluster(), private={"EventLog": "none", **properties})
+    for entry in entries:
+        made.submit(config, entry, is_sender=True)
+
+
+def test_a_webhook_is_retried_and_gets_only_selected_events(tmp_path, complaints):
+    got = []
+
+    class Hook(BaseHTTPRequestHandler):
+        def do_POST(self):
+            got.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+            self.send_response(200 if got[1:] else 503)
+            self.end_headers()
+
+    with HTTPServer(("127.0.0.1", 0), Hook) as server:
+        server.timeout = 60
+        (tmp_path / "url").write_text(f"http://127.0.0.1:{server.server_port}/\r\n", encoding="utf-8-sig")
+        tell(
+            replace(FAILED, record=replace(RECORD, severity=Severity.INFORMATION)),
+            FAILED,
+            NotifyWebhook=f"{tmp_path}/url",
+        )
+        server.handle_request()
+        server.handle_request()
+    assert [(each["event_id"], each["message"]) for each in got[1]["events"]] == [(1069, ODD)]
+    assert "503" in complaints.get_nowait()["because"]
+
+
+def test_event_text_cannot_inject_mail_headers():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(60)
+        relay = f"127.0.0.1:{server.getsockname()[1]}"
+        tell(FAILED, NotifyMail="ann@example.com", NotifyMailServer=relay, NotifyEvents="1069")
+        with server.accept()[0] as client, client.makefile("rb") as lines:
+            commands = []
+            for code in (220, 250, 250, 250):
+                client.sendall(b"%d .\r\n" % code)
+                commands.append(lines.readline().lower().strip())
+            client.sendall(b"354 .\r\n")
+            mail = email.message_from_bytes(b"".join(iter(lines.readline, b".\r\n")), policy=email.policy.default)
+            client.sendall(b"250 .\r\n221 .\r\n")
+            lines.read()
+    assert commands[2:] == [b"rcpt to:<ann@example.com>", b"data"]
+    assert (mail.get_content_type(), mail["Bcc"]) == ("text/plain", None)
+    assert "<b>שלום</b>" in mail["Subject"] and "\x1b" not in mail.get_content()
+
+
+def test_a_hung_hook_is_killed_and_the_queue_is_bounded(monkeypatch, complaints):
+    monkeypatch.setattr(notifications, "DELIVERY_TIMEOUT_S", 1.0)
+    monkeypatch.setattr(notifications, "WAITING_MAX", 5)
+    tell(*[FAILED] * 50, NotifyProgram="sleep 1000")
+    last = [complaints.get(timeout=60) for _ in notifications.ATTEMPT_DELAYS_S][-1]
+    assert last == {"because": "NotifyProgram: it did not finish within 1 s", "events": 5}
+
+
+def test_syslog_gets_one_line_and_never_blocks(tmp_path, monkeypatch):
+    monkeypatch.setitem(system_log.SOCKETS, "syslog", str(tmp_path / "log"))
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as unread:
+        unread.bind(str(tmp_path / "log"))
+        tell(*[FAILED] * 1_000, EventLog="syslog")
+        line = unread.recv(4_096).decode()
+    assert line.startswith("<27>ClusSvc: [1069] resource.failed: Resource") and line.isprintable()
+
+
+def test_the_setup_log_records_a_failure_without_the_token(tmp_path, monkeypatch):
+    monkeypatch.setenv("CLUSSVC_SETUP_LOG", str(tmp_path / "setup.log"))
+    assert main(["join", "clj1-hidden", "--node", "B", "--address", "127.0.0.1", "--config", f"{tmp_path}/n.toml"]) == 1
+    line = (tmp_path / "setup.log").read_text()
+    assert "clussvc join TOKEN --node B" in line and "failed: " in line and "hidden" not in line

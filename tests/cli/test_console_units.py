@@ -1,0 +1,42 @@
+"""Tests of the web console that need no browser."""
+
+import pytest
+
+from clussvc.admin.roles import LINK_S, SESSION_S, Caller, Role, on_behalf
+from cluster_cli.console import api, tokens
+from cluster_cli.console.main import PAGES
+from cluster_cli.grammar.syntax import parse
+from cluster_cli.session import CommandFailed
+
+ANN = Caller(who="ann", role=Role.OPERATOR, local=True)
+
+
+def test_the_pages_are_small():
+    assert sum(each.stat().st_size for each in PAGES.iterdir()) < 300_000
+
+
+@pytest.mark.parametrize("valid_s", [LINK_S, SESSION_S])
+def test_link_and_session_tokens_expire(valid_s, monkeypatch):
+    passes, given = tokens.TokenStore(valid_s), tokens.Grant("1", "ann")
+    word, later_s = passes.issue(given), tokens.boottime_s() + valid_s
+    assert passes.lookup(word) == given
+    monkeypatch.setattr(tokens, "boottime_s", lambda: later_s)
+    assert passes.lookup(word) is None
+
+
+@pytest.mark.parametrize("caller", [ANN, Caller(who="far", role=Role.ADMINISTRATOR)])
+def test_only_a_local_administrator_can_call_on_behalf_of_others(caller):
+    assert on_behalf(caller, ["1", ""], lambda _: Caller(who="boss", role=Role.ADMINISTRATOR)).role is None
+
+
+@pytest.mark.parametrize(
+    ("line", "cluster", "thing"),
+    [("LOG node", "LOG", "node"), ("LOG /quorum", "LOG", "cluster"), ("log /node:A", None, "log")],
+)
+def test_a_cluster_may_have_the_name_of_a_newer_object(line, cluster, thing):
+    assert (parse(line.split()).cluster, parse(line.split()).object) == (cluster, thing)
+
+
+def test_the_console_does_not_read_files_on_the_node():
+    with pytest.raises(CommandFailed, match="does not read files"):
+        api._command(None, ["/restore:/srv/backup.zip"], whatif=True)

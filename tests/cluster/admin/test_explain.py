@@ -1,0 +1,169 @@
+"""``cluster explain`` on real nodes: each question of docs/operations/explain-and-simulate.md, after its event."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+import time
+import zipfile
+from contextlib import contextmanager
+from functools import partial
+from xml.etree import ElementTree
+
+import pytest
+
+from clussvc.model.service_log.lines import stamp
+from cluster_cli.lab.cluster import run_cli
+from cluster_cli.lab.lab import eventually
+from tests.waiting import wait_until
+
+SCRIPT = "def is_alive(resource): return True\nlooks_alive = is_alive\n"
+
+
+@contextmanager
+def service(cluster, name, kind, *values):
+    """Create a temporary group with the single resource "NAME App"."""
+    cluster.command("group", name, "/create")
+    cluster.command("res", f"{name} App", "/create", f"/group:{name}", f"/type:{kind}", "/priv", *values)
+    try:
+        yield f"{name} App"
+    finally:
+        cluster.command("group", name, "/offline", "/wait:60")
+        cluster.command("res", f"{name} App", "/delete")
+        cluster.command("group", name, "/delete")
+
+
+@pytest.mark.parametrize(
+    ("fault", "truth"),
+    [("crash", "the machine rebooted"), ("mute", "NODE1 did not crash"), ("kill_service", "NODE1 kept running")],
+)
+def test_explain_gives_the_cause_of_a_failover_and_the_fate_of_the_node(cluster, fault, truth):
+    first, second, _ = cluster.lab.nodes
+    then = stamp(time.time_ns() // 1_000_000)
+    getattr(first, fault)()
+    cluster.wait_group(second.name, on=second)
+    reported = cluster.command("explain", "WEB", "/last", on=second)
+    assert "Node NODE1 went down" in reported and "moved from NODE1 to NODE2" in reported, reported
+    assert "it is not yet known" in reported and "Resource WEB IP is online on NODE2" in reported, reported
+    missed_s = float(re.search(r"WEB was down for about ([\d.]+) s", reported)[1])
+    assert missed_s >= (0 if fault == "kill_service" else 1.2)
+    assert "cannot be shut down safely" in cluster.command("explain", "NODE3", on=second)
+
+    cluster.reset()
+    assert truth in cluster.command("explain", "NODE1", "/last", on=second)
+    reported = cluster.command("explain", "WEB", f"/at:{then[11:]}", on=second)
+    assert "WEB was online, on NODE1" in reported and truth in reported, reported
+
+
+def test_explain_links_a_failure_to_a_configuration_change(cluster):
+    with service(cluster, "BILLING", "Generic Application", "CommandLine=sleep 1000") as app:
+        cluster.command("group", "BILLING", "/online", "/wait:60")
+        cluster.command("group", "WEB", "/prop", "Description=innocent")
+        cluster.command("res", app, "/fail")
+        wait_until(
+            lambda: "BILLING was down for" in cluster.command("explain", "BILLING", "/last"), "the service is back"
+        )
+        assert "BILLING was not changed" in cluster.command("explain", "BILLING", "/last")
+
+        cluster.command("res", app, "/priv", "CommandLine=sleeep 1000", "/reason:CHG-17")
+        cluster.command("res", app, "/fail")
+        wait_until(
+            lambda: "there is no program 'sleeep'" in cluster.command("explain", "BILLING"), "explain reports the cause"
+        )
+        assert "cluster group BILLING /online" in cluster.command("explain", app)
+        assert "changed CommandLine of BILLING App" in cluster.command("explain", "BILLING", "/last")
+        # Ignore the exit code, which also reflects what other tests did to this cluster.
+        diagnose = partial(run_cli, cluster.lab[1].socket, ["diagnose"])
+        wait_until(lambda: "BILLING App fails repeatedly" in diagnose().stdout, "diagnose reports repeated failures")
+
+        reported = cluster.command("explain", app, "/changes").splitlines()[0]
+        assert "from 'sleep 1000' to 'sleeep 1000'" in reported and "CHG-17" in reported
+        cluster.command(*shlex.split(reported.partition("Undo: cluster ")[2]))
+        wait_until(
+            lambda: "is online on" in cluster.command("explain", app), "the undo command has restored the resource"
+        )
+
+
+def test_explain_covers_placement_failback_and_overall_health(cluster):
+    first, second, third = cluster.lab.nodes
+    for node, more in ((first, ""), (second, "# edited")):
+        node.run("sh", "-c", 'printf %s "$0" >/run/app.py', SCRIPT + more)
+    with service(cluster, "MAIL", "Generic Script", "ScriptFilepath=/run/app.py"):
+        cluster.command("group", "MAIL", "/setowners:NODE1,NODE2")
+        cluster.command("group", "MAIL", "/online:NODE1", "/wait:60")
+        cluster.command("group", "MAIL", "/moveto:NODE2", "/reason:CHG-18", "/wait:60")
+        assert "/run/app.py cannot be read" in cluster.command("explain", "MAIL", "/node:NODE3")
+        assert "NODE1 can take it" in cluster.command("explain", "MAIL", "/node:NODE1")
+        reported = cluster.command("explain", "MAIL")
+        assert "CHG-18" in reported and "To fail back: cluster group MAIL /moveto:NODE1" in reported
+
+        reported = cluster.command("explain", on=third)
+        assert "groups are online" in reported and "MAIL App cannot run on NODE3" in reported, reported
+        assert "MAIL App differs between NODE1 and NODE2" in reported
+        assert run_cli(first.socket, ("validate", "MAIL")).returncode == 13
+
+        assert run_cli(third.socket, ("group", "MAIL", "/delete")).returncode
+        assert "requested Group.delete 'MAIL'" in cluster.command("explain", "MAIL", "/refusals")
+
+
+def test_explain_predicts_a_node_shutdown_and_a_network_failure(cluster):
+    reported = cluster.command("explain", "NODE1")
+    assert (
+        "can be shut down safely" in reported
+        and "WEB to NODE2" in reported
+        and "not tolerate every further node" in reported
+    ), reported
+    reported = cluster.command("explain", "Cluster Network 1")
+    assert "clients would not reach WEB" in reported and "no node would hold quorum" in reported, reported
+
+
+def test_a_template_reports_what_each_node_is_missing(cluster):
+    made = cluster.command("group", "NEW", "/create", "/template:application", "address=10.77.0.209/24", "program=nope")
+    assert re.findall(r"NEW Program cannot run on (\w+): there is no program nope", made) == ["NODE1", "NODE2", "NODE3"]
+    for args in (("res", "NEW Program"), ("res", "NEW IP"), ("group", "NEW")):
+        cluster.command(*args, "/delete")
+
+
+def test_stress_is_traced_and_reported_to_the_notification_hook(cluster):
+    reported = cluster.lab.directory / "told"
+    reported.touch()
+    cluster.command("log", "/trace:resources,log,commands")
+    cluster.command("/priv", f"NotifyProgram=sh -c '(cat; echo) >>{reported}'", "NotifyEvents=group.moved")
+    try:
+        with service(cluster, "DRILL", "Generic Application", "CommandLine=sleep 1000"):
+            cluster.command("group", "DRILL", "/online:NODE1", "/wait:60")
+            assert "Add /yes" in run_cli(cluster.lab[1].socket, ("stress", "DRILL")).stderr
+            report = cluster.command("stress", "DRILL", "/seconds:0", "/yes")
+            assert all(each in report for each in ("fail DRILL App", "offline and online", "move to NODE3")), report
+
+        def moves():
+            events = (each for line in reported.read_text().split("\n")[:-1] for each in json.loads(line)["events"])
+            return [each["node"] for each in events if "stress test" in each["message"]]
+
+        eventually(lambda: len(moves()) >= 3, "the hook is notified", timeout_s=60)
+        assert sorted(moves()) == ["NODE1", "NODE2", "NODE3"]
+    finally:
+        cluster.command("log", "/trace:off")
+        cluster.command("/priv:NotifyProgram,NotifyEvents", "/usedefault")
+    traced = re.findall(r"(NODE\d) DBG .*BringOnline.*DRILL App \(", cluster.command("log"))
+    assert traced[-1] == "NODE1" and set(traced[-3:]) == {"NODE1", "NODE2", "NODE3"}
+
+
+def test_log_files_and_a_support_archive_without_secrets(cluster, tmp_path):
+    secrets = ("db_password=hunter-one", "Source=ftp://me:hunter-two@host/", "Options=--token hunter-three")
+    with service(cluster, "VAULT", "Generic Script", "ScriptFilepath=/run/none.py") as app:
+        cluster.command("res", app, "/priv", *secrets)
+        cluster.command("res", app, "/priv", "db_password=hunter-four")
+        cluster.command("log", "/gen", f"/copy:{tmp_path}", "/span:5")
+        cluster.command("log", f"/support:{tmp_path}/all.zip", "/span:5")
+    assert "Group VAULT was created" in (tmp_path / "NODE3_cluster.log").read_text()
+    assert re.search(r"Resource [-0-9a-f]{36} VAULT App", (tmp_path / "cluster.obj").read_text())
+    with zipfile.ZipFile(tmp_path / "all.zip") as archive:
+        files = {name: archive.read(name).decode() for name in archive.namelist()}
+    assert "VAULT" in json.loads(files["configuration.json"])["groups"]
+    assert [line for text in files.values() for line in text.splitlines() if "hunter" in line] == []
+    pictures = [
+        ElementTree.fromstring(each).get("aria-label") for each in re.findall("<svg.*?</svg>", files["report.html"])
+    ]
+    assert any("WEB Server (Online, Generic Script) needs WEB IP" in each for each in pictures)

@@ -1,0 +1,187 @@
+"""Load balancing under network faults and maintenance: lost heartbeats, a small MTU, draining, renamed servers."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+from cluster_cli.lab.lab import NETWORK, Lab, eventually
+from tests.lab.nlb_farm import FARM, VIP, Farm, open_farm
+
+HOSTS: Final = ("NODE1", "NODE2", "NODE3")
+DROP_HEARTBEATS: Final = (
+    "add table bridge lossy; add chain bridge lossy pass { type filter hook forward priority 0; };"
+    " add rule bridge lossy pass ether type 0x886f drop"
+)
+COUNT_ANSWERS: Final = f"""
+import json, select, socket
+clients = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(30)]
+answers = {{client: [] for client in clients}}
+for client in clients:
+    client.sendto(b"?", ("{VIP}", 80))
+while ready := select.select(clients, [], [], 0.5)[0]:
+    for client in ready:
+        answers[client].append(client.recv(64).decode())
+print(json.dumps(list(answers.values())))
+"""
+
+
+@pytest.fixture(scope="module")
+def formed(directory: Path) -> Iterator[Farm]:
+    with Lab(directory=directory, nodes=3) as lab:
+        farm = open_farm(lab, "loopback", HOSTS)
+        farm.nlb("rule", FARM, "add", "All 80 UDP Multiple None")
+        yield farm
+
+
+@pytest.fixture
+def farm(formed: Farm) -> Farm:
+    formed.wait_converged(*HOSTS)
+    return formed
+
+
+def datagram_answers(farm: Farm) -> list[list[str]]:
+    """Return the hosts that answered each of 30 datagrams."""
+    args = farm.lab.enter_client(sys.executable, "-c", COUNT_ANSWERS)
+    answers: list[list[str]] = json.loads(subprocess.run(args, capture_output=True, check=True, timeout=30).stdout)
+    return answers
+
+
+def set_mtu(farm: Farm, mtu: int) -> None:
+    for node in farm.lab.nodes:
+        farm.lab.node_ip(node, f"link set eth0 mtu {mtu}")
+    farm.lab.switch_ip(*(f"link set {node.port} mtu {mtu}" for node in farm.lab.nodes))
+
+
+@pytest.mark.skipif(shutil.which("nft") is None, reason="nft is missing; see script/setup-system --tests")
+def test_one_host_serves_while_the_switch_drops_heartbeats(farm: Farm) -> None:
+    """No datagram is ever answered twice. The fault is recorded as an event, and the serving host diagnoses it."""
+
+    def served_by() -> set[str]:
+        answers = datagram_answers(farm)
+        assert all(len(each) <= 1 for each in answers), answers
+        return {each[0] if each else "nobody" for each in answers}
+
+    farm.lab.on_switch("nft", DROP_HEARTBEATS)
+    try:
+        for _ in range(40):
+            if len(hosts := served_by()) == 1 and hosts != {"nobody"}:
+                break
+        (server,) = hosts
+        assert {server} == served_by() == set(farm.answers(60))
+        eventually(
+            lambda: "takes no traffic: heartbeats between it" in farm.cluster.command("events"), "the event is recorded"
+        )
+        assert "EtherType 0x886F" in farm.nlb_output("diagnose", on=farm.lab.named(server))
+    finally:
+        farm.lab.on_switch("nft", "delete table bridge lossy")
+    farm.wait_converged(*HOSTS)
+    assert set(HOSTS) == set(farm.answers())
+    assert "No problems were found" in farm.nlb("diagnose")
+    eventually(lambda: "no longer reports" in farm.cluster.command("events"), "the warning is cleared")
+
+
+def test_a_stalled_host_process_is_replaced_although_its_node_is_up(farm: Farm) -> None:
+    """The stalled process cannot answer the others' claim, and its filter has stopped by then."""
+    stalled = farm.host_process(farm.lab[1])
+    os.kill(stalled, signal.SIGSTOP)
+    try:
+        farm.wait_converged("NODE2", "NODE3")
+        assert {"NODE2", "NODE3"} == set(farm.answers(60))
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(stalled, signal.SIGCONT)
+
+
+def test_hosts_work_with_an_mtu_of_1280(farm: Farm) -> None:
+    """The MTU is lowered on running hosts, and a host starts with it. A lower MTU is reported as the cause of a
+    failure.
+    """
+    processes = [farm.host_process(node) for node in farm.lab.nodes]
+    set_mtu(farm, 1280)
+    try:
+        farm.cluster.command("group", FARM, "/offline", "/node:NODE2", "/wait:60")
+        farm.wait_converged("NODE1", "NODE3")
+        farm.lab.node_ip(farm.lab[2], "link set eth0 mtu 1279")
+        assert "The MTU of eth0 is 1279" in farm.lab[1].cluster("group", FARM, "/online", "/wait:60").stdout
+        eventually(
+            lambda: "The MTU of eth0 is 1279" in farm.nlb_output("diagnose", on=farm.lab[1]),
+            "diagnose reports the cause",
+        )
+        farm.lab.node_ip(farm.lab[2], "link set eth0 mtu 1280")
+        farm.cluster.command("group", FARM, "/online")
+        farm.wait_converged(*HOSTS)
+        assert set(HOSTS) == set(farm.answers())
+        assert processes[::2] == [farm.host_process(node) for node in farm.lab.nodes[::2]]
+    finally:
+        set_mtu(farm, 1500)
+
+
+def test_an_instance_drains_before_its_server_stops(farm: Farm) -> None:
+    """The drain comes first even without a dependency between the two resources."""
+    farm.cluster.command("res", FARM, "/priv", "DrainSeconds=60")
+    downloads = farm.drip(30, 40)
+    farm.cluster.command("group", FARM, "/offline", "/node:NODE2", "/wait:60")
+    assert set(HOSTS) == set(downloads.complete())
+    farm.cluster.command("group", FARM, "/online", "/wait:60")
+
+
+def test_draining_a_node_drains_its_host_until_it_is_resumed(farm: Farm) -> None:
+    farm.cluster.command("res", FARM, "/priv", "DrainSeconds=60")
+    downloads = farm.drip(30, 40)
+    farm.cluster.command("node", "NODE3", "/drain", "/wait:60")
+    assert {"NODE1", "NODE2"} == set(farm.answers(60))
+    assert set(HOSTS) == set(downloads.complete())
+    farm.cluster.command("node", "NODE3", "/resume")
+    farm.wait_converged(*HOSTS)
+    eventually(lambda: set(farm.answers()) == set(HOSTS), "NODE3 serves again")
+
+
+def test_a_rule_follows_its_renamed_resource_which_cannot_be_deleted(farm: Farm) -> None:
+    farm.nlb("rule", FARM, "set", "All 80 TCP Multiple None", "/resource:Web")
+    farm.cluster.command("res", "Web", "/rename:Site")
+    assert "resource=Site" in farm.cluster.command("res", FARM, "/priv")
+    assert set(HOSTS) == set(farm.answers())
+    refused = farm.lab[1].cluster("res", "Site", "/delete")
+    assert refused.returncode != 0
+    assert "'All 80-80 TCP' of 'FARM'" in refused.stderr
+    assert set(HOSTS) == set(farm.answers())
+
+
+def test_applying_an_export_keeps_the_desired_host_states(farm: Farm, tmp_path: Path) -> None:
+    farm.nlb("stop", f"{VIP}:NODE3")
+    saved = tmp_path / "cluster.yaml"
+    saved.write_text(farm.cluster.command("/export"))
+    farm.nlb("start", f"{VIP}:NODE3")
+    farm.nlb("stop", f"{VIP}:NODE2")
+    assert "Nothing needs to be changed" in farm.lab[1].cluster(f"/apply:{saved}", "/yes").stdout
+    assert "HostStates" not in saved.read_text()
+    farm.wait_converged("NODE1", "NODE3")
+    farm.nlb("start", f"{VIP}:NODE2")
+
+
+def test_a_removed_failover_address_is_restored_without_a_restart(farm: Farm) -> None:
+    """The dependent program keeps running, and the removal is recorded as an event."""
+    address, command, owner = f"{NETWORK}.220", farm.cluster.command, farm.lab[2]
+    command("group", "DB", "/create")
+    command("res", "IP", "/create", "/group:DB", "/type:IP Address", "/priv", f"Address={address}", "SubnetMask=24")
+    command("res", "App", "/create", "/group:DB", "/type:Generic Application", "/priv", "CommandLine=sleep 1000")
+    command("res", "App", "/adddep:IP")
+    command("group", "DB", f"/online:{owner.name}", "/wait:60")
+    program = owner.run("pgrep", "-x", "sleep").stdout
+
+    farm.lab.node_ip(owner, f"address delete {address}/24 dev eth0")
+
+    eventually(lambda: f"{address} was removed from eth0" in command("events"), "the event is recorded")
+    assert {owner.name} == set(farm.clients("connect", 5, 0, address=address))
+    assert program and program == owner.run("pgrep", "-x", "sleep").stdout

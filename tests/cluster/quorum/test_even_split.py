@@ -1,0 +1,42 @@
+"""Even split of four nodes with a quorum disk: the half with the disk's owner continues, and the other half stops."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import Lab
+
+
+@pytest.fixture(scope="module")
+def formed(directory: Path) -> Iterator[Cluster]:
+    """Four nodes with the web group. The disk is a file that all nodes can always reach."""
+    with Lab(directory=directory, nodes=4) as lab:
+        cluster = Cluster(lab)
+        cluster.form("loopback", quorum=str(directory / "quorum.disk"))
+        cluster.create_web_group(failback=False)
+        yield cluster
+
+
+def test_the_half_with_the_disk_owner_continues(cluster: Cluster) -> None:
+    nodes = cluster.lab.nodes
+    owner = cluster.lab.named(str(cluster.coordinator(nodes[0])))
+    peer, *isolated = [node for node in nodes if node is not owner]
+    cluster.command("group", "WEB", f"/moveto:{isolated[0].name}", "/wait:60", on=owner)
+    cluster.lab.split(*isolated)
+    here = {node.name: "Up" for node in (owner, peer)} | {node.name: "Down" for node in isolated}
+    cluster.wait_nodes(here, on=owner)
+    successor = cluster.owner(on=peer)
+    assert successor in (owner, peer)
+    for node in isolated:
+        assert [] == cluster.group_footprint(node)
+        assert not cluster.is_active_member(node)
+    cluster.command("group", "SIGNED", "/create", on=peer)
+
+    cluster.lab.unsplit(*isolated)
+    cluster.wait_all_up()
+    assert "SIGNED" in {group["name"] for group in cluster.query("group", on=isolated[1])}
+    cluster.wait_group(successor.name, on=isolated[0])

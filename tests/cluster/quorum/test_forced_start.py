@@ -1,0 +1,151 @@
+"""Forced starts, in which an administrator overrides the safety guarantees: forcequorum and resetquorumlog."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from cluster_cli.lab.cluster import WORKER, Cluster
+from cluster_cli.lab.lab import Lab, Node, eventually
+from tests.cluster.conftest import three_nodes
+
+
+@pytest.fixture(scope="module")
+def formed(directory: Path) -> Iterator[Cluster]:
+    """A separate cluster, because these tests destroy its log."""
+    with three_nodes(directory) as made:
+        yield made
+
+
+def group_names(cluster: Cluster, on: Node) -> set[str]:
+    return {group["name"] for group in cluster.query("group", on=on) or ()}
+
+
+def test_a_node_that_lost_its_journal_waits_for_a_renewed_log(cluster: Cluster) -> None:
+    """Until the log is renewed, the node neither votes nor is a member. Afterwards it is up to date and its vote
+    counts.
+    """
+    first, second, third = cluster.lab.nodes
+    third.crash()
+    cluster.command("group", "MEANWHILE", "/create", on=first)
+    (third.data / "log" / "raft.journal").unlink()
+    third.boot()
+    third.start_service()
+    third.wait_service_exit()
+    assert "journal-missing" in third.log.read_text()
+    third.start_service("/resetquorumlog")
+    eventually(lambda: "/renewlog" in third.cluster("node").stderr, "the node suggests /renewlog")
+    assert cluster.node_states(first)["NODE3"] == "Down"
+    worker = cluster.process(first, WORKER)
+    cluster.command("/quorum", "/renewlog", on=second)
+    cluster.wait_all_up()
+    assert "MEANWHILE" in group_names(cluster, third)
+    assert cluster.process(first, WORKER) == worker, "the application was restarted"
+    # Its vote counts again.
+    second.crash()
+    cluster.command("group", "AGAIN", "/create", on=third)
+
+
+def test_forced_quorum_uses_the_newest_log_of_the_listed_nodes(cluster: Cluster) -> None:
+    """NODE1 is gone, and only NODE3 has the last change. The change survives even though NODE2 starts first. NODE1
+    adopts the new log when it returns.
+    """
+    first, second, third = cluster.lab.nodes
+    second.crash()
+    cluster.wait_nodes({"NODE1": "Up", "NODE2": "Down", "NODE3": "Up"}, on=first)
+    cluster.command("group", "LATE", "/create", on=first)
+    eventually(lambda: "LATE" in group_names(cluster, third), "NODE3 has the newest group")
+    third.crash()
+    gone = cluster.group(on=first)
+    first.crash()
+
+    for node in (second, third):
+        node.boot()
+    third.start_service("/forcequorum:NODE1,NODE2")
+    third.wait_service_exit()
+    assert "NODE3 is not on the list" in third.log.read_text()
+    second.start_service("/fo:NODE2,NODE3")
+    eventually(lambda: "NODE3 is unreachable" in second.log.read_text(), "NODE2 reports that it waits for NODE3")
+    third.start_service("/forcequorum:node3,node2")
+    for node in (second, third):
+        eventually(lambda node=node: cluster.is_active_member(node), f"{node.name} is an active member\n{node.tail()}")  # type: ignore[misc]
+    quorum = cluster.query("/quorum", on=second)
+    assert (quorum["type"], quorum["voters"]) == ("Majority Node Set", ["NODE2", "NODE3"])
+    # NODE1 might be using a slower timing profile, so its group is not started elsewhere until that has elapsed.
+    eventually(lambda: cluster.group(on=third) != gone, "NODE1 is declared down")
+    assert cluster.owner(on=third) is not first
+    assert "LATE" in group_names(cluster, second)
+    cluster.command("group", "GOES ON", "/create", on=second)
+
+    first.boot()
+    first.start_service()
+    cluster.wait_all_up()
+    assert "GOES ON" in group_names(cluster, first)
+    eventually(
+        lambda: cluster.query("/quorum", on=first)["voters"] == ["NODE1", "NODE2", "NODE3"],
+        "NODE1 has its vote again",
+    )
+
+
+def test_forced_quorum_on_one_node_after_losing_the_quorum_disk(directory: Path) -> None:
+    """The node continues from its stored configuration as a majority node set. The other node rejoins later."""
+    with Lab(directory=directory / "disk", nodes=2) as lab:
+        cluster = Cluster(lab)
+        disk = lab.directory / "quorum.disk"
+        cluster.form("loopback", quorum=str(disk))
+        cluster.create_web_group(failback=False)
+        first, second = lab.nodes
+        cluster.command("group", "KNOWN", "/create", on=first)
+        eventually(lambda: "KNOWN" in group_names(cluster, second), "NODE2 has read the new group")
+        # A node stores what it has read within 0.2 s, and immediately on a clean stop. NODE2 then also knows that NODE1
+        # has stopped, and need not wait for it to time out.
+        for node in (first, second):
+            node.stop_service()
+            node.wait_service_exit()
+        disk.unlink()
+
+        second.start_service("/forcequorum:NODE2")
+        cluster.wait_group("NODE2", on=second)
+        assert "KNOWN" in group_names(cluster, second)
+        assert cluster.query("/quorum", on=second)["type"] == "Majority Node Set"
+        # The switch may stay in place: once applied, it has no further effect.
+        second.stop_service()
+        second.wait_service_exit()
+        second.start_service("/forcequorum:NODE2")
+        cluster.wait_group("NODE2", on=second)
+        assert "these nodes are already the voters" in second.log.read_text()
+
+        first.start_service()
+        cluster.wait_all_up()
+        cluster.check_worker()
+
+
+def test_resetquorumlog_rebuilds_the_damaged_log_of_a_single_node(directory: Path) -> None:
+    """The log is rebuilt from the stored configuration. Without the switch, the node reports the damage and exits."""
+    with Lab(directory=directory / "one", nodes=1) as lab:
+        cluster = Cluster(lab)
+        (node,) = lab.nodes
+        cluster.create("loopback", quorum="local")
+        for number in range(5):
+            cluster.command("group", f"G{number}", "/create", on=node)
+        node.stop_service()
+        node.wait_service_exit()
+        journal = node.data / "log" / "raft.journal"
+        content = bytearray(journal.read_bytes())
+        content[len(content) // 2] ^= 0xFF
+        journal.write_bytes(content)
+
+        node.start_service()
+        node.wait_service_exit()
+        assert "journal-damaged" in node.log.read_text()
+        for _ in range(2):
+            # The second time, the log is intact and is not reset.
+            node.start_service("/resetquorumlog")
+            eventually(lambda: cluster.is_active_member(node), f"the node is an active member\n{node.tail()}")
+            assert {f"G{number}" for number in range(5)} <= group_names(cluster, node)
+            cluster.command("group", "Cluster Group", "/prop", "Description=still works", on=node)
+            node.stop_service()
+            node.wait_service_exit()
+        assert node.log.read_text().count("log.reset") == 1

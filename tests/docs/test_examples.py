@@ -1,0 +1,103 @@
+"""Example commands in the documentation must parse, and name only properties and types that exist."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+
+from clussvc.model.aliases import resolve_alias
+from clussvc.model.properties import find_property
+from clussvc.nlb.config.port_rule import parse_rules
+from clussvc.resources.types.catalogue import built_in_declarations
+from clussvc.service.main import _parser as service_parser
+from clussvc.service.start_flags import expand_flags
+from clussvc.setup.node_config import read_node_config
+from cluster_cli.grammar.syntax import parse
+from cluster_cli.nlb.syntax import parse as parse_nlb
+from tests.docs.pages import DOCS, PAGES, code_blocks, code_spans, page_id, prose
+
+TYPES = {info.name.casefold(): info for info in built_in_declarations()}
+EXAMPLE_TYPE = "Marker File"
+"""The type that the page on writing resources defines."""
+
+SHELL_SYNTAX = re.compile(r" +(?:[|>#] |&$)")
+"""The start of a pipe, redirection, comment or background operator, which ends the arguments."""
+
+
+def commands(program: str, *, inline: bool) -> list[object]:
+    """Return the arguments of each distinct invocation in shell blocks and, with ``inline``, in inline code."""
+    found: dict[str, Path] = {}
+    for path in PAGES:
+        # Inline code such as "nlb explain" only names a command.
+        lines = [span for span in code_spans(prose(path)) if inline and not re.fullmatch(r"nlb \w+", span)]
+        for language, text in code_blocks(path):
+            block = text.replace("\\\n", " ").splitlines()
+            if language == "sh":
+                lines += block
+            elif language == "console":
+                lines += [line[2:] for line in block if line.startswith("$ ")]
+        for line in lines:
+            if line.startswith(f"{program} "):
+                found.setdefault(SHELL_SYNTAX.split(line)[0], path)
+    return [pytest.param(shlex.split(line)[1:], id=f"{path.name}: {line[:60]}") for line, path in found.items()]
+
+
+CLUSTER_COMMANDS = commands("cluster", inline=True)
+NLB_COMMANDS = commands("nlb", inline=True)
+SERVICE_COMMANDS = commands("clussvc", inline=False)
+
+
+def test_examples_are_found() -> None:
+    """The other tests would pass vacuously if the extraction broke."""
+    assert len(CLUSTER_COMMANDS) > 300
+    assert len(NLB_COMMANDS) > 30
+    assert SERVICE_COMMANDS
+
+
+@pytest.mark.parametrize("arguments", CLUSTER_COMMANDS)
+def test_cluster_command_parses(arguments: list[str]) -> None:
+    if arguments[0] == "--output":
+        assert arguments[1] in ("text", "json", "yaml")
+        arguments = arguments[2:]
+    invocation = parse(arguments)
+    type_name = invocation.argument("type") if invocation.object == "resource" else None
+    info = None if type_name in (None, EXAMPLE_TYPE) else TYPES[resolve_alias("type", type_name).casefold()]
+    for option in invocation.options:
+        names = [each.name for each in option.assignments] + list(option.names)
+        if option.name == "properties":
+            for name in names:
+                assert find_property(invocation.object, name), f"{invocation.object} has no property {name}"
+        elif option.name == "privproperties" and info is not None:
+            assert info.extensible or all(info.property_named(name) for name in names), f"{type_name}: {names}"
+
+
+@pytest.mark.parametrize("arguments", NLB_COMMANDS)
+def test_nlb_command_and_its_port_rules_parse(arguments: list[str]) -> None:
+    invocation = parse_nlb(arguments)
+    rules = [*invocation.repeated.get("rule", ())]
+    if invocation.command == "rule" and invocation.args[1:2] in (("add",), ("set",)):
+        rules.append(invocation.args[2])
+    assert () == parse_rules(rules)[1]
+
+
+@pytest.mark.parametrize("arguments", SERVICE_COMMANDS)
+def test_service_command_parses(arguments: list[str]) -> None:
+    assert service_parser().parse_args(expand_flags(arguments) if arguments[0] == "run" else arguments)
+
+
+def test_example_node_configuration_file_loads(tmp_path: Path) -> None:
+    (example,) = [text for language, text in code_blocks(DOCS / "man" / "clussvc.8.md") if language == "toml"]
+    path = tmp_path / "node.toml"
+    path.write_text(example)
+    assert "PAYROLL" == read_node_config(path).cluster
+
+
+def test_python_examples_compile() -> None:
+    """Other tests run the examples of the API reference and of the page on writing resources."""
+    examples = [(path, text) for path in PAGES for language, text in code_blocks(path) if language == "python"]
+    assert examples
+    for path, text in examples:
+        compile(text, page_id(path), "exec")

@@ -1,0 +1,59 @@
+"""Style rules for the documentation that can be checked mechanically."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.docs.pages import DOCS, PAGES, code_blocks, page_id, prose, tables
+
+CELL_LENGTH_MAX = 230
+"""Longer text belongs in a paragraph or a list. The targets of links do not count."""
+
+SEARCH_TERMS = (
+    "high availability", "split brain", "STONITH", "maintenance mode", "rolling upgrade", "troubleshooting", "dry run",
+    "disaster recovery", "rollback", "audit", "synchronous replication", "floating IP", "notification", "uninstall",
+    "licence", "backoff", "gratuitous ARP", "fail count", "RBAC", "replication lag", "stop timeout",
+)  # fmt: skip
+
+
+@pytest.mark.parametrize("term", SEARCH_TERMS)
+def test_usual_term_can_be_found(term: str) -> None:
+    assert any(term.casefold() in " ".join(prose(path).casefold().split()) for path in DOCS.rglob("*.md"))
+
+
+@pytest.mark.parametrize("path", PAGES, ids=page_id)
+def test_tables_are_rectangular_and_cells_are_short(path: Path) -> None:
+    for header, rows in tables(path):
+        for row in rows:
+            assert len(header) == len(row), row
+            for cell in row:
+                assert len(re.sub(r"\]\([^)]*\)", "", cell)) <= CELL_LENGTH_MAX, cell
+
+
+@pytest.mark.parametrize("path", [path for path in PAGES if path != DOCS / "releases.md"], ids=page_id)
+def test_only_the_release_page_names_commits(path: Path) -> None:
+    assert [] == re.findall(r"(?<![\w=./:-])(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7}\b", prose(path))
+
+
+@pytest.mark.parametrize("path", PAGES, ids=page_id)
+def test_page_names_no_private_directory_or_process_id(path: Path) -> None:
+    shown = prose(path) + "".join(text for _, text in code_blocks(path))
+    assert not re.search(r"/work/|/tmp/|/home/|/root/(?!alice)|\bpid \d+", shown)
+
+
+def test_decisions_are_named_by_subject_and_state_the_decision() -> None:
+    pages = [page for page in (DOCS / "decisions").glob("*.md") if page.name != "README.md"]
+    assert pages
+    for page in pages:
+        assert re.fullmatch(r"[a-z][a-z-]+\.md", page.name)
+        assert "**Decision.**" in page.read_text(), page.name
+
+
+@pytest.mark.parametrize("path", [DOCS / "reference" / "glossary.md", DOCS / "internals-glossary.md"], ids=page_id)
+def test_glossary_is_sorted_and_has_no_duplicates(path: Path) -> None:
+    sections = [[row[0].strip("*").casefold().replace("-", " ") for row in rows] for _, rows in tables(path)]
+    assert sections
+    assert [sorted(set(terms)) for terms in sections] == sections

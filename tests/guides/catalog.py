@@ -1,0 +1,220 @@
+"""Table of the guides that are run, with the prerequisites of each and every deviation from its text.
+
+``setup``, ``cleanup`` and ``reset`` use the markup of the pages. ``$FILES`` is the directory of stand-ins beside this
+module. Guides that share a lab are adjacent in ``GUIDES``, but each can also run alone.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+DOCS = Path(__file__).resolve().parents[2] / "docs"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Guide:
+    """One page and the way to run it."""
+
+    page: str
+    after: Guide | None = None
+    """The guide whose result this one builds on. Without one, it gets a new lab."""
+    needs: tuple[str, ...] = ()
+    """Programs and paths without which the test is skipped."""
+    setup: str = ""
+    """Steps that provide what the page lists as prerequisites."""
+    substitutions: Mapping[str, str] = field(default_factory=dict)
+    """Text to replace in commands, for things that the lab does not have."""
+    cleanup: str = ""
+    reset: str = ""
+    """Steps that restore the result of this guide after another guide has built on it."""
+    destructive: bool = False
+    """Whether the guide changes the cluster in a way that ``reset`` does not undo."""
+
+    @property
+    def path(self) -> Path:
+        return DOCS / self.page
+
+    @property
+    def root(self) -> Guide:
+        """The guide that created the lab."""
+        return self.after.root if self.after else self
+
+    @property
+    def all_needs(self) -> tuple[str, ...]:
+        return (*self.needs, *(self.after.all_needs if self.after else ()))
+
+
+def run(machines: str, *commands: str) -> str:
+    """Return the markup that runs these commands. ``machines`` may be followed by options."""
+    return "".join(f"<!-- run {machines} $ {command} -->\n" for command in commands)
+
+
+def new_lab(options: str) -> str:
+    """Return the markup that does what ``script/lab up`` does, with a server that starts services more cheaply."""
+    serve = f"mkdir $CLUSSVC_LAB && (cd $FILES/../../.. && setsid --fork $LAB_SERVER serve {options})"
+    return run("host", serve) + run("host wait", "script/lab status")
+
+
+def disks(*names: str) -> str:
+    """Return the markup that creates files in place of shared disks, each with a file system."""
+    return run("NODE1", *(f"mkfs.ext4 -qF /srv/shared/{name} 256M" for name in names))
+
+
+NODES = "NODE1 NODE2 NODE3"
+DISK_NEEDS = ("mkfs.ext4", "/dev/loop-control")
+DISK_FILES = {"/dev/disk/by-id/": "/srv/shared/"}
+# The default timing profile declares nodes down when other tests keep the computer busy.
+TOLERANT_TIMING = {"/create /ipaddr:": "/create /profile:loopback /ipaddr:"}
+# Without systemd, Generic Service runs the init script of the same name.
+MYAPP = run(NODES, "install $FILES/myapp /etc/init.d/")
+
+LAB = Guide(page="getting-started/lab.md", substitutions={"--cluster": "--cluster loopback"})
+
+QUICKSTART = Guide(
+    page="getting-started/quickstart.md",
+    needs=("curl",),
+    # NODE4 is no member. It plays the DNS server, an external database, and the machine that joins later.
+    setup=new_lab("--nodes 4 --networks 2"),
+    substitutions=TOLERANT_TIMING,
+    cleanup=run("NODE1", "cluster /export:quickstart.yaml"),
+    reset=run("NODE1 wait exit=0,3", "cluster /apply:quickstart.yaml /prune /yes")
+    + run("NODE1 wait expect='WEB +NODE1 +Online'", "cluster group WEB /online:NODE1 /wait:60"),
+)
+
+
+def on_quickstart(page: str, **details) -> Guide:
+    """Return a guide that starts from the three nodes and the group WEB of the quickstart."""
+    return Guide(page=page, after=QUICKSTART, **details)
+
+
+REPLICATION = on_quickstart("how-to/postgresql-replication.md", needs=("psql", "/usr/lib/postgresql"))
+
+BACKUP = on_quickstart("operations/backup-and-restore.md", destructive=True)
+
+SHARED_DISK_DATABASE = Guide(
+    page="how-to/postgresql-shared-disk.md",
+    needs=(*DISK_NEEDS, "psql", "/usr/lib/postgresql"),
+    setup=new_lab("--nodes 2") + run("NODE1", "truncate -s 256M /srv/shared/data-disk"),
+    substitutions=DISK_FILES | TOLERANT_TIMING,
+)
+
+GUIDES = (
+    LAB,
+    QUICKSTART,
+    on_quickstart("operations/moving-groups.md"),
+    on_quickstart("operations/maintenance.md"),
+    on_quickstart("operations/changing-properties.md"),
+    on_quickstart("operations/configuration-as-code.md"),
+    on_quickstart("operations/explain-and-simulate.md"),
+    on_quickstart("operations/logs.md", substitutions={"/minutes:10": "/seconds:1"}),
+    on_quickstart(
+        "operations/monitoring.md",
+        needs=("haproxy",),
+        substitutions={"/var/log/cluster-": "/srv/shared/"},  # Any node can be the coordinator.
+    ),
+    on_quickstart(
+        "operations/remote-administration.md",
+        needs=("openssl",),
+        substitutions={"-out me.p12": "-out me.p12 -passout pass:secret"},  # Nobody is there to answer the prompt.
+    ),
+    on_quickstart(
+        "operations/secrets.md",
+        setup=run("NODE1", "echo s3cret-word >db-password", "echo http://10.77.0.14/hook >hook-url"),
+    ),
+    on_quickstart("how-to/failback.md"),
+    on_quickstart("how-to/checkpoints.md"),
+    on_quickstart("how-to/parallel-groups.md"),
+    on_quickstart(
+        "how-to/existing-services.md",
+        setup=MYAPP,
+        substitutions={"systemctl disable --now myapp": "/etc/init.d/myapp stop"},
+        cleanup=run("NODE1", "cluster group APP /offline /wait:60"),
+    ),
+    on_quickstart(
+        "how-to/shared-disks.md",
+        needs=DISK_NEEDS,
+        setup=MYAPP + run("NODE1", "truncate -s 64M /srv/shared/app-disk"),
+        substitutions=DISK_FILES,
+    ),
+    on_quickstart(
+        "how-to/dns-names.md",
+        needs=("named", "tsig-keygen", "dig", "kadmin.local", "krb5kdc"),
+        setup=run("NODE4", "sh $FILES/dns-server") + run("NODE1", "sh $FILES/kerberos-realm"),
+        substitutions={
+            "rndc reconfig": "named -n 1 -u bind",  # The server is started only once it is configured.
+            "kadmin ": "kadmin.local ",  # The realm's database is on the node itself.
+        },
+        cleanup=run("host", "script/lab crash NODE4", "script/lab boot NODE4"),
+    ),
+    on_quickstart(
+        "how-to/file-server.md",
+        needs=(*DISK_NEEDS, "smbd", "smbclient", "ganesha.nfsd", "nfs-ls"),
+        setup=run("NODE1", "truncate -s 64M /srv/shared/files-disk"),
+        substitutions=DISK_FILES
+        | {
+            # Nobody is there to answer a password prompt.
+            "smbpasswd ": "printf 'secret\\nsecret\\n' | smbpasswd -s ",
+            "-U anna": "-U anna%secret",
+        },
+    ),
+    on_quickstart(
+        "how-to/other-servers.md",
+        needs=(*DISK_NEEDS, "cupsd", "lpadmin", "kea-dhcp4", "rabbitmqctl", "redis-server", "mariadbd", "nginx"),
+        setup=disks("print-disk", "dhcp-disk", "mq-disk", "cache-disk", "db-disk", "site-disk")
+        + run(NODES, "ln -sf /bin/cat /usr/local/bin/book"),
+        substitutions=DISK_FILES | {" -m everywhere": ""},  # This driver would query the printer, and there is none.
+    ),
+    on_quickstart(
+        "how-to/distributed-transactions.md",
+        needs=(*DISK_NEEDS, "psql", "/usr/lib/postgresql"),
+        setup=disks("dtc-disk") + run("NODE4", "sh $FILES/two-databases"),
+        substitutions=DISK_FILES,
+        cleanup=run("host", "script/lab crash NODE4", "script/lab boot NODE4"),
+    ),
+    on_quickstart(
+        "how-to/virtual-machines.md",
+        needs=("qemu-system-x86_64", "/dev/net/tun"),
+        setup=run(NODES, "ip link add br0 up type bridge") + run("NODE1", "sh $FILES/guest-disk /srv/shared/vm1-disk"),
+        # The guest is a boot sector, which needs little memory, ignores the power button, and is emulated.
+        substitutions=DISK_FILES
+        | {"memory=4096": "memory=16", "/priv Options=": "/priv Accelerator=tcg ShutdownTimeout=1 Options="},
+    ),
+    on_quickstart(
+        "how-to/load-balancing.md",
+        needs=("nginx",),
+        setup=MYAPP + run("NODE1", "cluster group WEB /offline /wait:60"),  # WEB uses port 80 too.
+    ),
+    REPLICATION,
+    Guide(
+        page="operations/postgresql-restore.md",
+        after=REPLICATION,
+        setup=run("NODE2", "sh $FILES/base-backup"),
+        substitutions={"2026-03-01 12:00:00+00": "$(cat /srv/shared/target-time)"},
+    ),
+    on_quickstart("how-to/timing-profiles.md", substitutions={"/seconds:600": "/seconds:2"}),
+    on_quickstart(
+        "how-to/fencing.md",
+        needs=("/usr/sbin/fence_ipmilan", "/usr/sbin/fence_apc"),
+        setup=run(
+            NODES,
+            'sed "/^lab=/s|@LAB@|${HOME%/*}|" $FILES/fence-agent | install /dev/stdin /usr/local/bin/fence_ipmilan',
+            "ln -sf fence_ipmilan /usr/local/bin/fence_apc",
+        ),
+    ),
+    on_quickstart(
+        "how-to/quorum.md",
+        setup=run("NODE1", "mkdir /srv/shared/witness"),
+        # The lab's shared directory is on a local file system, which is refused as a witness without /force.
+        substitutions={"/mnt/witness": "/srv/shared/witness /force"},
+    ),
+    on_quickstart("operations/security.md", setup=run("NODE1", "useradd alice")),
+    on_quickstart("operations/adding-and-removing-nodes.md"),
+    on_quickstart("operations/disaster-recovery.md"),
+    on_quickstart("how-to/networks.md", cleanup=run("NODE1", 'cluster network Public /rename:"Cluster Network 1"')),
+    BACKUP,
+    Guide(page="operations/uninstall.md", after=BACKUP, destructive=True),
+    SHARED_DISK_DATABASE,
+    Guide(page="operations/quorum-disk-replacement.md", after=SHARED_DISK_DATABASE),
+)

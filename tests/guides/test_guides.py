@@ -1,0 +1,29 @@
+"""Run every guide, command by command, on lab machines. With ``pytest -s`` the commands and their output are shown."""
+
+from __future__ import annotations
+
+import os
+import shutil
+
+import pytest
+
+from tests.guides.catalog import GUIDES
+from tests.guides.runner import Runner
+
+pytestmark = [pytest.mark.namespaces, pytest.mark.skipif(os.geteuid() != 0, reason="the lab needs root")]
+
+
+@pytest.fixture(scope="module")
+def runner(pytestconfig):
+    runner = Runner(preload=not pytestconfig.getoption("--no-preload"))
+    yield runner
+    runner.close()
+
+
+@pytest.mark.parametrize("guide", GUIDES, ids=lambda guide: guide.path.stem)
+def test_guide_works_as_written(runner, guide):
+    path = f"{os.environ['PATH']}:/usr/sbin:/sbin"
+    if missing := [name for name in guide.all_needs if not (shutil.which(name, path=path) or os.path.exists(name))]:
+        pytest.skip(f"not found: {', '.join(missing)}")
+
+    runner.run(guide)

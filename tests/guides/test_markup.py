@@ -1,0 +1,82 @@
+"""Checks of the guides' markup that need no lab."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.guides.catalog import DOCS, GUIDES
+from tests.guides.markup import Checks, MarkupError, parse, split_commands
+
+NOT_GUIDES = {"operations/faq.md", "operations/rolling-upgrade.md", "operations/troubleshooting.md"}
+"""Pages for look-up, and the upgrade, which needs two releases and is covered by tests/releases."""
+
+each_guide = pytest.mark.parametrize("guide", GUIDES, ids=lambda guide: guide.path.stem)
+
+
+def test_every_how_to_and_operations_page_is_run():
+    pages = {f"{name}/{path.name}" for name in ("how-to", "operations") for path in (DOCS / name).glob("*.md")}
+
+    assert pages - NOT_GUIDES <= {guide.page for guide in GUIDES}
+
+
+@each_guide
+def test_every_command_block_is_run_or_has_a_reason(guide):
+    steps = parse(guide.path.read_text())
+
+    assert all(step.commands and (step.machines or step.skip_reason) for step in steps)
+    assert any(step.checks.expect for step in steps) or any(step.checks.reject for step in steps)
+
+
+@each_guide
+def test_every_substitution_is_used(guide):
+    commands = "\n".join(command for step in parse(guide.path.read_text()) for command in step.commands)
+
+    assert [old for old in guide.substitutions if old not in commands] == []
+
+
+@pytest.mark.parametrize(
+    ("page", "problem"),
+    [
+        ("text\n\n```sh\nls\n```\n", "line 3: a command block needs"),
+        ("1. Step\n\n    ```console\n    $ ls\n    ```\n", "line 3: a command block needs"),
+        ("```\nls\n```\n", "a command block needs"),
+        ("<!-- run NODE1 $ true -->\n```sh\nls\n```\n", "line 2: a command block needs"),
+        ("<!-- skip: -->\n```sh\nls\n```\n", "expected 'run MACHINE'"),
+        ("<!-- run wait -->\n```sh\nls\n```\n", "expected 'run MACHINE'"),
+        ("<!-- run NODE1 expects=x -->\n```sh\nls\n```\n", "unknown option"),
+        ("<!-- run NODE1 -->\n", "followed by a block"),
+        ("<!-- output -->\n```text\nx\n```\n", "must follow a command"),
+    ],
+)
+def test_invalid_markup_is_refused(page, problem):
+    with pytest.raises(MarkupError, match=problem):
+        parse(page)
+
+
+def test_options_are_parsed():
+    (step,) = parse("<!-- run NODE1 client wait exit=0,3 expect='a b' reject=c save='T:(x+)' $ echo $ y -->\n")
+
+    assert (step.machines, step.commands) == (("NODE1", "client"), ("echo $ y",))
+    assert step.checks == Checks(exit_codes=(0, 3), expect=("a b",), reject=("c",), save=(("T", "(x+)"),), wait=True)
+
+
+def test_each_unmet_condition_is_reported():
+    checks = Checks(expect=("Up",), reject=("Down",), save=(("ID", r"(\d+)"),))
+
+    assert checks.problem(0, "1 Up") == ""
+    assert "exit code 1" in checks.problem(1, "1 Up")
+    assert "does not match Up" in checks.problem(0, "1 Paused")
+    assert "matches Down" in checks.problem(0, "1 Up\n2 Down")
+    assert "does not match" in checks.problem(0, "Up")
+
+
+def test_shown_output_must_be_printed():
+    (step,) = parse("<!-- run NODE1 $ x -->\n<!-- output -->\n```text\n--- ---\nWEB   NODE1 ... Online\n```\n")
+
+    assert step.checks.problem(0, "Title\nWEB NODE1   is now Online\n") == ""
+    assert step.checks.problem(0, "WEB NODE2 is now Online\n")
+    assert step.checks.problem(0, "WEB NODE1 is now Online Pending\n")
+
+
+def test_continuation_lines_and_here_documents_stay_with_their_command():
+    assert split_commands("a \\\n  b\n\n# note\ncat <<'END'\nc\nEND\nd\n") == ("a \\\n  b", "cat <<'END'\nc\nEND", "d")

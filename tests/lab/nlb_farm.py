@@ -1,0 +1,205 @@
+"""NLB farm: a load-balanced cluster on the lab's machines, created with ordinary commands, and its clients."""
+
+from __future__ import annotations
+
+import io
+import json
+import subprocess
+import sys
+import threading
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import redirect_stderr, redirect_stdout
+from pathlib import Path
+from typing import Any, Final
+
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import CLIENT_ADDRESS, NETWORK, Holder, Lab, Node, environment, eventually
+from cluster_cli.nlb_main import execute
+
+VIP: Final = f"{NETWORK}.210"
+FARM: Final = "FARM"
+SERVER: Final = Path(__file__).with_name("balanced_server.py")
+CLIENTS: Final = Path(__file__).with_name("load_generator.py")
+HOST_PROCESS: Final = "clussvc.balancer.main"
+
+
+class Farm:
+    """A load-balanced cluster, its clients, and the ``nlb`` program."""
+
+    def __init__(self, cluster: Cluster, *, client: Holder | None = None, name: str = FARM) -> None:
+        """``client`` is the machine on which the clients run, if not the lab's client machine."""
+        self.cluster = cluster
+        self.lab = cluster.lab
+        self._client = client
+        self._name = name
+
+    def nlb(self, *words: str, on: Node | None = None) -> str:
+        """Run ``nlb`` on a node, assert that it succeeds, and return its output."""
+        completed = self._nlb(*words, on=on)
+        assert completed.returncode == 0, (
+            f"nlb {' '.join(words)}: {completed.returncode}\n{completed.stdout}{completed.stderr}"
+        )
+        return completed.stdout
+
+    def nlb_output(self, *words: str, on: Node) -> str:
+        """Run ``nlb`` on a node and return its output, whatever the exit code."""
+        return self._nlb(*words, on=on).stdout
+
+    def _nlb(self, *words: str, on: Node | None) -> subprocess.CompletedProcess[str]:
+        return subprocess.run(
+            [sys.executable, "-m", "cluster_cli.nlb_main", *words],
+            capture_output=True,
+            text=True,
+            timeout=90,
+            check=False,
+            cwd="/",
+            env=environment(CLUSSVC_SOCKET=str((on or self.lab[1]).socket)),
+        )
+
+    def status(self, on: Node) -> dict[str, Any]:
+        """Return the parsed output of ``nlb query`` on a node. It has no hosts if the node does not respond.
+
+        The program runs inside this process, because polling with new processes would overload the host.
+        """
+        with io.StringIO() as answer, redirect_stdout(answer), redirect_stderr(io.StringIO()):
+            status = execute(("query", self._name), json=True, socket_path=str(on.socket))
+            found: dict[str, Any] = json.loads(answer.getvalue())[0] if status == 0 else {"hosts": []}
+            return found
+
+    def states(self, on: Node) -> dict[str, str]:
+        """Return the state of every host."""
+        return {host["node"]: host["state"] for host in self.status(on)["hosts"]}
+
+    def wait_converged(self, *names: str) -> None:
+        """Wait until each of these hosts reports that exactly these hosts have converged."""
+        seen: dict[str, Any] = {}
+
+        def converged() -> bool:
+            for name in names:
+                seen[name] = self.status(self.lab.named(name))["hosts"]
+                hosts = {host["node"]: host for host in seen[name]}
+                if not set(names) <= set(hosts) or hosts[name]["state"] not in ("default", "converged"):
+                    return False
+                if hosts[name]["members"] != sorted(hosts[each]["id"] for each in names):
+                    return False
+            return True
+
+        try:
+            eventually(converged, "converged", timeout_s=60)
+        except AssertionError:
+            logs = "\n".join(node.tail() for node in self.lab.nodes)
+            raise AssertionError(f"{names} do not converge: {seen}\n{logs}") from None
+
+    def clients(self, what: str, *numbers: float, address: str = VIP) -> Any:
+        """Run the load generator and return its parsed output."""
+        args = (sys.executable, str(CLIENTS), what, address, "80", *map(str, numbers))
+        elsewhere = ["nsenter", "-t", str(self._client.pid), "-n", "--", *args] if self._client is not None else None
+        completed = subprocess.run(
+            elsewhere or self.lab.enter_client(*args),
+            capture_output=True,
+            text=True,
+            timeout=120,
+            check=True,
+        )
+        return json.loads(completed.stdout)
+
+    def answers(self, count: int = 200, first: int = 0, address: str = VIP) -> Counter[str | None]:
+        """Connect ``count`` clients with distinct addresses, and count the responses per host. None counts failures."""
+        return Counter(self.clients("connect", count, first, address=address))
+
+    def host_process(self, node: Node) -> int:
+        """Return the id of the host process on a machine."""
+        return next(one.pid for one in node.processes() if one.runs(HOST_PROCESS))
+
+    def restart(self, node: Node) -> None:
+        """Boot a crashed machine and start its service."""
+        node.boot()
+        self.lab.node_ip(node, ROUTE)
+        node.start_service()
+
+    def change_mode(self, mode: str, *more: str) -> None:
+        """Take all hosts offline, change the operation mode and any further properties, and bring them online."""
+        self.cluster.command("group", FARM, "/offline", "/wait:60")
+        self.cluster.command("res", FARM, "/priv", f"OperationMode={mode}", *more)
+        self.cluster.command("group", FARM, "/online", "/wait:60")
+
+    def capture(self, node: str, what: str, *fields: str, frames: int = 0, duration_s: int = 20) -> list[list[str]]:
+        """Capture these fields of each frame with tshark on a machine, up to ``frames`` frames or ``duration_s``."""
+        completed = self.lab.named(node).run(
+            *("tshark", "-i", "eth0", "-f", what, "-l", "-a", f"duration:{duration_s}", "-T", "fields"),
+            *(("-c", str(frames)) if frames else ()),
+            *(word for field in fields for word in ("-e", field)),
+        )
+        assert completed.returncode == 0, completed.stderr
+        return [(line + "\t" * len(fields)).split("\t")[: len(fields)] for line in completed.stdout.splitlines()]
+
+    def foreign_frames(self, node: str) -> int:
+        """Count the frames for the virtual address that a machine receives while 20 clients send requests."""
+        heard: list[list[str]] = []
+        listener = threading.Thread(
+            target=lambda: heard.extend(self.capture(node, f"ip dst {VIP}", "eth.dst", duration_s=3))
+        )
+        listener.start()
+        # tshark takes a second to start.
+        while listener.is_alive():
+            self.answers(20)
+            listener.join(0.3)
+        return len(heard)
+
+    def drip(self, count: int, lines: int) -> Downloads:
+        """Start ``count`` slow downloads, which take 50 ms per line."""
+        return Downloads(self, count, lines)
+
+
+class Downloads:
+    """Slow downloads. The constructor returns when all have started."""
+
+    def __init__(self, farm: Farm, count: int, lines: int) -> None:
+        self._lines = lines
+        self._process = subprocess.Popen(
+            farm.lab.enter_client(sys.executable, str(CLIENTS), "drip", VIP, "80", str(count), str(lines)),
+            stdout=subprocess.PIPE,
+            text=True,
+        )
+        assert self._process.stdout is not None
+        assert self._process.stdout.readline() == "begun\n"
+
+    def complete(self) -> Counter[str]:
+        """Wait for the downloads and count them per host. Fails if one was interrupted or changed hosts."""
+        output, _ = self._process.communicate(timeout=90)
+        served: Counter[str] = Counter()
+        for body in json.loads(output):
+            assert body is not None, output
+            names = [line.split()[0] for line in body.splitlines()]
+            assert [names[0]] * self._lines == names
+            served[names[0]] += 1
+        return served
+
+
+ROUTE: Final = f"route add 10.79.0.0/16 via {CLIENT_ADDRESS}"
+"""Route to the source addresses of the client machine."""
+MANY_ADDRESSES: Final = "route add local 10.79.0.0/16 dev lo"
+"""Route that makes the whole network local to the client machine, so that each client has its own address."""
+
+
+def open_farm(lab: Lab, profile: str, hosts: Sequence[str], affinity: str = "None") -> Farm:
+    """Form a cluster of all machines, and bring a load-balanced group online with a backend server on each host."""
+    cluster = Cluster(lab)
+    cluster.form(profile)
+    lab.client_ip(MANY_ADDRESSES)
+    for node in lab.nodes:
+        lab.node_ip(node, ROUTE)
+    farm = Farm(cluster)
+    farm.nlb(
+        *("create", FARM, f"/ip:{VIP}", "/mask:255.255.255.0", f"/hosts:{','.join(hosts)}"),
+        f"/rule:All 80 TCP Multiple {affinity}",
+    )
+    cluster.command(
+        *("res", "Web", "/create", f"/group:{FARM}", "/type:Generic Application"),
+        *("/priv", f"CommandLine={sys.executable} {SERVER} 80"),
+    )
+    # By default, a connection that the client has closed is tracked for another minute.
+    cluster.command("res", FARM, "/priv", "TCPConnectionTimeout=2")
+    cluster.command("group", FARM, "/online", "/wait:60")
+    return farm

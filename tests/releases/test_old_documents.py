@@ -1,0 +1,185 @@
+"""The examples and Python names in the documentation of earlier releases work with this release."""
+
+from __future__ import annotations
+
+import ast
+import functools
+import importlib
+import importlib.util
+import inspect
+import re
+import shlex
+import socket
+
+import pytest
+
+from clussvc.admin.client import connect
+from clussvc.admin.server import AdminServer
+from clussvc.model.monitor_messages import TakeOffline
+from clussvc.model.states import ResourceState
+from clussvc.service.main import _parser as service_parser
+from clussvc.service.start_flags import expand_flags
+from clussvc.setup.node_config import read_node_config
+from tests.adapters.quorum.type_site import install
+from tests.adapters.resources.conftest import Driver, spec
+from tests.cli.fake_access import FakeAccess
+from tests.docs import test_examples as checks
+from tests.docs.pages import code_blocks, code_spans, prose
+from tests.releases.released import RELEASES, released
+
+API_MODULES = (
+    "clussvc.admin.client",
+    "clussvc.model.errors",
+    "clussvc.resources.type_info",
+    "clussvc.resources.types.base",
+    "clussvc.resources.types.needs",
+    "clussvc.resources.types.quorum",
+)
+"""The documented classes and functions of these modules are public, with all their methods and arguments."""
+
+
+@pytest.fixture(scope="module", params=RELEASES, ids=lambda release: release.version)
+def old(request):
+    return released(request.param.commit)
+
+
+@functools.cache
+def pages(old):
+    return [old / "README.md", *sorted((old / "docs").rglob("*.md"))]
+
+
+def labelled(old, label):
+    page = (old / "docs/writing-resources.md").read_text()
+    return re.search(rf"^```\w+ {label}\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)[1]
+
+
+def command_lines(old):
+    for page in pages(old):
+        yield from (span for span in code_spans(prose(page)) if re.match(r"cluster |nlb \w+ ", span))
+        for language, text in code_blocks(page):
+            lines = text.replace("\\\n", " ").splitlines()
+            if language in ("sh", "console"):
+                yield from (line.removeprefix("$ ") for line in lines if language == "sh" or line.startswith("$ "))
+
+
+def test_commands_parse_and_name_existing_types_and_properties(old):
+    check_of = {
+        "cluster": checks.test_cluster_command_parses,
+        "nlb": checks.test_nlb_command_and_its_port_rules_parse,
+        "clussvc": lambda words: service_parser().parse_args(expand_flags(words) if words[0] == "run" else words),
+    }
+    lines = {checks.SHELL_SYNTAX.split(line)[0] for line in command_lines(old) if line.partition(" ")[0] in check_of}
+    lines.discard("cluster restype /check")  # Inline code that only names the option.
+    failures = []
+    for line in sorted(lines):
+        program, *words = shlex.split(line)
+        try:
+            check_of[program](words)
+        except (Exception, SystemExit) as error:  # noqa: BLE001
+            failures.append(f"{line}: {error!r}")
+
+    assert len(lines) > 100
+    assert not failures, "\n".join(failures)
+
+
+def test_node_configuration_file_loads(old, tmp_path):
+    (example,) = [text for language, text in code_blocks(old / "docs/man/clussvc.8.md") if language == "toml"]
+    (tmp_path / "node.toml").write_text(example)
+    assert read_node_config(tmp_path / "node.toml").cluster
+
+
+def test_api_examples_run(old, tmp_path, monkeypatch, capsys):
+    page = old / "docs/programs.md"
+    is_first_release = not page.exists()
+    if is_first_release:
+        page = old / "docs/tasks/remote-administration.md"
+    examples = "\n".join(re.findall(r"```python\n(.*?)```", page.read_text(), re.DOTALL))
+    monkeypatch.setenv("CLUSSVC_SOCKET", f"{tmp_path}/s")
+    with AdminServer(FakeAccess("PAYROLL"), tmp_path / "s"):
+        if is_first_release:  # Its examples assume a group, and a saved connection to the cluster.
+            with connect() as cluster:
+                cluster.change("Group", "create", "WEB")
+                cluster.change("Group", "set_private", "WEB", [{"name": "Release", "text": "41"}], [])
+            examples = examples.replace('connect("PAYROLL")', "connect()")
+        exec(examples.replace("/run/clussvc/admin.sock", f"{tmp_path}/s"), {})
+    output = capsys.readouterr().out
+    assert output
+    assert all(each in output for each in re.findall(r"# prints: (.*)", examples)), output
+
+
+def test_example_script_and_type_go_online_and_offline(old, tmp_path, monkeypatch):
+    entry_point = labelled(old, "entry-point").splitlines()[1].replace('"', "")
+    install(tmp_path / "site", "marker_file", labelled(old, "type"), entry_point)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "site"))
+    (tmp_path / "store.py").write_text(labelled(old, "script"))
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    driver = Driver(tmp_path / "run").start()
+    try:
+        for resource in (
+            spec("s", "Generic Script", ScriptFilepath=str(tmp_path / "store.py"), Port=port, DataFolder=str(tmp_path)),
+            spec("m", "Marker File", Path=str(tmp_path / "marker")),
+        ):
+            assert (report := driver.online(resource)).state is ResourceState.ONLINE, report
+            driver.send(TakeOffline(resource=resource.resource, epoch=1))
+            assert driver.wait_state(resource, ResourceState.OFFLINE).detail == ""
+    finally:
+        driver.finish()
+
+
+def test_example_quorum_type_is_a_complete_class(old):
+    names = {"__name__": "locked_file"}
+    exec(labelled(old, "quorum-type"), names)
+    assert not inspect.isabstract(names["LockedFile"])
+
+
+def test_modules_named_in_documents_or_started_with_dash_m_exist(old):
+    named = {name for page in pages(old) for name in re.findall(r"\bclussvc(?:\.\w+)+", page.read_text())}
+    started = {
+        ".".join(path.relative_to(old).with_suffix("").parts)
+        for package in ("clussvc", "cluster_cli")
+        for path in (old / package).rglob("*.py")
+        if '__name__ == "__main__"' in path.read_text()
+        and re.search(r"main|servers/|service/", str(path.relative_to(old)))
+    }
+    modules = {name for name in named if (old / f"{name.replace('.', '/')}.py").exists()} | started
+
+    assert "clussvc.service.monitor_main" in modules
+    assert [name for name in sorted(modules) if importlib.util.find_spec(name) is None] == []
+
+
+def missing_names(definitions, today):
+    """Yield the public classes, functions, methods and arguments that ``today`` lacks."""
+    for node in definitions:
+        if not isinstance(node, ast.ClassDef | ast.FunctionDef) or re.fullmatch(r"_(?!_init__).*", node.name):
+            continue
+        found = getattr(today, node.name, None)
+        if found is None:
+            yield node.name
+        elif isinstance(node, ast.ClassDef):
+            yield from (f"{node.name}.{name}" for name in missing_names(node.body, found))
+        elif callable(found):
+            accepted = {"self", "cls", *inspect.signature(found).parameters}
+            yield from (
+                f"{node.name}({each.arg})" for each in node.args.args + node.args.kwonlyargs if each.arg not in accepted
+            )
+
+
+@pytest.mark.parametrize("module", API_MODULES)
+def test_public_names_and_arguments_exist(old, module):
+    path = old / f"{module.replace('.', '/')}.py"
+    if not path.exists():
+        pytest.skip("the module is newer than this release")
+    tree, today = ast.parse(path.read_text()), importlib.import_module(module)
+    exported = [
+        name.value
+        for node in tree.body
+        if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "__all__"
+        for name in node.value.elts
+    ]
+
+    documented = set(re.findall(r"\w+", " ".join(page.read_text() for page in pages(old))))
+    definitions = [node for node in tree.body if getattr(node, "name", "") in documented]
+
+    assert list(missing_names(definitions, today)) == []
+    assert [name for name in documented.intersection(exported) if not hasattr(today, name)] == []

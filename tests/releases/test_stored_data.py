@@ -1,0 +1,49 @@
+"""Stored data: the current release opens the data of each earlier release, and vice versa."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+
+from cluster_cli.lab.cluster import Cluster
+from cluster_cli.lab.lab import Lab, eventually
+from tests.releases.released import RELEASES, released
+
+
+@pytest.fixture(scope="module", params=RELEASES, ids=lambda each: each.version)
+def old(directory, request):
+    """A copy of the older release, patched to take a snapshot after ten entries instead of thousands."""
+    copy = directory / request.param.commit
+    for package in ("clussvc", "cluster_cli"):
+        shutil.copytree(released(request.param.commit) / package, copy / package)
+    values = copy / "clussvc/global_update/raft/values.py"
+    values.write_text(values.read_text().replace("compaction_entries: int = 5_000", "compaction_entries: int = 10"))
+    return copy
+
+
+@pytest.mark.parametrize("kind", ["snapshot", "disk"])
+def test_a_single_node_restores_everything_from_its_log(directory, old, kind):
+    """The node has no peer and its database is deleted each time, so the log is the only source."""
+    with Lab(directory=old / kind, nodes=1) as lab:
+        cluster, node = Cluster(lab), lab[1]
+        node.release = old
+        cluster.create("loopback", "majority" if kind == "snapshot" else str(lab.directory / "quorum.disk"))
+        node.release = None
+        made = {f"G{number}" for number in range(12)}
+        for name in made:
+            cluster.command("group", name, "/create")
+        if kind == "snapshot":
+            eventually((node.data / "log/raft.snapshot").exists, "the older release makes a snapshot")
+
+        for release, name in ((None, "NEW"), (old, "OLD")):
+            node.stop_service()
+            node.wait_service_exit()
+            for file in node.data.glob("cluster.db*"):
+                file.unlink()
+            node.release = release
+            node.start_service()
+            cluster.wait_all_up()
+            assert made <= {group["name"] for group in cluster.query("group", on=node)}
+            cluster.command("group", name, "/create")
+            made.add(name)

@@ -1,0 +1,1 @@
+"""Simulated components: machines, networks, disks, monitors and administrators."""

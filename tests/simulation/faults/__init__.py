@@ -1,0 +1,1 @@
+"""Fault injection: random steps and scripted faults."""

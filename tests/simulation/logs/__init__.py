@@ -1,0 +1,1 @@
+"""Replicated logs for the simulator: Raft, quorum disk, and a simple model."""

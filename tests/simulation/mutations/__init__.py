@@ -1,0 +1,1 @@
+"""Mutation testing: deliberate bugs that the invariant checker must detect."""

@@ -1,0 +1,195 @@
+"""Generic Service with a real resource monitor and units of a real systemd."""
+
+from __future__ import annotations
+
+import os
+import signal
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from clussvc.model.monitor_messages import ResourceLogged, ResourceSpec, TakeOffline, TerminateResource
+from clussvc.model.states import ResourceState
+from cluster_cli.lab.lab import eventually
+from tests.adapters.resources.conftest import Driver, spec
+from tests.systemd.machine import MEMORY, MEMORY_HOG, Machine
+
+MONITOR = (sys.executable, "-m", "clussvc.service.monitor_main")
+
+UNITS = {
+    "steady.service": "[Service]\nExecStart=sleep 1000\nRestart=always\nRestartSec=0\n",
+    "once.service": "[Service]\nType=oneshot\nExecStart=touch /run/once-did\nExecStop=rm /run/once-did\n",
+    "slow.service": "[Service]\nExecStart=sh -c 'trap \"sleep 1; exit 0\" TERM; while :; do sleep 0.1; done'\n",
+    "stuck.service": "[Service]\nExecStart=sh -c 'trap : TERM; while :; do sleep 0.1; done'\nTimeoutStopSec=90\n",
+    "broken.service": "[Service]\nType=oneshot\nExecStart=sh -c 'echo the disk is missing; exit 3'\n",
+}
+
+
+@pytest.fixture
+def driver(machine: Machine, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Driver]:
+    """A resource monitor on the machine."""
+    made = Driver(
+        machine.directory / f"run-{time.monotonic_ns()}", command=(*machine.enter_command(), *MONITOR)
+    ).start()
+    yield made
+    made.finish()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def units(machine: Machine) -> None:
+    machine.install(UNITS)
+
+
+def service(name: str, **changes: int) -> ResourceSpec:
+    """Return the specification of a resource for a unit."""
+    return spec(f"res {name}", "Generic Service", ServiceName=name, **changes)
+
+
+def main_pid(machine: Machine, name: str) -> int:
+    """Return the unit's main process id on the machine, or 0 if it has none."""
+    return int(machine.show(name, "MainPID")["MainPID"])
+
+
+def test_a_unit_belongs_to_the_cluster_while_it_is_online(machine: Machine, driver: Driver) -> None:
+    """While the unit is online, systemd neither restarts it nor stops it before the cluster service."""
+    steady = service("steady")
+    report = driver.online(steady)
+    assert ResourceState.ONLINE is report.state, report
+    ours = machine.show("steady", "Restart", "Before", "StartLimitIntervalUSec")
+    assert "no" == ours["Restart"] and "clussvc.service" in ours["Before"] and "0" == ours["StartLimitIntervalUSec"]
+
+    machine.run("systemctl", "kill", "--signal=SIGKILL", "steady")
+    failed = driver.wait_state(steady, ResourceState.FAILED)
+    assert "steady.service is failed (failed): one of its processes was killed by a signal" in failed.detail
+    assert 0 == main_pid(machine, "steady")
+
+    assert ResourceState.ONLINE is driver.online(steady).state
+    driver.send(TakeOffline(resource=steady.resource, epoch=1))
+    assert "" == driver.wait_state(steady, ResourceState.OFFLINE).detail
+    after = machine.show("steady", "ActiveState", "Restart", "DropInPaths")
+    assert {"ActiveState": "inactive", "Restart": "always", "DropInPaths": ""} == after
+
+
+def test_units_that_cannot_be_started(machine: Machine, driver: Driver) -> None:
+    """The cause is reported, and terminating a unit that never ran succeeds."""
+    machine.run("systemctl", "mask", "--runtime", "hidden.service")
+    for name, reason in {
+        "ghost": "systemd knows no unit ghost.service on this node",
+        "hidden": "hidden.service is masked on this node",
+        "broken": "one of its processes exited with an error. Its journal: ",
+        "getty@": "getty@.service is a template",
+    }.items():
+        resource = service(name)
+        failed = driver.online(resource)
+        assert ResourceState.FAILED is failed.state and reason in failed.detail
+        assert name != "broken" or "the disk is missing" in failed.detail
+        driver.send(TerminateResource(resource=resource.resource, epoch=1))
+        assert "" == driver.wait_state(resource, ResourceState.OFFLINE, ResourceState.FAILED).detail
+
+
+def test_a_oneshot_unit_is_started_and_stopped(machine: Machine, driver: Driver) -> None:
+    """With Type=oneshot and no RemainAfterExit, the unit would look dead as soon as it succeeded."""
+    once, mark = service("once"), Path(f"/proc/{machine.pid}/root/run/once-did")
+    assert ResourceState.ONLINE is driver.online(once).state
+    assert mark.exists()
+    driver.send(TerminateResource(resource=once.resource, epoch=1))
+    driver.wait_state(once, ResourceState.OFFLINE)
+    assert not mark.exists()
+
+
+def test_a_slow_stop_is_waited_for(machine: Machine, driver: Driver) -> None:
+    """Offline waits as long as the unit needs. Terminate does not wait."""
+    for name, stop, result in (("slow", TakeOffline, "success"), ("stuck", TerminateResource, "signal")):
+        resource = service(name)
+        assert ResourceState.ONLINE is driver.online(resource).state
+        driver.send(stop(resource=resource.resource, epoch=1))
+        assert "" == driver.wait_state(resource, ResourceState.OFFLINE).detail
+        assert 0 == main_pid(machine, name)
+        if name == "slow":
+            assert result == machine.show(name, "Result")["Result"]
+
+
+def test_a_unit_that_is_already_running_is_restarted(machine: Machine, driver: Driver) -> None:
+    """The unit may have been started without its cluster dependencies."""
+    machine.run("systemctl", "start", "steady", check=True)
+    before = main_pid(machine, "steady")
+    assert ResourceState.ONLINE is driver.online(service("steady")).state
+    assert main_pid(machine, "steady") not in (0, before)
+
+
+def test_a_running_unit_is_adopted_with_adoptrunning(machine: Machine, driver: Driver) -> None:
+    """The unit keeps running, and the cluster manages it from then on."""
+    machine.run("systemctl", "start", "steady", check=True)
+    before = main_pid(machine, "steady")
+    steady = service("steady", AdoptRunning=1)
+    assert ResourceState.ONLINE is driver.online(steady).state
+    assert before == main_pid(machine, "steady") and "no" == machine.show("steady", "Restart")["Restart"]
+    driver.send(TakeOffline(resource=steady.resource, epoch=1))
+    assert "" == driver.wait_state(steady, ResourceState.OFFLINE).detail
+    assert 0 == main_pid(machine, "steady")
+
+
+def test_the_unit_of_a_dead_monitor_is_killed(machine: Machine) -> None:
+    """The next monitor kills the unit, however long a normal stop would take."""
+    directory = machine.directory / "dead-monitor"
+    command = (*machine.enter_command(), *MONITOR)
+    first = Driver(directory, command=command).start()
+    assert ResourceState.ONLINE is first.online(service("stuck")).state
+    machine.run("pkill", "--signal", "KILL", "--full", f"monitor_main.*{directory}")
+    second = Driver(directory, command=command).start()
+    assert 0 == main_pid(machine, "stuck")
+    second.finish()
+
+
+def test_a_systemd_reexec_does_not_fail_a_healthy_service(machine: Machine, driver: Driver) -> None:
+    """systemd does not respond during a reexec, which implies nothing about the service."""
+    steady = service("steady", looks_alive_interval_ms=50, is_alive_interval_ms=50)
+    assert ResourceState.ONLINE is driver.online(steady).state
+    before = main_pid(machine, "steady")
+    for _ in range(5):
+        machine.run("systemctl", "daemon-reexec")
+    assert before == main_pid(machine, "steady")
+    machine.run("systemctl", "kill", "--signal=SIGKILL", "steady")
+    assert "was killed by a signal" in driver.wait_state(steady, ResourceState.FAILED).detail
+
+
+def test_nothing_waits_for_a_frozen_systemd(machine: Machine, driver: Driver) -> None:
+    """A healthy service keeps running, and can still be terminated."""
+    steady = service("steady", looks_alive_interval_ms=50, is_alive_interval_ms=50)
+    assert ResourceState.ONLINE is driver.online(steady).state
+    (pid,) = machine.processes("steady")
+    os.kill(machine.pid, signal.SIGSTOP)
+    try:
+        warning = driver.wait(
+            ResourceLogged, lambda report: "the service's processes are checked instead" in report.text
+        )
+        assert "systemd did not report the state of steady.service" in warning.text
+        assert [pid] == machine.processes("steady")
+        driver.send(TerminateResource(resource=steady.resource, epoch=1))
+        assert "" == driver.wait_state(steady, ResourceState.OFFLINE, ResourceState.FAILED).detail
+        assert not machine.processes("steady")
+    finally:
+        os.kill(machine.pid, signal.SIGCONT)
+    eventually(lambda: machine.show("steady", "ActiveState")["ActiveState"] == "failed", "systemd has noticed")
+
+
+def test_systemd_does_not_restart_an_oom_killed_unit(machine: Machine, driver: Driver) -> None:
+    """The unit has Restart=always, but restarting it is left to the cluster."""
+    if not MEMORY.is_dir():
+        pytest.skip("limiting memory from outside needs cgroup v1")
+    machine.install(
+        {
+            "greedy.service": f"[Service]\nExecStart={sys.executable} {MEMORY_HOG} {machine.directory}/greed\n"
+            "Restart=always\n"
+        }
+    )
+    greedy = service("greedy")
+    assert ResourceState.ONLINE is driver.online(greedy).state
+    (pid,) = machine.processes("greedy")
+    with machine.limit_memory(pid):
+        (machine.directory / "greed").touch()
+        assert "greedy.service is failed" in driver.wait_state(greedy, ResourceState.FAILED).detail
+    assert [] == machine.processes("greedy")

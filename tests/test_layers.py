@@ -1,0 +1,193 @@
+"""The layers of the architecture as a table, checked against every import in the source.
+
+Layer 0 (core) decides and has no clock, thread, socket or file. Layer 1 (adapters) talks to the outside world. Layer 2
+(service) wires the two together. Layer 3 holds the user interfaces. See docs/architecture.md.
+"""
+
+from __future__ import annotations
+
+import ast
+import functools
+import graphlib
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parent.parent
+CORE, ADAPTER, SERVICE, INTERFACE = range(4)
+
+LAYERS = {
+    CORE: (
+        "model", "membership", "quorum", "resources", "global_update", "nlb", "groups", "core", "insight",
+    ),
+    ADAPTER: (
+        "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
+        "fencing", "metrics", "consensus.raft", "consensus.disk", "quorum.devices", "nlb.filter", "nlb.nic",
+        "nlb.host.control_socket", "resources.monitor", "resources.sdk", "resources.types", "servers",
+    ),
+    SERVICE: ("consensus", "nlb.host", "balancer", "setup", "service"),
+}  # fmt: skip
+"""The components of ``clussvc`` in each layer. A module belongs to the component with the longest matching name.
+``cluster_cli`` is layer 3."""
+
+SHARED_ADAPTERS = {"ports", "codec", "framing", "tls", "http_server", "linux", "native"}
+"""Every adapter may import these."""
+
+MAY_IMPORT = {
+    # Core. Every component may also import the model.
+    "membership": {"quorum", "global_update"},  # Regroup counts votes, and its results are updates.
+    "quorum": {"membership", "global_update"},  # Leases and tie-breakers need the heartbeat table.
+    "resources": {"nlb", "global_update"},  # NLB properties are validated here, and replicas propose updates.
+    "global_update": {"membership", "quorum", "resources", "nlb"},  # apply validates with their rules.
+    "groups": {"membership", "quorum", "resources", "global_update"},
+    "core": {"membership", "quorum", "resources", "global_update", "groups"},
+    "insight": {"membership", "resources", "global_update", "groups"},
+    # Adapters.
+    "resources.monitor": {"resources.types", "resources.sdk"},  # The monitor calls the entry points of types.
+    "resources.types": {"resources.sdk", "nlb.nic", "nlb.host.control_socket"},
+    "resources.sdk": {"resources.types"},  # The base class has a public import path there.
+    # Service.
+    "balancer": {"nlb.host"},
+    "setup": {"consensus"},  # A forced start reads and creates replicated logs.
+    "service": {"consensus", "nlb.host", "balancer", "setup"},
+}
+"""The other components of its own layer that a component may import."""
+
+PURE_STANDARD_LIBRARY = {
+    "__future__", "abc", "ast", "bisect", "collections", "collections.abc", "dataclasses", "datetime", "enum",
+    "functools", "hashlib", "heapq", "hmac", "ipaddress", "itertools", "math", "operator", "re", "shlex", "string",
+    "struct", "typing", "types", "unicodedata", "zlib", "zoneinfo", "contextlib", "json", "urllib.parse",
+}  # fmt: skip
+"""The only modules outside the project that the core may import."""
+
+INTERFACES_MAY_IMPORT = (
+    "clussvc.model",
+    "clussvc.admin.client",
+    "clussvc.admin.roles",
+    "clussvc.admin.own_certificate",
+    "clussvc.linux.files",
+    "clussvc.linux.syscalls",
+    "clussvc.http_server",
+    "clussvc.tls",
+    "clussvc.nlb.mac",
+    "clussvc.nlb.config.port_rule",
+)
+"""The model, the admin client, the console's server and authentication, and what ``nlb`` parses without a service."""
+
+WORKS_WITHOUT_A_SERVICE = {
+    "cluster_cli.survey": ("clussvc.insight", "clussvc.setup.node_config"),
+    "cluster_cli.commands": (
+        "clussvc.insight",
+        "clussvc.global_update.checks.names",
+        "clussvc.setup.node_config",
+        "clussvc.setup.backup",
+        "clussvc.admin.document",
+        "clussvc.admin.restore.restoring",
+    ),
+    "cluster_cli.lab": ("clussvc.linux.process.cgroups",),
+}
+"""Further imports. Commands validate future nodes and read backups locally, and the lab cleans up after its nodes."""
+
+MODULES = {
+    ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__"): path
+    for package in ("clussvc", "cluster_cli")
+    for path in sorted((ROOT / package).rglob("*.py"))
+}
+COMPONENTS = {f"clussvc.{name}": (layer, name) for layer, names in LAYERS.items() for name in names}
+PROJECT = {path.name for path in ROOT.iterdir() if path.is_dir()}
+
+
+@functools.cache
+def imports(path: Path) -> frozenset[str]:
+    """Return every module that the file imports anywhere, except under ``TYPE_CHECKING``."""
+    found, pending = set(), [ast.parse(path.read_bytes())]
+    while pending:
+        node = pending.pop()
+        if isinstance(node, ast.Import):
+            found |= {alias.name for alias in node.names}
+        elif isinstance(node, ast.ImportFrom):
+            assert node.level == 0, f"{path}: relative import"
+            found |= {name if (name := f"{node.module}.{each.name}") in MODULES else node.module for each in node.names}
+        elif isinstance(node, ast.If) and ast.unparse(node.test).endswith("TYPE_CHECKING"):
+            pending += node.orelse
+        elif not isinstance(node, ast.expr):
+            pending += ast.iter_child_nodes(node)
+    return frozenset(found)
+
+
+def is_within(module: str, *packages: str) -> bool:
+    return any(f"{module}.".startswith(f"{package}.") for package in packages)
+
+
+def component(module: str) -> tuple[int, str]:
+    """Return the layer and the component of a module."""
+    if is_within(module, "cluster_cli"):
+        return INTERFACE, "cluster_cli"
+    if module == "clussvc":
+        return CORE, "model"
+    matches = [name for name in COMPONENTS if is_within(module, name)]
+    assert matches, f"{module} is in no layer: add its package to LAYERS, or do not import it from the product"
+    return COMPONENTS[max(matches, key=len)]
+
+
+def is_allowed(module: str, imported: str) -> bool:
+    layer, name = component(module)
+    if imported.partition(".")[0] not in PROJECT - {"packaging"}:
+        return layer != CORE or imported in PURE_STANDARD_LIBRARY
+    other_layer, other = component(imported)
+    if layer == INTERFACE and other_layer != INTERFACE:
+        further = [each for user, names in WORKS_WITHOUT_A_SERVICE.items() if is_within(module, user) for each in names]
+        return imported == "clussvc" or is_within(imported, *INTERFACES_MAY_IMPORT, *further)
+    if other_layer != layer:
+        return other_layer < layer
+    return other in {name, "model", *SHARED_ADAPTERS, *MAY_IMPORT.get(name, ())}
+
+
+def test_imports_respect_the_layers():
+    forbidden = [
+        f"{module} imports {imported}"
+        for module, path in MODULES.items()
+        for imported in sorted(imports(path))
+        if not is_allowed(module, imported)
+    ]
+
+    assert not forbidden, "\n".join(forbidden)
+
+
+@pytest.mark.parametrize(
+    ("module", "imported"),
+    [
+        ("clussvc.core.node", "time"),
+        ("clussvc.groups.progress", "clussvc.linux.files"),
+        ("clussvc.model.config", "clussvc.groups.progress"),
+        ("clussvc.comms.wire", "clussvc.configdb.store"),
+        ("clussvc.service.main", "cluster_cli.lab.demo"),
+        ("cluster_cli.session", "clussvc.service.main"),
+    ],
+)
+def test_the_rules_refuse_a_wrong_import(module, imported):
+    assert not is_allowed(module, imported)
+
+
+def test_the_product_cannot_import_a_package_outside_the_table():
+    with pytest.raises(AssertionError, match="in no layer"):
+        is_allowed("clussvc.service.main", "tests.lab.browser")
+
+
+def test_there_is_no_import_cycle():
+    """Importing a module also runs the ``__init__`` of each package around it that is not the importer's own."""
+    graph = {}
+    for module, path in MODULES.items():
+        direct = imports(path) & MODULES.keys()
+        packages = {name.rsplit(".", depth)[0] for name in direct for depth in range(1, name.count(".") + 1)}
+        graph[module] = (direct - {module}) | {name for name in packages if not is_within(module, name)}
+
+    graphlib.TopologicalSorter(graph).prepare()
+
+
+def test_resource_scripts_import_only_the_standard_library():
+    """Scripts are copied to other machines, so they must work wherever Python does."""
+    for path in sorted((ROOT / "resource_scripts").glob("*.py")):
+        for module in imports(path):
+            assert module.partition(".")[0] in sys.stdlib_module_names, f"{path.name} imports {module}"

@@ -1,0 +1,78 @@
+"""Linters and project rules, run as ordinary tests."""
+
+from __future__ import annotations
+
+import ast
+import re
+import shutil
+import subprocess
+import sys
+import tomllib
+from collections import Counter
+from pathlib import Path
+
+import pytest
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
+
+ROOT = Path(__file__).resolve().parent.parent
+SOURCE = ("clussvc", "cluster_cli", "resource_scripts")
+MODULES_PER_DIRECTORY_MAX = 22
+
+
+def assert_succeeds(*command):
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [("ruff", "format", "--check", "."), ("ruff", "check", "."), ("mypy",), ("codespell_lib",)],
+    ids=["format", "lint", "types", "spelling"],
+)
+def test_linter_passes(arguments):
+    assert_succeeds(sys.executable, "-m", *arguments)
+
+
+@pytest.mark.skipif(not shutil.which("shellcheck"), reason="shellcheck is not installed")
+def test_shellcheck_passes():
+    candidates = [
+        path for name in ("script", ".ci", "packaging/debian", "tests/kernels") for path in (ROOT / name).iterdir()
+    ]
+    scripts = [path for path in candidates if path.is_file() and re.match(rb"#!.*sh\n", path.read_bytes())]
+
+    assert ROOT / "script/test" in scripts
+    assert_succeeds("shellcheck", "script/lib.sh", *scripts)
+
+
+def test_functions_are_shorter_than_60_lines():
+    """The three exceptions are lists of tables, parameters and columns."""
+    long = {
+        node.name
+        for package in SOURCE
+        for path in (ROOT / package).rglob("*.py")
+        for node in ast.walk(ast.parse(path.read_bytes()))
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.end_lineno - node.lineno >= 60
+    }
+
+    assert long == {"upgrade", "read_parameters", "parse_rule"}
+
+
+def test_no_directory_has_too_many_modules():
+    sizes = Counter(
+        str(path.parent.relative_to(ROOT))
+        for package in (*SOURCE, "tests", "benchmarks")
+        for path in (ROOT / package).rglob("*.py")
+        if path.name not in ("__init__.py", "conftest.py")
+    )
+
+    assert {name: size for name, size in sizes.items() if size > MODULES_PER_DIRECTORY_MAX} == {}
+
+
+def test_lock_file_covers_the_dependencies():
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    pins = dict(re.findall(r"^([\w.-]+)==(\S+)", (ROOT / "requirements.lock").read_text(), re.MULTILINE))
+
+    for wanted in map(Requirement, project["dependencies"] + project["optional-dependencies"]["dev"]):
+        name = canonicalize_name(wanted.name)
+        assert name in pins and pins[name] in wanted.specifier, f"{wanted} is not locked: run script/lock"

@@ -1,0 +1,122 @@
+"""Checkpoints in the replicated configuration."""
+
+from __future__ import annotations
+
+import base64
+from dataclasses import replace
+
+import pytest
+
+from clussvc.global_update.apply import checkpoints
+from clussvc.global_update.apply.checkpoints import save_checkpoint, set_checkpoints
+from clussvc.global_update.apply.resources import delete_resource
+from clussvc.global_update.result import Accepted
+from clussvc.global_update.updates import DeleteResource, SaveCheckpoint, SetCheckpoints
+from clussvc.model.config import Config
+from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.reports import Report
+from clussvc.resources.checkpoints import checkpoint_id, checkpoint_specs, size_limits
+from tests.unit.groups.samples import N1, N2, cluster, group, node, resource
+
+R = ResourceId("r")
+CONF, KEY = "/etc/shop.conf", "/etc/shop.key"
+
+
+@pytest.fixture
+def config() -> Config:
+    """NODE1 owns the group of R, which has two checkpoints."""
+    made = cluster(node(1), node(2), group("WEB", 1), resource("r", "WEB"), resource("s", "WEB"))
+    return done(set_checkpoints(replace(made, level=1), SetCheckpoints(resource=R, add=(CONF, KEY))))
+
+
+def done(result: Accepted | Report) -> Config:
+    assert isinstance(result, Accepted), result
+    return result.config
+
+
+def saved(config: Config, path: str, content: str, by: NodeId = N1) -> Accepted | Report:
+    return save_checkpoint(config, SaveCheckpoint(checkpoint=checkpoint_id(R, path), node=by, content=content))
+
+
+def test_saved_content_is_sent_only_to_other_nodes(config: Config) -> None:
+    """The node that saved the content already has it or a newer version."""
+    config = done(saved(config, CONF, "new"))
+
+    assert [("new", 1), ("", 0)] == [(each.content, each.version) for each in checkpoint_specs(config, R, N2)]
+    assert ["", ""] == [each.content for each in checkpoint_specs(config, R, N1)]
+    assert () == checkpoint_specs(config, ResourceId("s"), N1)
+
+
+def test_only_the_owner_can_save(config: Config) -> None:
+    """Saves from other nodes and saves of removed checkpoints are late and ignored."""
+    assert config is done(saved(config, CONF, "late", by=N2))
+    without = done(set_checkpoints(config, SetCheckpoints(resource=R, remove=(CONF,))))
+    assert without is done(saved(without, CONF, "late"))
+
+
+def test_adding_again_keeps_what_was_saved(config: Config) -> None:
+    """Below level 2, content that was stored unencrypted is dropped when the checkpoint becomes secret."""
+    config = done(saved(config, KEY, "readable"))
+    assert config is done(set_checkpoints(config, SetCheckpoints(resource=R, add=(KEY,))))
+    hidden = done(set_checkpoints(config, SetCheckpoints(resource=R, add=(KEY,), secret=True)))
+    assert "" == hidden.checkpoints[checkpoint_id(R, KEY)].content
+
+
+def test_checkpoints_are_deleted_with_their_resource(config: Config) -> None:
+    assert {} == done(delete_resource(config, DeleteResource(resource=R))).checkpoints
+
+
+@pytest.mark.parametrize(
+    ("limit", "words"),
+    [
+        ("CHECKPOINT_BYTES_MAX", "this path may have 10"),
+        ("RESOURCE_CHECKPOINT_BYTES_MAX", "this resource may have 10"),
+        ("CHECKPOINT_BYTES_SUM_MAX", "all resources together may have 10"),
+    ],
+)
+def test_size_limits(config: Config, monkeypatch: pytest.MonkeyPatch, limit: str, words: str) -> None:
+    config = done(saved(config, KEY, "12345"))
+    monkeypatch.setattr(checkpoints, limit, 10)
+    done(saved(config, CONF, "12345"))
+    refused = saved(config, CONF, "12345678901")
+    assert isinstance(refused, Report) and words in refused.message
+
+
+@pytest.mark.parametrize(
+    ("path", "words"),
+    [
+        ("HKLM\\Software\\Shop", "is of Windows"),
+        ("Software\\Shop", "is of Windows"),
+        ("C:\\shop.ini", "is of Windows"),
+        ("shop.conf", "no absolute path"),
+        ("/etc", "below"),
+        ("/etc/", "below"),
+        ("/etc/../shadow", "below"),
+    ],
+)
+def test_invalid_paths_are_refused(config: Config, path: str, words: str) -> None:
+    refused = set_checkpoints(config, SetCheckpoints(resource=R, add=(path,)))
+    assert isinstance(refused, Report) and words in refused.message
+
+
+def test_checkpoints_need_level_1(config: Config) -> None:
+    refused = set_checkpoints(replace(config, level=0), SetCheckpoints(resource=R, add=("/etc/other",)))
+    assert isinstance(refused, Report) and "cluster /upgrade" in refused.message
+
+
+@pytest.mark.parametrize(("level", "kib"), [(1, 192), (2, 256)])
+def test_monitor_gets_the_limit_that_apply_enforces(config: Config, level: int, kib: int) -> None:
+    """From level 2 on the compressed bytes count, and not their base64 text."""
+    config = replace(config, level=level)
+    assert set(size_limits(config).values()) == {kib << 10}
+
+    done(saved(config, CONF, base64.b64encode(bytes(kib << 10)).decode()))
+    assert isinstance(saved(config, CONF, base64.b64encode(bytes((kib << 10) + 1)).decode()), Report)
+
+
+def test_from_level_2_a_switch_to_encryption_keeps_the_saved_version(config: Config) -> None:
+    config = done(saved(replace(config, level=2), KEY, "readable"))
+    switched = done(set_checkpoints(config, SetCheckpoints(resource=R, add=(KEY,), secret=True)))
+    assert (True, "readable", 1) in [
+        (each.secret, each.content, each.version) for each in checkpoint_specs(switched, R, N2)
+    ]

@@ -1,0 +1,91 @@
+"""NLB hosts within the cluster: stop order, node drains, and port rules that are bound to a resource."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from clussvc.admin.checks.port_rule_references import delete_update, rename_update
+from clussvc.admin.handlers.base import Refused
+from clussvc.global_update.instances import with_instances
+from clussvc.global_update.updates import DeleteResource
+from clussvc.groups.planning.drain import drain, resume
+from clussvc.model.config import PARALLEL_TYPE, Config, Move, Resource
+from clussvc.model.ids import ResourceId
+from clussvc.model.states import MoveCause, ResourceState
+from clussvc.nlb.config.properties import TYPE_NAME
+from tests.unit.groups.owner.test_sequencer import SQL, Bench
+from tests.unit.groups.planning.test_drain import made
+from tests.unit.groups.samples import N1, N2, N3, cluster, group, resource
+
+PRIVATE = {
+    "ClusterIPAddress": "192.0.2.10",
+    "HostParameters": ("NODE1 priority=1", "NODE2 priority=2", "NODE3 priority=3"),
+    "PortRules": ("All 80 TCP Multiple resource=web", "All 443 TCP Multiple resource=Web#2", "All 25 TCP Single"),
+}
+
+
+def member(name: str, *depends_on: str, **fields: object) -> Resource:
+    made = Resource(id=ResourceId(name), name=name, type="Generic Application", group=SQL, persistent_state=True)
+    return replace(made, depends_on=tuple(map(ResourceId, depends_on)), **fields)
+
+
+@pytest.mark.parametrize(("farm_needs", "web_needs"), [((), ()), (("web",), ()), ((), ("farm",))])
+def test_a_draining_host_stops_before_its_server_whatever_the_dependencies(farm_needs, web_needs) -> None:
+    bench = Bench(member("farm", *farm_needs, type=TYPE_NAME, private={"DrainSeconds": 8}), member("web", *web_needs))
+    bench.step()
+    bench.online(*(("web", "farm") if farm_needs else ("farm", "web")))
+    bench.group = replace(bench.group, move=Move(to=None, cause=MoveCause.NODE_STOPPING, because="maintenance"))
+
+    assert ["offline farm"] == bench.step()
+    assert [] == bench.step()
+    assert ["offline web"] == bench.offline("farm")
+    bench.offline("web")
+    assert bench.last.released
+
+
+def farm(level: int) -> Config:
+    """Return a cluster in which a parallel group with a host and a server is online on all three nodes."""
+    base = replace(group("FARM", None), group_type=PARALLEL_TYPE)
+    config = cluster(base, replace(resource("LB", "FARM"), type=TYPE_NAME, private=PRIVATE), resource("Web", "FARM"))
+    config = with_instances(replace(config, level=level))[0]
+    config = made(config, drain(config, config.nodes[N1]).update)
+    config = made(config, resume(config, config.nodes[N1]))
+    online = {
+        key: replace(each, state=ResourceState.ONLINE, persistent_state=True) if each.instance_of else each
+        for key, each in config.resources.items()
+    }
+    return replace(config, resources=online)
+
+
+def hosts(config: Config) -> set[int]:
+    return {each.owned for each in config.groups.values() if each.instance_of is not None and each.owned is not None}
+
+
+@pytest.mark.parametrize("level", [0, 2])
+def test_drained_node_releases_its_host_until_resumed_except_the_last_host(level: int) -> None:
+    config = farm(level)
+    for node in (N3, N2):
+        config = made(config, drain(config, config.nodes[node]).update)
+    assert {N1} == hosts(config)
+    last = drain(config, config.nodes[N1])
+    assert "it is the last load-balancing host that serves clients" in dict(last.stay).values()
+
+    config = made(config, last.update, resume(config, config.nodes[N3]))
+    assert {N1, N3} == hosts(config)
+
+
+@pytest.mark.parametrize("level", [0, 2])
+def test_rules_follow_a_renamed_resource(level: int) -> None:
+    config = farm(level)
+    with pytest.raises(Refused):
+        rename_update(config, config.resource_named("Web"), "LB")
+    config = made(config, rename_update(config, config.resource_named("Web"), "My Site"))
+
+    first, second, third = config.resource_named("LB#1").private["PortRules"]
+    assert "My Site" in first and "My Site#2" in second
+    assert "All 25 TCP Single" == third
+    with pytest.raises(Refused, match="'All 80-80 TCP' of 'LB', 'All 443-443 TCP' of 'LB'"):
+        delete_update(config, config.resource_named("My Site"))
+    assert isinstance(delete_update(config, config.resource_named("LB")), DeleteResource)

@@ -1,0 +1,62 @@
+"""The readiness check: what a node reports about resources that run on other nodes."""
+
+from __future__ import annotations
+
+import queue
+
+import pytest
+
+from clussvc.global_update.updates import AssignGroup, CreateGroup, CreateResource, ReportUnready, SetResourceProperties
+from clussvc.service.resource_types.inspector import TypeInspector
+from clussvc.service.resource_types.readiness_check import ReadinessChecker
+from tests.unit.global_update.apply.test_resource_types import newest
+from tests.unit.global_update.world import APP, DISK, N1, N2, SQL, WEB
+
+
+def program(identifier, name, group, line):
+    return CreateResource(
+        resource=identifier, name=name, type="Generic Application", group=group, private={"CommandLine": line}
+    )
+
+
+@pytest.fixture
+def world():
+    """NODE2 owns SQL, whose program is not installed anywhere. NODE1 owns WEB."""
+    world = newest().do(
+        program(APP, "APP", SQL, "no-such-program --serve"),
+        CreateGroup(group=WEB, name="WEB"),
+        program(DISK, "SITE", WEB, "no-such-site"),
+        AssignGroup(group=SQL, epoch=0, to=N2, because="a test"),
+        AssignGroup(group=WEB, epoch=0, to=N1, because="a test"),
+    )
+    return world.do(SetResourceProperties(resource=APP, common={"PersistentState": "1"}))
+
+
+@pytest.fixture
+def told(world):
+    """NODE1's readiness checker, and a queue of its proposals, which are applied at once."""
+    said, inspector = queue.Queue(), TypeInspector(background=True)
+
+    def execute(update):
+        refusal = world.send(update).refusal
+        said.put(update)
+        return refusal
+
+    rehearsal = ReadinessChecker(N1, ready=inspector.ready, config=lambda: world.config, execute=execute, pause_s=0)
+    rehearsal.start()
+    rehearsal.update_config(world.config)
+    yield rehearsal, said
+    rehearsal.stop()
+    inspector.close()
+
+
+def test_a_missing_program_is_reported_until_it_is_fixed(world, told):
+    rehearsal, said = told
+    first = said.get(timeout=20)
+    assert isinstance(first, ReportUnready) and set(first.resources) == {APP}, "what is here is not asked about"
+    assert "no-such-program" in world.node(N1).unready[APP]
+
+    world.do(SetResourceProperties(resource=APP, private={"CommandLine": "sleep 1000"}))
+    rehearsal.update_config(world.config)
+    assert said.get(timeout=20) == ReportUnready(node=N1, resources={})
+    assert world.node(N1).unready == {}
