@@ -68,7 +68,7 @@ def describe_placement(config: Config, group: Group, node: Node, problems: Seque
     yield from problems
     for each in explained.candidates:
         if each.node == node.name and not (each.able and problems):
-            yield f"{each.text}."
+            yield f"{each.words}."
             if each.able and group.owned != node.id:
                 yield f"{explained.owner} {explained.because}"
 
