@@ -32,7 +32,7 @@ from dataclasses import dataclass, field
 from clussvc.global_update.updates import FencingFailed, NodeDown, NodeFenced
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.heartbeat import HeartbeatTable
-from clussvc.membership.regroup import RESTART_GRACE_MS, requests_readmission, required_silence_ms, waiting_ms
+from clussvc.membership.regroup import RESTART_GRACE_MS, observed_silence_ms, requests_readmission, waiting_ms
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.states import NodePhase
@@ -209,7 +209,7 @@ class FenceCoordinator:
         """Return why the node should be fenced, or an empty string. ``silence`` allows silence as a reason."""
         timing = config.timing
         limit_ms = timing.lease_ms + 1 + timing.lease_ms * timing.drift_ppm // 1_000_000
-        silence_ms = required_silence_ms(config, table, member, self._failure_quorum, now_ms)
+        silence_ms = observed_silence_ms(config, table, member, self._failure_quorum, now_ms)
         if silence and silence_ms >= limit_ms:
             who = "the owner of the quorum disk" if config.quorum.on_disk else "a majority of the voters"
             return f"{who} had received no heartbeat from it for {silence_ms} ms"

@@ -62,7 +62,7 @@ def _down_reason(
     if withdrawal_received(table, member):
         return "it has stopped all its resources"
     needed_ms = silence_needed_ms(config, table, member) + SELF_FENCE_MS
-    silence_ms = required_silence_ms(config, table, member, failure_quorum, now_ms)
+    silence_ms = observed_silence_ms(config, table, member, failure_quorum, now_ms)
     released_ms = failure_quorum.not_before_ms(member.id, silence_ms=needed_ms, lease_ms=config.timing.lease_ms)
     certainly_down = silence_ms >= needed_ms and now_ms >= released_ms
     if certainly_down and not (config.fencing_required and config.fence_devices_of(member.id)):
@@ -76,7 +76,7 @@ def _down_reason(
     return ""
 
 
-def required_silence_ms(
+def observed_silence_ms(
     config: Config, table: HeartbeatTable, member: Node, failure_quorum: FailureQuorum, now_ms: int
 ) -> int:
     """Return how long the node has been silent at the failure quorum.

@@ -285,7 +285,7 @@ def _checkpoints(session: Session, name: str, *, secret: bool) -> Screen:
     lines = render.CHECKPOINTS.lines((each["path"], each["node"] or "-", each["bytes"]) for each in found)
     lines = [*lines, *(f"Warning: {each['problem']}." for each in found if each.get("problem"))]
     kind = "keys" if secret else "files and directories"
-    return Screen(text=render.titled(f"Listing {kind} that follow resource '{name}':", lines), data=found)
+    return Screen(text=render.titled(f"Listing the checkpointed {kind} of resource '{name}':", lines), data=found)
 
 
 def _table(session: Session, name: str | None, node: str | None = None) -> Screen:

@@ -654,7 +654,7 @@ class Lab:
             check=False,
         )
         if check and completed.returncode:
-            raise LabError(f"ip(8) refused: {completed.stderr.strip()} (of: {'; '.join(lines)})")
+            raise LabError(f"ip(8) failed: {completed.stderr.strip()} (commands: {'; '.join(lines)})")
 
 
 def environment(**more: str) -> dict[str, str]:

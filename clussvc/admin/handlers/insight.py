@@ -124,7 +124,7 @@ class InsightHandler(Handler):
         names += tuple(each.name for each in self.config.resources_of(target.id)) if isinstance(target, Group) else ()
         changed = past.settings_changed(self._evidence.newest(Selection(objects=names, numbered=True, until_ms=at_ms)))
         return [past.describe_change(*each) for each in changed[::-1][:SHOWN_MAX]] or [
-            "The event history has no changes of it."
+            "The event history records no matching changes."
         ]
 
     def _refusals(self, name: str, until_ms: int) -> list[str]:

@@ -208,7 +208,7 @@ class _Release:
 
     def _terminate(self, pids: Sequence[int], *, kill: bool) -> None:
         if new := [pid for pid in pids if pid not in self._signalled]:
-            self._warn(f"{self._disk.point} is still used by {', '.join(map(describe_process, new))}; terminating that")
+            self._warn(f"{self._disk.point} is still used by {', '.join(map(describe_process, new))}; terminating them")
             self._signalled.update(new)
             _signal(new, signal.SIGTERM)
         if kill:

@@ -84,8 +84,6 @@ class Termination:
     report: ResourceState | None
     """OFFLINE, FAILED, or None to report nothing, as when cleaning up after a call that returned late."""
     detail: str
-    swept: bool = False
-    """True if ``terminate`` hung, so that the processes are being killed without waiting for it."""
 
 
 @dataclass(slots=True)

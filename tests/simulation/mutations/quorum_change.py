@@ -90,7 +90,7 @@ QUORUM_MUTATIONS: tuple[Mutation, ...] = (
         breaks="R3",
         description="The owner of the new disk declares a node down that may still act on the former majority.",
         caught_as=_OWNERSHIP_RULES,
-        broken=broken_by((regroup, "required_silence_ms", _by_the_owner_alone)),
+        broken=broken_by((regroup, "observed_silence_ms", _by_the_owner_alone)),
         scenario=repeated("cut off from the new owner", every_ms=60_000, for_ms=(4_000, 6_000), log="raft", nodes=5),
         seeds_max=20,
     ),

@@ -153,6 +153,8 @@ class PostgreSQLReplica(ResourceType):
         self._server: Process | None = None
         self._pidfd = -1
         self._stopping = threading.Event()
+        self._spawning = threading.Lock()
+        """Held while a server is started, so that ``offline`` either prevents the start or stops that server."""
         self._repair_attempts = 0
         self._last_warning = ""
 
@@ -204,7 +206,7 @@ class PostgreSQLReplica(ResourceType):
         self._configuration = ConfigManager(self.resource, layout, self._programs())
         self._settings = self._configuration.settings
         self._stopping = threading.Event()
-        self._start()
+        self._start(self._stopping)
         self._await_server()
         if not self._settings.origin.is_own and self._upstream.is_listening():
             try:
@@ -220,7 +222,8 @@ class PostgreSQLReplica(ResourceType):
     def offline(self) -> None:
         """Stop the server cleanly (fast shutdown)."""
         self._stopping.set()
-        server = self._server
+        with self._spawning:
+            server = self._server
         if server is not None and server.ended is None:
             os.kill(server.pid, signal.SIGINT)
             limit_ms = self.resource.pending_timeout_ms * 9 // 10
@@ -316,7 +319,7 @@ class PostgreSQLReplica(ResourceType):
         if server.wait(self.resource.pending_timeout_ms) is None:
             raise ClusterError(STILL_RUNNING, "the server did not stop")
 
-    def _start(self) -> None:
+    def _start(self, stopping: threading.Event) -> None:
         layout = self._layout
         if self._server is not None:
             wait_for(
@@ -325,6 +328,7 @@ class PostgreSQLReplica(ResourceType):
                 "the previous server did not exit",
                 every_ms=10,
             )
+        data.await_shared_memory_release(layout.data)
         origin = settle_origin(layout)
         layout.refuse_if_promoted()
         if origin is Origin.FOREIGN:
@@ -337,10 +341,13 @@ class PostgreSQLReplica(ResourceType):
         self._known = newest_timeline(layout.data)
         self._steady, self._tried_s, self._progress = 0, time.monotonic(), ReplayProgress()
         self._fast_until_s = self._tried_s + FAST_POLL_PERIOD_S
-        self.close()
-        self._server = self.resource.start_process(self._settings.argv(), user=layout.user, essential=False)
-        self._pidfd = os.pidfd_open(self._server.pid)
-        self.resource.watch_fd(self._pidfd, self._on_exit)
+        with self._spawning:
+            if stopping.is_set():
+                raise ClusterError("not-permitted", "the resource is being stopped")
+            self.close()
+            self._server = self.resource.start_process(self._settings.argv(), user=layout.user, essential=False)
+            self._pidfd = os.pidfd_open(self._server.pid)
+            self.resource.watch_fd(self._pidfd, self._on_exit)
 
     def _on_exit(self) -> None:
         self.resource.unwatch_fd(self._pidfd)
@@ -397,7 +404,7 @@ class PostgreSQLReplica(ResourceType):
                 if server is not None and server.ended is not None:
                     if not self._layout.was_stopped(server.pid):
                         return
-                    self._start()
+                    self._start(stopping)
                     self._await_server()
                     session = None
                 before, mac = mac, primary.mac_address()
@@ -411,7 +418,7 @@ class PostgreSQLReplica(ResourceType):
                     self._report_position(session)
                 if time.monotonic() - self._followed_s > REPAIR_AFTER_S and self._upstream.is_listening():
                     self._followed_s = time.monotonic()  # If the repair is refused, do not retry at once.
-                    self._repair()
+                    self._repair(stopping)
                     self._followed_s = time.monotonic()
             except (ClusterError, OSError) as error:
                 code = error.code if isinstance(error, ClusterError) else ""
@@ -490,7 +497,7 @@ class PostgreSQLReplica(ResourceType):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(int(pid), signal.SIGTERM)
 
-    def _repair(self) -> None:
+    def _repair(self, stopping: threading.Event) -> None:
         """Repair replication from a primary that is up but sends no WAL: create a slot, then rewind, then take a base
         backup.
         """
@@ -513,7 +520,7 @@ class PostgreSQLReplica(ResourceType):
         if self._repair_attempts > 2 or not self._upstream.rewind():
             self._upstream.base_backup()
         if layout.has_data:
-            self._start()
+            self._start(stopping)
         else:
             self.resource.failed(f"{layout.data} could not be rewound or replaced by a base backup")
 

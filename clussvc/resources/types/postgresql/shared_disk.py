@@ -146,6 +146,7 @@ class PostgreSQL(ResourceType):
         data.check(directory, user)
         self.resource.properties["Version"] = data.version_of(directory)
         data.refuse_second_server(directory)
+        data.await_shared_memory_release(directory)
         data.remove_stale_locks(directory)
         settings = data.settings_for(directory, addresses(self.resource), self._port())
         argv = [str(self._programs(directory) / "postgres"), "-D", str(directory)]

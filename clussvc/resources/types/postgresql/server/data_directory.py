@@ -9,6 +9,7 @@ import re
 import shutil
 import signal
 import stat
+import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
@@ -28,6 +29,7 @@ STOP_SIGNALS: Final[Mapping[str, int]] = {
 SOCKET_PATH_MAX: Final = 90
 """The kernel allows 107 characters for the path of a socket, and the file name takes some of them."""
 QUICK_SYNC_VERSION: Final = 14
+SHARED_MEMORY_TIMEOUT_S: Final = 5.0
 REMEDIES: Final = {
     "No space left on device": "free some space on the disk of the data, or enlarge it",
     "could not create any TCP/IP sockets": "another program has its port, or the node does not have the address",
@@ -149,6 +151,28 @@ def refuse_second_server(directory: Path) -> None:
                 f"a server that the cluster did not start runs on {directory}"
                 f" (process {pid}{f' of {unit[1]}' if unit else ''}): {remedy}",
             )
+
+
+def is_shared_memory_attached(directory: Path) -> bool:
+    """Return whether the System V segment that ``postmaster.pid`` names is still attached."""
+    try:
+        key, identifier = map(int, (directory / "postmaster.pid").read_text().splitlines()[6].split())
+        segments = [line.split() for line in Path("/proc/sysvipc/shm").read_text().splitlines()[1:]]
+    except (OSError, ValueError, IndexError):
+        return False
+    # The kernel prints the 32-bit key as a signed number, and PostgreSQL as an unsigned one.
+    return any((int(row[0]) - key) % 2**32 == 0 and int(row[1]) == identifier and int(row[6]) for row in segments)
+
+
+def await_shared_memory_release(directory: Path) -> None:
+    """Wait until the kernel has detached the shared memory of a killed server, because a new one refuses to start.
+
+    The memory can outlive its processes briefly, for example while another program reads their files in ``/proc``.
+    After the timeout, PostgreSQL reports the problem itself.
+    """
+    deadline_s = time.monotonic() + SHARED_MEMORY_TIMEOUT_S
+    while is_shared_memory_attached(directory) and time.monotonic() < deadline_s:
+        time.sleep(0.01)
 
 
 def remove_stale_locks(directory: Path) -> None:

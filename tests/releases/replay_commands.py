@@ -1,0 +1,71 @@
+"""Run the command scenarios in a directory, and print the interface that they exercise as JSON.
+
+The program runs in every release, with that release's own test helpers, so it uses only names that all of them have.
+"""
+
+import contextlib
+import importlib
+import inspect
+import json
+import sys
+import tempfile
+from pathlib import Path
+
+from clussvc.admin.client import ClusterClient
+from clussvc.admin.server import AdminServer
+from tests.cli import fake_access, test_screens
+
+
+def key_paths(value, prefix):
+    """Yield the path of every key in a JSON value."""
+    if isinstance(value, dict):
+        for key, inner in value.items():
+            yield f"{prefix}.{key}"
+            yield from key_paths(inner, f"{prefix}.{key}")
+    elif isinstance(value, list):
+        for inner in value:
+            yield from key_paths(inner, prefix)
+
+
+def method_arguments():
+    """Return the argument names of each Pyro5 method."""
+    try:
+        handlers = importlib.import_module("clussvc.admin.handlers.registry").HANDLERS
+    except ImportError:
+        handlers = importlib.import_module("clussvc.admin.objects").SERVANTS
+    return {
+        f"{name}.{method}": list(inspect.signature(function).parameters)
+        for name, handler in handlers.items()
+        for method, function in inspect.getmembers(handler, lambda each: hasattr(each, "_role"))
+    }
+
+
+def main(scenarios):
+    keys, exit_codes, call_once = set(), {}, ClusterClient.call_once
+
+    def recording(self, object_, method, *args, **kwargs):
+        answer = call_once(self, object_, method, *args, **kwargs)
+        keys.update(key_paths(answer, f"{object_}.{method}"))
+        return answer
+
+    ClusterClient.call_once = recording
+    for path in sorted(Path(scenarios).glob("*.txt")):
+        few_types = path.stem in getattr(test_screens, "LISTS_TYPES", ())
+        access = fake_access.FakeAccess(types=fake_access.FIRST_TYPES) if few_types else fake_access.FakeAccess()
+        with tempfile.TemporaryDirectory() as name, AdminServer(access, Path(name, "s")):
+            output = []
+            lines = test_screens.play(path.read_text().splitlines(), access, Path(name, "s"), Path(name))
+            for line in lines:
+                if line.startswith("$ "):
+                    command, output = f"{path.stem} {len(exit_codes)}: {line[2:]}", []
+                elif line.startswith("=> "):
+                    exit_codes[command] = int(line[3:])
+                    with contextlib.suppress(ValueError):
+                        keys.update(key_paths(json.loads("\n".join(output)), command))
+                else:
+                    output.append(line)
+    print(json.dumps({"keys": sorted(keys), "exit_codes": exit_codes, "arguments": method_arguments()}))
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])
