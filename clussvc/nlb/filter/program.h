@@ -1,6 +1,6 @@
 /* Made by script/build-filter from xdp.c and core/; never edited by hand. */
 
-#define NLB_PROGRAM_SOURCES "f4c301d9360f5877fd40eeb369da5ef735453e528d0d0c7346bcd1a5bf250199"
+#define NLB_PROGRAM_SOURCES "9153143e188ada85459fea953f089f600bb1de2a05a6993ce0684aeb1e04126c"
 #define NLB_PROGRAM_COMPILER "clang 14"
 
 static const uint64_t nlb_program[] = {

@@ -109,7 +109,7 @@ def test_a_batch_too_large_for_a_log_entry_is_refused_before_it_is_proposed(
         )
         for n in range(225)
     ]
-    with pytest.raises((CommandRefused, ClusterError), match="at most 524288 are possible"):
+    with pytest.raises((CommandRefused, ClusterError), match="at most 524288 are allowed"):
         local.change_many(batch)
 
     assert [] == place.access.executed

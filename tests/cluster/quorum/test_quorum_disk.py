@@ -304,7 +304,7 @@ def test_an_evicted_node_that_takes_the_disk_releases_it(cluster: Cluster) -> No
     second.start_service()
     second.wait_service_exit()
     reported = second.log.read_text()[output:]
-    assert "was evicted from the cluster DEMO (the log says so)" in reported
+    assert "was evicted from the cluster DEMO (according to the log)" in reported
     assert not second.config.exists() and not (second.data / "keys").exists()
 
     first.start_service()

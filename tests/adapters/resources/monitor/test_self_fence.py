@@ -73,7 +73,7 @@ def test_the_monitor_fences_even_when_the_service_is_dead(tmp_path: Path) -> Non
 import sys, time
 from pathlib import Path
 from clussvc.model.ids import ResourceId
-from clussvc.model.monitor_messages import CommandRefused, LeaseExtended, TakeOffline
+from clussvc.model.monitor_messages import LeaseExtended, MonitorCommandRefused, TakeOffline
 from clussvc.linux.syscalls import boottime_ms
 from tests.adapters.resources.conftest import Driver, spec
 from tests.adapters.resources.monitor.test_self_fence import fenced_by
@@ -82,7 +82,7 @@ driver.online(spec("slow", "Generic Script", ScriptFilepath={script(tmp_path, 8)
 driver._renewing.clear()
 driver.send(LeaseExtended(until_ms=boottime_ms() + 3_000))
 driver.send(TakeOffline(resource=ResourceId("nobody"), epoch=1))
-driver.wait(CommandRefused)
+driver.wait(MonitorCommandRefused)
 print("up", flush=True)
 time.sleep(1000)
 """

@@ -32,6 +32,9 @@ RETRY_S: Final = 1.0
 RETRY_MAX_S: Final = 120.0
 """The pause after a failed base backup doubles up to this limit: each attempt costs the primary a WAL segment."""
 SESSION: Final = {"PGOPTIONS": "-c statement_timeout=0"}
+KEEPALIVES: Final = "keepalives_idle=2 keepalives_interval=2 keepalives_count=30"
+"""A client that waits for an answer sends nothing, so without probes it would not notice that the address has moved.
+The new owner resets the connection at the first probe. An outage of the network is tolerated for a minute."""
 LINEAGE: Final = """
 select system_identifier, pg_current_wal_flush_lsn() - '0/0'::pg_lsn, encode(pg_read_binary_file({}), 'hex')
 from pg_control_system()
@@ -183,7 +186,7 @@ class Upstream:
 
     def _query(self, *queries: str, limit_ms: int = CHECKPOINT_TIMEOUT_MS) -> str:
         """Run queries on the primary with psql, and return the last line of the output."""
-        argv = [str(self._programs() / "psql"), "-XAtqw", "-d", f"{self.conninfo()} dbname=postgres"]
+        argv = [str(self._programs() / "psql"), "-XAtqw", "-d", f"{self._client_conninfo()} dbname=postgres"]
         argv += [arg for query in queries for arg in ("-c", query)]
         done = self._resource.run(argv, user=self._layout.user, limit_ms=limit_ms, environment=SESSION)
         if done.status:
@@ -199,7 +202,7 @@ class Upstream:
             f"the data in {self._layout.data} have diverged from the primary and are rewound, which discards any "
             "changes that the primary lacks"
         )
-        source = f"--source-server={self.conninfo()} dbname=postgres"
+        source = f"--source-server={self._client_conninfo()} dbname=postgres"
         self._layout.clear_standby_mark()
         self._layout.write("rewinding", "", durable=True)
         failed = self._run_without_timeout("pg_rewind", f"--target-pgdata={self._layout.data}", source)
@@ -226,8 +229,7 @@ class Upstream:
         try:
             self.ensure_slot()
             self._resource.log_information(f"taking a base backup of the primary into {layout.data}")
-            result = self._run_without_timeout("pg_basebackup", "-D", str(new), "-c", "fast", "-d", self.conninfo())
-            if result:
+            if self._run_without_timeout("pg_basebackup", "-D", str(new), "-c", "fast", "-d", self._client_conninfo()):
                 raise ClusterError("not-copied", data.failure_reason(self._resource.last_output()))
         except ClusterError as error:
             if error.code == "not-permitted":
@@ -275,6 +277,10 @@ class Upstream:
         except OSError:
             return False
         return True
+
+    def _client_conninfo(self) -> str:
+        """Return the connection string for psql, pg_basebackup and pg_rewind."""
+        return f"{self.conninfo()} {KEEPALIVES}"
 
     def conninfo(self, timeline: int = 0) -> str:
         """Return the libpq connection string for the primary, with this replica's application_name."""

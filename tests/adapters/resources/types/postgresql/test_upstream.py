@@ -4,11 +4,15 @@
 
 from __future__ import annotations
 
+import select
 import shutil
+import socket
 import subprocess
+import threading
 import time
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -38,6 +42,8 @@ from tests.adapters.resources.types.postgresql.test_shared_disk import (  # noqa
     new_data,
     pytestmark,
 )
+
+TCP_REPAIR = 19
 
 
 def second_node(node: Node) -> ResourceSpec:
@@ -109,6 +115,36 @@ def test_later_commits_from_before_a_forced_quorum_are_kept_unless_the_primary_w
         source.protect_later_commits()
     finally:
         as_postgres(*control, "-m", "immediate", "stop")
+
+
+def forward_until_the_first_query(listener: socket.socket, port: int) -> None:
+    """Relay one login, then forget the connection without telling the client, as if the address had moved."""
+    with listener.accept()[0] as client, socket.create_connection(("127.0.0.1", port)) as server:
+        while True:
+            sender = select.select([client, server], [], [])[0][0]
+            message = sender.recv(65536)
+            if not message or (sender is client and message.startswith(b"Q")):
+                break
+            (server if sender is client else client).sendall(message)
+        client.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)  # Else the client would send the query again.
+        client.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)  # In this mode, closing sends nothing.
+
+
+def test_a_query_fails_when_the_address_of_the_primary_moves_before_the_answer(node: Node) -> None:
+    node.up()
+    second_node(node)
+
+    def run(argv, **_):
+        done = subprocess.run(argv, user="postgres", cwd="/", capture_output=True, text=True, timeout=60, check=False)
+        return SimpleNamespace(status=done.returncode, output=done.stderr)
+
+    resource = SimpleNamespace(run=run, node_name="NODE2", properties={"LeaderAddress": "127.0.0.1"})
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=forward_until_the_first_query, args=(listener, node.home.port), daemon=True).start()
+        upstream = Upstream(resource, replace(node.home, port=listener.getsockname()[1]), lambda: Path(PROGRAMS))
+
+        with pytest.raises(ClusterError, match="connection to server was lost"):
+            upstream.ensure_slot()
 
 
 def test_a_timeout_describes_the_problem_without_a_function_name() -> None:
