@@ -26,7 +26,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.model.settings import LAN, disk_timing
 from clussvc.ports import Outcome, OutcomeKind, QuorumDevice
-from clussvc.quorum.devices import open_device
+from clussvc.quorum.devices.factory import open_device
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 from clussvc.quorum.disk.messages import DiskLeaseRenewed
 from clussvc.setup.node_config import NodeConfig

@@ -9,6 +9,7 @@ its own process that can be stopped and killed. The command, systemd and torture
 from __future__ import annotations
 
 import atexit
+import contextlib
 import ctypes
 import functools
 import gc
@@ -25,6 +26,8 @@ import threading
 from pathlib import Path
 
 PROGRAM = "clussvc.service.main"
+PRELOADED = ("clussvc.service.daemon", "clussvc.setup.bootstrap", "clussvc.service.assembly")
+"""The last one is the service of releases 0.1.0 and 0.2.0."""
 NAMESPACES = ("net", "pid", "uts", "ipc", "mnt")
 PR_SET_PDEATHSIG = 1
 REQUEST_BYTES_MAX = 1 << 17
@@ -33,14 +36,13 @@ REQUEST_BYTES_MAX = 1 << 17
 class Started:
     """The subset of ``subprocess.Popen`` that the tests use. ``pid`` is the waiter; signals go to ``program``."""
 
-    def __init__(self, words, *, output, errors=None, machine=None, environment=None):
-        """``machine`` is the id of a process whose namespaces the program enters."""
+    def __init__(self, words, *, output, errors=None, machine=None, environment=None, release=None):
+        """``machine`` is a process whose namespaces the program enters; ``release`` is an older release's directory."""
         self.args, self.returncode = words, None
         self._status_pipe, status_pipe = os.pipe()
         request = {"words": words, "machine": machine, "environment": environment or dict(os.environ)}
-        socket.send_fds(
-            _loader(), [json.dumps(request).encode()], [output.fileno(), (errors or output).fileno(), status_pipe]
-        )
+        files = [output.fileno(), (errors or output).fileno(), status_pipe]
+        socket.send_fds(_loader(release), [json.dumps(request).encode()], files)
         os.close(status_pipe)
         self.pid, self.program = self._number(), self._number()
         assert self.program, f"clussvc {words[0]} was not started"
@@ -84,13 +86,14 @@ def run(*words, timeout):
 
 
 @functools.cache
-def _loader():
+def _loader(release):
     from cluster_cli.lab.lab import environment
 
     ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
     with theirs:
-        root = Path(__file__).parents[1]
-        process = subprocess.Popen([sys.executable, "-m", __name__], stdin=theirs, cwd=root, env=environment())
+        root = release or Path(__file__).parents[1]
+        program = [sys.executable, "-P", __file__]
+        process = subprocess.Popen(program, stdin=theirs, cwd=root, env=environment(PYTHONPATH=str(root)))
     atexit.register(lambda: (ours.close(), process.wait()))
     return ours
 
@@ -101,11 +104,13 @@ def _loader():
 def _load():
     gc.disable()
     sys.modules["rich"] = None  # As the program does.
-    import clussvc.service.daemon
-    import clussvc.setup.bootstrap  # noqa: F401
-    from clussvc.resources.types.catalogue import built_in_declarations
+    for name in PRELOADED:
+        with contextlib.suppress(ModuleNotFoundError):
+            __import__(name)
+    with contextlib.suppress(ModuleNotFoundError):  # Release 0.1.0 has no catalogue.
+        from clussvc.resources.types.catalogue import built_in_declarations
 
-    built_in_declarations()
+        built_in_declarations()
     __import__("sqlalchemy.dialects.sqlite")
     assert threading.active_count() == 1, "threads do not survive a fork"
     gc.freeze()

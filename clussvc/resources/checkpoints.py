@@ -16,6 +16,7 @@ from typing import Final
 from clussvc.model.config import Checkpoint, Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import CheckpointSpec
+from clussvc.model.resources.checkpoint_size import checkpoint_size
 from clussvc.model.settings import CHECKPOINT_BYTES_MAX, CHECKPOINT_BYTES_SUM_MAX, RESOURCE_CHECKPOINT_BYTES_MAX
 
 PATH_LENGTH_MAX: Final = 1_000
@@ -70,14 +71,9 @@ def checkpoints_of(config: Config, resource: ResourceId) -> list[Checkpoint]:
     return _cache[0][1].get(resource, [])
 
 
-def size_of(content: str) -> int:
-    """Return the decoded size in bytes of a checkpoint's base64 text."""
-    return len(content) * 3 // 4 - content[-2:].count("=")
-
-
 def counted_size(config: Config, content: str) -> int:
     """Return the size that counts against the limits at the cluster's functional level."""
-    return size_of(content) if config.level >= 2 else len(content)
+    return checkpoint_size(content) if config.level >= 2 else len(content)
 
 
 def size_limits(config: Config) -> dict[str, int]:

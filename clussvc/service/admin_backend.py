@@ -29,7 +29,7 @@ from clussvc.model.security.redaction import Redactor
 from clussvc.model.view import LiveView
 from clussvc.native import Heartbeats
 from clussvc.nlb.host.manager import NlbHostManager
-from clussvc.quorum.devices import WitnessWriter
+from clussvc.quorum.devices.file_share_witness import WitnessWriter
 from clussvc.resources.monitor.client.supervisor import MonitorSupervisor
 from clussvc.resources.monitor_pool import DEFAULT_MONITOR
 from clussvc.service.pki.certificates import CertificateManager

@@ -81,7 +81,7 @@ from clussvc.model.states import NodePhase
 from clussvc.native import Heartbeats
 from clussvc.nlb.host.manager import NlbHostManager
 from clussvc.ports import Outcome, OutcomeKind
-from clussvc.quorum.devices import WitnessWriter
+from clussvc.quorum.devices.file_share_witness import WitnessWriter
 from clussvc.quorum.disk.messages import Diverged
 from clussvc.quorum.witness import QueryWitness
 from clussvc.resources.monitor.client.connection import MonitorClient

@@ -357,7 +357,7 @@ def _node_config(
 
 
 def _create(options: argparse.Namespace) -> int:
-    from clussvc.quorum.devices import examine
+    from clussvc.quorum.devices.discovery import examine
     from clussvc.setup.bootstrap import create_cluster, new_cluster_id
     from clussvc.setup.local_addresses import check_local_addresses, loopback_note
     from clussvc.setup.quorum_choice import QuorumRequest

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import argparse
 import faulthandler
+import gc
 import os
 import signal
 import socket
@@ -17,6 +18,10 @@ import sys
 import traceback
 from collections.abc import Sequence
 from pathlib import Path
+
+if __name__ == "__main__":
+    # Imports create almost no garbage, and searching for it would take a tenth of the start-up time.
+    gc.disable()
 
 from clussvc.fencing.self_fence import SelfFenceMethod, fence_self, parse_methods
 from clussvc.resources.monitor.calls.workers import STARTS_AT_ONCE
@@ -124,4 +129,6 @@ def _make_self_fence(
 
 
 if __name__ == "__main__":
+    gc.freeze()
+    gc.enable()
     sys.exit(main())

@@ -21,8 +21,9 @@ from clussvc.model.ids import NodeId
 from clussvc.model.quorum import LOG_KB_RANGE, MAX_LOG_KB, Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.ports import QuorumDevice
-from clussvc.quorum.devices import candidates, create_file, device_opener, examine, names_quorum_type, open_device
-from clussvc.quorum.devices.discovery import is_multipath
+from clussvc.quorum.devices.discovery import candidates, examine, is_multipath
+from clussvc.quorum.devices.factory import device_opener, names_quorum_type, open_device
+from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import (
     DISK_BYTES_MIN,
     FIRST_AREA_SECTOR,

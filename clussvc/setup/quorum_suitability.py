@@ -15,7 +15,7 @@ from clussvc.consensus.disk.thread import reservation_key
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.ports import QuorumDevice, Registrants
-from clussvc.quorum.devices import DeviceFacts
+from clussvc.quorum.devices.discovery import DeviceFacts
 from clussvc.quorum.disk.layout import (
     FIRST_AREA_SECTOR,
     FIRST_SLOT_SECTOR,

@@ -163,7 +163,7 @@ class Node:
     """One machine of the lab, and the cluster service on it."""
 
     starter: ClassVar[Callable[..., StartedProcess] | None] = None
-    """Optional function that starts this checkout's ``clussvc`` program. The tests set one that uses less CPU time."""
+    """Optional function that starts the ``clussvc`` program. The tests set one that uses less CPU time."""
 
     def __init__(self, lab: Lab, number: int) -> None:
         self._lab = lab
@@ -355,8 +355,11 @@ class Node:
         """Start ``clussvc`` on the machine as a session leader, as systemd does."""
         self._assert_up()
         assert self.holder is not None
-        if Node.starter is not None and self.release is None:
-            return Node.starter(words, output=output, machine=self.holder.pid, environment=environment())
+        if Node.starter is not None:
+            variables = environment(**self._programs)
+            return Node.starter(
+                words, output=output, machine=self.holder.pid, environment=variables, release=self.release
+            )
         return subprocess.Popen(
             self.enter("setsid", sys.executable, "-m", "clussvc.service.main", *words),
             stdin=subprocess.DEVNULL,

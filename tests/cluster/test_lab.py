@@ -33,7 +33,7 @@ def lab(directory):
     assert not (directory / "lab").exists()
 
 
-def test_the_quickstart_works_as_written(lab):
+def test_machines_have_their_own_files_and_can_be_crashed_and_disconnected(lab):
     on_host = Path("/etc/clussvc").exists()
     lab("on 1 'cluster PAYROLL /create /ipaddr:10.77.0.11 /quorum:majority /profile:loopback'")
     lab("on 1 'systemctl enable --now clussvc'")

@@ -1,4 +1,4 @@
-"""The commands in the test scenarios of earlier releases have the same exit codes and JSON keys with this release."""
+"""The commands in the test scenarios of the last release have the same exit codes and JSON keys with this one."""
 
 from __future__ import annotations
 
@@ -13,15 +13,18 @@ import pytest
 from cluster_cli.lab.lab import REPOSITORY
 from tests.releases.released import RELEASES, released
 
+CORRECTED_EXIT_CODES = {"cluster group SQL2 /template:postgresql": 87}
+"""0.2.0 ignored /template without /create, and reported that the group does not exist."""
+
 
 def replay(release, scenarios):
     program = [sys.executable, Path(__file__).with_name("replay_commands.py"), scenarios]
     return json.loads(subprocess.check_output(program, cwd="/", env={**os.environ, "PYTHONPATH": str(release)}))
 
 
-@pytest.fixture(scope="module", params=RELEASES, ids=lambda release: release.version)
-def old_and_new(request):
-    old = released(request.param.commit)
+@pytest.fixture(scope="module")
+def old_and_new():
+    old = released(RELEASES[-1].commit)
     return replay(old, old / "tests/cli/screens"), replay(REPOSITORY, old / "tests/cli/screens")
 
 
@@ -43,4 +46,5 @@ def test_commands_keep_their_exit_codes(old_and_new):
     old, new = (each["exit_codes"] for each in old_and_new)
 
     assert len(old) > 100
-    assert {command: (code, new[command]) for command, code in old.items() if code != new[command]} == {}
+    changed = {command.partition(": ")[2]: new[command] for command, code in old.items() if code != new[command]}
+    assert changed == CORRECTED_EXIT_CODES

@@ -65,4 +65,4 @@ def test_programs_run_without_the_clone(wheel, tmp_path):
         timeout=60,
     )
 
-    assert "Three virtual machines" in run.stdout, run.stderr
+    assert "Form a cluster of three lab machines" in run.stdout, run.stderr

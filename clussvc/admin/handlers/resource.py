@@ -27,10 +27,11 @@ from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_argument
+from clussvc.model.resources.checkpoint_size import checkpoint_size
 from clussvc.model.resources.dependency_expression import parse_expression
 from clussvc.model.states import ResourceState
 from clussvc.nlb.config.properties import TYPE_NAME as BALANCING
-from clussvc.resources.checkpoints import checkpoints_of, normalize_path, size_of, unsaved_warnings
+from clussvc.resources.checkpoints import checkpoints_of, normalize_path, unsaved_warnings
 
 
 class ResourceHandler(Handler):
@@ -188,7 +189,7 @@ class ResourceHandler(Handler):
             {
                 "path": each.path,
                 "node": self.config.node_name(each.node) if each.node is not None else "",
-                "bytes": size_of(each.content),
+                "bytes": checkpoint_size(each.content),
                 "problem": unsaved_warnings(resource).get(each.id, ""),
             }
             for each in checkpoints_of(self.config, resource.id)

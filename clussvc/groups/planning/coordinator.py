@@ -82,8 +82,7 @@ def coordinate(
     - ``unstarted``: the groups whose owners have not started anything.
     - ``uptime``: the recent uptime and failures of the nodes, for the failback delay.
     - ``plan_due``: False skips the planner, which is unnecessary while the configuration is unchanged.
-
-    The failure quorum decides whose missed heartbeats can declare a node down.
+    - ``failure_quorum``: decides whose missed heartbeats can declare a node down.
     """
     unfit = unfit or {}
     admitted = regroup.admit(config, table, node=node, own=own_request, now_ms=now_ms, wall_ms=wall_ms)

@@ -24,7 +24,7 @@ from clussvc.linux.files import write_atomically
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import CheckpointSpec
-from clussvc.resources.checkpoints import size_of
+from clussvc.model.resources.checkpoint_size import checkpoint_size
 from clussvc.resources.monitor.displaced_files import DisplacedFiles
 from clussvc.resources.monitor.resource_slot import ResourceSlot
 
@@ -173,14 +173,14 @@ class CheckpointManager:
         content = self._encode(checkpoint, packed)
         digest = hashlib.sha256(content.encode()).hexdigest()
         self._seen[checkpoint.id] = signature
-        if size_of(content) > checkpoint.bytes_max:
+        if checkpoint_size(content) > checkpoint.bytes_max:
             # It may have been reported under a larger limit, and refused.
             self._reported[checkpoint.id] = ""
             self._displaced.note(checkpoint.id, None)
             raise ClusterError(
                 "too-large",
-                f"it takes {size_of(content)} bytes when compressed, and there is room for {checkpoint.bytes_max}. "
-                "Make it smaller, or put it on a disk of the group",
+                f"it takes {checkpoint_size(content)} bytes when compressed, and there is room for "
+                f"{checkpoint.bytes_max}. Make it smaller, or put it on a disk of the group",
             )
         if resource not in self._online:
             return

@@ -24,7 +24,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum
 from clussvc.model.witness import Witness
 from clussvc.ports import ClusterAccess
-from clussvc.quorum.devices import FileShareWitness, WitnessWriter
+from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_choice import opener, standbys_can_read
 

@@ -12,7 +12,8 @@ from collections.abc import Callable, Collection
 from clussvc.core.events import Event, WitnessChecked
 from clussvc.model.errors import ClusterError
 from clussvc.model.witness import Witness
-from clussvc.quorum.devices import FileShareWitness, WitnessWriter, prepare_witness
+from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter
+from clussvc.quorum.devices.file_share_witness import prepare as prepare_witness
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import QueryWitness, WitnessAnswered
 

@@ -13,7 +13,9 @@ from typing import Any, Literal
 import pytest
 
 from clussvc.ports import QuorumDevice
-from clussvc.quorum.devices import create_file, iscsi, open_device
+from clussvc.quorum.devices import iscsi
+from clussvc.quorum.devices.factory import open_device
+from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import SECTOR_BYTES
 from tests.adapters.quorum import kernel_target
 from tests.adapters.quorum.fake_disks import KernelDisk, MemoryDisk

@@ -31,10 +31,12 @@ from clussvc.linux.storage.reservations import (
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.ports import QuorumDevice
-from clussvc.quorum.devices import create_file, iscsi, open_device, shared_file
+from clussvc.quorum.devices import iscsi, shared_file
 from clussvc.quorum.devices.block_device import BlockDevice
 from clussvc.quorum.devices.discovery import ContainingFileSystem
+from clussvc.quorum.devices.factory import open_device
 from clussvc.quorum.devices.iscsi import session_number
+from clussvc.quorum.devices.shared_file import create_file
 from clussvc.quorum.disk.layout import Superblock, encode_superblock
 from clussvc.quorum.disk.messages import DiskFailed, DiskRequest, Preempt, Read, Register, Reserve, Write
 from tests.adapters.quorum.device_fixtures import (

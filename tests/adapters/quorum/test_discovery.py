@@ -11,9 +11,10 @@ from typing import Any
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.quorum.devices import candidates, create_file, examine, open_device
 from clussvc.quorum.devices.discovery import (
     block_used_by,
+    candidates,
+    examine,
     file_system_of,
     loop_device_using,
     shared_disks,
@@ -22,6 +23,8 @@ from clussvc.quorum.devices.discovery import (
     storage_hints,
     swap_using,
 )
+from clussvc.quorum.devices.factory import open_device
+from clussvc.quorum.devices.shared_file import create_file
 from tests.adapters.quorum.device_fixtures import detach
 from tests.adapters.quorum.device_fixtures import loop_over as attach_loop
 

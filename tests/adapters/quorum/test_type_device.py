@@ -23,7 +23,8 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.settings import LOOPBACK, disk_timing
 from clussvc.ports import Outcome, OutcomeKind
-from clussvc.quorum.devices import open_device, type_device
+from clussvc.quorum.devices import type_device
+from clussvc.quorum.devices.factory import open_device
 from clussvc.quorum.devices.type_device import TypeDevice, TypeProcess
 from clussvc.quorum.devices.type_protocol import Done, Lost, Release, TypeUrl, frame, parse_url
 from clussvc.quorum.disk import messages
@@ -256,7 +257,7 @@ def test_a_killed_service_releases_the_quorum(site: Path, tmp_path: Path) -> Non
     """The type's process notices that the connection has closed."""
     place = f"locked-file://{tmp_path}/quorum?SizeMB=64"
     code = (
-        "import sys, time; from clussvc.quorum.devices import open_device;"
+        "import sys, time; from clussvc.quorum.devices.factory import open_device;"
         f"d = open_device({place!r}, initiator='', timeout_ms=5000);"
         "print(d._process.pid, flush=True); time.sleep(60)"
     )
