@@ -265,6 +265,8 @@ def test_connections_are_bounded(place: AdminFixture, monkeypatch: pytest.Monkey
     ):
         for client in (first, second):
             client.call("Cluster", "version")
+        # A client can receive its answer before the server marks the connection as idle.
+        wait_until(lambda: not any(slot.is_busy for slot in server._listeners[0]._known._open))
         with connect(socket_path=str(path)) as third:
             assert third.call("Cluster", "version")["cluster"] == "DEMO"
             assert server.statistics()["admin_unix_turned_away"] == 1
