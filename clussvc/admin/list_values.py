@@ -70,7 +70,8 @@ def comma_notes(info: TypeDeclaration, assigned: Iterable[Assigned]) -> Iterator
         quoted = one.text.count(",") != len(one.parts) - 1 or '"' in one.text
         if not quoted and (items != one.parts or any(_may_belong_together(*pair) for pair in pairwise(items))):
             names = ", ".join(each.partition("=")[0].strip()[:40] for each in items)
-            yield f"{known.name} was read as a list of {len(items)}: {names}. {how_to_quote(known.name)}."
+            advice = how_to_quote(known.name)
+            yield f"{known.name} was read as a list of {len(items)}: {names} (values not shown). {advice}."
 
 
 def _may_belong_together(first: str, second: str) -> bool:

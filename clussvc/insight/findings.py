@@ -113,7 +113,7 @@ def node_findings(config: Config, answers: Answers) -> Iterator[Finding]:
     yield from reservation_findings(reachable)
     fenced = {config.node_name(each.node) for each in config.fence_devices.values()}
     if unfenced := [node for node, facts in reachable.items() if not facts["self_fence"] and node not in fenced]:
-        text = f"No fencing is configured for {', '.join(unfenced)}, so nothing can enforce a failed stop there."
+        text = f"No fencing is configured for {', '.join(unfenced)}, so a resource that fails to stop cannot be fenced."
         yield Finding(
             WARNING, "fencing", text, "Set self_fence in the node configuration file, or create a fence device."
         )
@@ -136,7 +136,7 @@ def configuration_findings(config: Config, certificates: Mapping[str, str], now_
         else:
             yield Finding(PASS, "networks", f"{network.name} works on all nodes that are up.")
     remedies = {
-        "node": "Add a node, a witness or possible owners.",
+        "node": "Start any node that is down, or add a node, a witness or possible owners.",
         "network": "Add a second network, or give this one redundant interfaces and switches.",
         "site": "Spread the voters evenly, with a witness at a third site.",
     }
@@ -148,16 +148,15 @@ def configuration_findings(config: Config, certificates: Mapping[str, str], now_
     for node in (each.name for each in config.nodes.values() if each.paused):
         yield Finding(WARNING, "configuration", f"{node} is paused.", f"cluster node {node} /resume")
     for name in (each.name for each in config.resources.values() if each.maintenance):
-        yield Finding(WARNING, "configuration", f"Failures of {name} are ignored.", f'cluster res "{name}" /maint:off')
+        yield Finding(WARNING, "configuration", f"{name} is in maintenance mode.", f'cluster res "{name}" /maint:off')
     yield from (
         Finding(WARNING, "configuration", each, "End it with /hold:off.") for each in describe_all_maintenance(config)
     )
     for holder, end in certificates.items():
         soon = end < stamp(now_ms + CERTIFICATE_MS_MIN)
         remedy = "Automatic renewal has failed; see the service log of that node." if soon else ""
-        yield Finding(
-            WARNING if soon else PASS, "certificates", f"The certificate of {holder} expires on {end}.", remedy
-        )
+        subject = "The CA certificate" if holder == "authority" else f"The certificate of {holder}"
+        yield Finding(WARNING if soon else PASS, "certificates", f"{subject} expires on {end}.", remedy)
 
 
 def _bad(config: Config, node: Any, state: InterfaceState) -> bool:

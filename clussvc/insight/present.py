@@ -83,5 +83,5 @@ def describe_shutdown(config: Config, node: Node, now_ms: int) -> Iterator[str]:
     more = f" and {len(moves) - 10} more" if moves[10:] else ""
     yield f"{node.name} can be shut down safely. Groups that would move: {', '.join(moves[:10]) or 'none'}{more}."
     if needed := next(second_failure_problems(config, node, now_ms), ""):
-        yield f"Until it is back, the cluster does not tolerate every further node failure. {needed}"
+        yield f"While it is down, a second node failure can cause an outage. {needed}"
     yield f"Drain it first: cluster node {shlex.quote(node.name)} /pause /drain"

@@ -107,7 +107,7 @@ def decide(
     if recent < threshold:
         return RestartDecision(verdict=RestartVerdict.RESTART, because=f"{window}, so it is restarted in place")
     if action == RESTART_AND_FAIL_OVER and alone:
-        because = f"{window}; it has never run with its current properties, so the running group is not moved"
+        because = f"{window}; it is new or changed and has not run yet, so its failure causes no failover"
         return RestartDecision(verdict=RestartVerdict.STAY_FAILED, because=because)
     if action == RESTART_AND_FAIL_OVER:
         return RestartDecision(verdict=RestartVerdict.FAIL_OVER, because=f"{window}, so its group should fail over")

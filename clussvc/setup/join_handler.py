@@ -116,7 +116,5 @@ class JoinHandler:
 
     def _execute(self, update: AdmitNode) -> Report | None:
         if update.token not in self._access.config().tokens:
-            return reports.token_refused(
-                "it is unknown: it was already used, has expired, or belongs to another cluster"
-            )
+            return reports.token_refused("it was already used, has expired, or belongs to another cluster")
         return self._access.execute(update)

@@ -87,13 +87,13 @@ def _status(session: Session) -> Screen:
     lines = render.key_lines(
         [
             ("Cluster", data["name"]),
-            ("Asked node", f"{data['node']} ({data['phase']}; {quorum})"),
+            ("Answered by", f"{data['node']} ({data['phase']}; {quorum})"),
             ("Votes", f"{data['votes_held']} held, {data['votes_needed']} needed"),
             ("Coordinator", data["coordinator"] or "(none known)"),
             ("Timing", data["timing_profile"]),
             ("Objects", f"{data['nodes']} nodes, {data['groups']} groups, {data['resources']} resources"),
             # Nodes of earlier releases do not report this.
-            *([("Certified", _until(data["certificate_ends"]))] if data.get("certificate_ends") else []),
+            *([("Certificates", "valid " + _until(data["certificate_ends"]))] if data.get("certificate_ends") else []),
         ]
     )
     return Screen(text=render.titled(f"Listing status for cluster '{data['name']}':", lines), data=data)
@@ -285,7 +285,7 @@ def _create(invocation: Invocation, session: Session) -> Screen:
         value = invocation.argument(option)
         if value:
             args += [flag, value]
-    return _service([*args, *(["--force"] if invocation.has("force") else [])], "create", name)
+    return _service([*args, *(["--force"] if invocation.has("force") else [])], name)
 
 
 def _join(invocation: Invocation, token: str) -> Screen:
@@ -298,12 +298,12 @@ def _join(invocation: Invocation, token: str) -> Screen:
             87, "/profile belongs to /create; a node that joins uses the cluster's timing.", "bad-argument"
         )
     named = ["--cluster", invocation.cluster] if invocation.cluster else []
-    return _service(["join", token, *named, *_node_arguments(invocation)], "join", "this machine")
+    return _service(["join", token, *named, *_node_arguments(invocation)], "this machine")
 
 
-def _service(args: list[str], what: str, whom: str) -> Screen:
+def _service(args: list[str], whom: str) -> Screen:
     common.service_program(args)
-    return common.done(f"'clussvc {what}' finished for {whom[:40]}.")
+    return common.done(f"Setup is complete for {whom[:40]}.")
 
 
 def _add_nodes(invocation: Invocation, session: Session) -> Screen:

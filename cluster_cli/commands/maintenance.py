@@ -34,7 +34,7 @@ def hold(invocation: Invocation, session: Session) -> Screen:
     if not_held:
         return common.done(not_held[0])
     return common.done(
-        "Maintenance mode is on: the cluster restarts and moves nothing there, even if a node fails.\nCommands still "
+        "Maintenance mode is on: automatic restarts and failovers are off, even if a node fails.\nCommands still "
         "work, a node without quorum still stops its resources, and an unreachable node is still fenced."
         if seconds
         else "Maintenance mode has ended. Resources that are unhealthy now count as failed."

@@ -112,7 +112,7 @@ def test_explain_predicts_a_node_shutdown_and_a_network_failure(cluster):
     assert (
         "can be shut down safely" in reported
         and "WEB to NODE2" in reported
-        and "not tolerate every further node" in reported
+        and "a second node failure can cause" in reported
     ), reported
     reported = cluster.command("explain", "Cluster Network 1")
     assert "clients would not reach WEB" in reported and "no node would hold quorum" in reported, reported

@@ -38,7 +38,7 @@ def test_a_resource_added_to_a_running_group_fails_alone(mark, needs):
     add(bench, *needs, unproven=mark)
     bench.fails("new")
     assert not fails_over(bench)
-    assert "never run with its current properties" in bench.sequencer.locals["new"].detail
+    assert "is new or changed and has not run yet" in bench.sequencer.locals["new"].detail
     assert bench.state("server") is ResourceState.ONLINE
 
 

@@ -86,7 +86,8 @@ def _too_few_connections(settings: Mapping[str, str]) -> Iterator[str]:
 
 def reasons_in(output: str) -> str:
     """Return why ``postgres -C`` failed."""
-    return "; ".join(re.findall(r"LOG: +(.*)", output) or [data_directory.failure_reason(output)])
+    reasons = re.findall(r"LOG: +(?! |skipping missing configuration file)(.*)", output)
+    return "; ".join(reasons or [data_directory.failure_reason(output)])
 
 
 def harmful_settings(settings: Mapping[str, str], data: Path, programs: Path) -> Iterator[str]:

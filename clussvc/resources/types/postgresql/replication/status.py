@@ -47,5 +47,6 @@ def replica_statuses(
         lag = (
             f"{written - at:,} bytes and {(written_ms - at_ms) / 1000:.1f} s behind" if at < written else "with no lag"
         )
-        text = f"{'streams' if node in progress.connected else 'has left'} timeline {timeline}, {lag}"
+        state = "streams" if node in progress.connected else "is disconnected, and was last seen on"
+        text = f"{state} timeline {timeline}, {lag}"
         yield ReplicaStatus(node=node, fitness=written if node in in_sync else at, until_ms=at_ms, words=text)
