@@ -318,11 +318,13 @@ def test_host_drains_before_going_offline_if_drain_seconds_is_set(process: Proce
 
 def test_drain_waits_for_an_open_connection(process: Process) -> None:
     """The neighbour opens a real connection through the filter just before the drain starts."""
-    process.send(facts(DrainSeconds=30, TCPConnectionTimeout=1))
+    # A host that misses a few heartbeats forgets its connections, so the period must outlast a busy machine's stalls.
+    process.send(facts(DrainSeconds=30, TCPConnectionTimeout=1, AliveMsgPeriod=500))
     wait_until(lambda: process.ask(ask="status")["hosts"][0]["state"] == "default", "it does not converge")
     server = process.cable.here.call(socket.create_server, ("192.0.2.10", 80))
     client = process.cable.there.call(socket.create_connection, ("192.0.2.10", 80), 10)
     accepted, _ = server.accept()
+    accepted.settimeout(30)
     process.ask(ask="drain")
     client.sendall(b"still here")
     assert accepted.recv(100) == b"still here"
