@@ -119,7 +119,7 @@ nav:
           - decisions/voters.md
           - decisions/restarted-service.md
           - decisions/last-wills.md
-          - decisions/fitness.md
+          - decisions/unhealthy-nodes.md
           - decisions/fencing.md
           - decisions/timing-profiles.md
           - decisions/log-and-database.md
@@ -128,14 +128,14 @@ nav:
           - decisions/quorum-types.md
           - decisions/tie-breakers.md
           - decisions/change-of-quorum.md
-          - decisions/forced-start.md
-          - decisions/nodes-put-back.md
+          - decisions/forced-quorum.md
+          - decisions/reverted-nodes.md
           - decisions/evicted-nodes.md
           - decisions/failback.md
           - decisions/resource-types.md
           - decisions/checkpoints.md
           - decisions/parallel-groups.md
-          - decisions/copies-with-one-leader.md
+          - decisions/primary-election.md
           - decisions/live-migration.md
           - decisions/probes.md
           - decisions/shared-disks.md

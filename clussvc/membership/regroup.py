@@ -177,7 +177,7 @@ def withdrawal_received(table: HeartbeatTable, member: Node) -> bool:
 
     The node reports this only for an incarnation in which it was active, and it can never resume that one. A new
     admission gives it another incarnation, after which the log refuses this NodeDown. It cannot report on an
-    incarnation that it has not read from the log (docs/decisions/fitness.md).
+    incarnation that it has not read from the log (docs/decisions/unhealthy-nodes.md).
     """
     heartbeat = table.last(member.id)
     return (

@@ -162,7 +162,7 @@ def reset_log(file: NodeConfig, bootstrap: Bootstrap) -> tuple[Bootstrap, str]:
 def discard_overruled_log(file: NodeConfig, bootstrap: Bootstrap) -> Bootstrap:
     """Set aside this node's log and database if the other nodes have continued without their contents.
 
-    The node then starts like a joining one, and has no vote until it is admitted (docs/decisions/nodes-put-back.md). If
+    The node then starts like a joining one, and has no vote until it is admitted (docs/decisions/reverted-nodes.md). If
     this is interrupted, the next start finishes it.
     """
     mark = file.data / OVERRULED_NAME

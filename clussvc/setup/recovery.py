@@ -1,7 +1,7 @@
 """Disaster recovery from a backup: an empty machine becomes one of the backup's nodes and the only voter.
 
-This is a forced start (docs/decisions/forced-start.md) from the backup's configuration. The other lost nodes join again
-instead. Their new node ids free them from the votes, checkpoints and synchronous sets of the old ones.
+This is a forced start (docs/decisions/forced-quorum.md) from the backup's configuration. The other lost nodes join
+again instead. Their new node ids free them from the votes, checkpoints and synchronous sets of the old ones.
 """
 
 from __future__ import annotations

@@ -325,7 +325,7 @@ class RaftNode:
         # effect. A leader that requests one has no unapplied membership entries.
         self._replaying = not (self._members.submitted and self._guard.is_leader)
         # Entries that this node reports as applied must be on its disk, because the other nodes check that
-        # (docs/decisions/nodes-put-back.md).
+        # (docs/decisions/reverted-nodes.md).
         self._journal.sync()
         try:
             self._journal.raise_floor(int(self._raft.raftLastApplied))
@@ -337,7 +337,7 @@ class RaftNode:
         if self._guard.reverted and self._state_machine.readmitted:
             # The admission was written after this node was reverted, and a majority without it has stored that entry.
             # So everything it may have acknowledged earlier is in the log up to there, or will never be committed
-            # (docs/decisions/nodes-put-back.md).
+            # (docs/decisions/reverted-nodes.md).
             self._guard.mark_recovered()
         self._guard.flush()
         self._proposals.settle()

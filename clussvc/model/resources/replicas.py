@@ -1,5 +1,5 @@
 """Values for replicated services with a replica on each node and one primary
-(docs/decisions/copies-with-one-leader.md).
+(docs/decisions/primary-election.md).
 """
 
 from __future__ import annotations

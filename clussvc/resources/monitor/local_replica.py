@@ -1,6 +1,6 @@
 """Handle by which a Leadership resource promotes and demotes the local replica in the same monitor.
 
-See docs/decisions/copies-with-one-leader.md. A handle refers to one *run* of the replica, from its start until it stops
+See docs/decisions/primary-election.md. A handle refers to one *run* of the replica, from its start until it stops
 or fails. Every run starts as a standby, so a replica that has been restarted needs no demotion.
 """
 

@@ -1,4 +1,4 @@
-"""Handlers for the synchronous set: the replicas that may be promoted (docs/decisions/copies-with-one-leader.md).
+"""Handlers for the synchronous set: the replicas that may be promoted (docs/decisions/primary-election.md).
 
 An update from the primary is accepted only while it owns the group, and only in its current *term*. An update from an
 earlier term may arrive late, when it is no longer true.
