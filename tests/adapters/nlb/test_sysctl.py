@@ -18,6 +18,7 @@ from clussvc.nlb.nic import interface as nic
 from clussvc.nlb.nic import sysctl
 from clussvc.resources.types.network.network_load_balancing import NetworkLoadBalancing
 from tests.adapters.nlb.cable import SnoopingCable
+from tests.waiting import wait_until
 
 pytestmark = [
     pytest.mark.namespaces,
@@ -70,7 +71,8 @@ def host(tmp_path: Path) -> Iterator[Host]:
 
 def test_no_interface_answers_arp_for_a_virtual_address(host: Host) -> None:
     """By default Linux answers on every interface, which would let clients bypass the filter."""
-    assert len(host.cable.who_answers(VIP)) == 2
+    # The switch forwards on a new port only after the kernel has processed its carrier, up to a second later.
+    wait_until(lambda: len(host.cable.who_answers(VIP)) == 2, "both interfaces answer")
     host.hold()
     assert set() == host.cable.who_answers(VIP)
     # Other addresses are unaffected: the second interface still answers for the first.

@@ -57,6 +57,12 @@ class Driver(StandaloneMonitor):
     ) -> None:
         super().__init__(folder, hang_ms=hang_ms, command=command, wait_s=wait_s)
 
+    def received(self, kind):
+        """Return all reports of this class that have arrived so far, without waiting."""
+        while not self._reports.empty():
+            self.reports.append(self._reports.get())
+        return [each for each in self.reports if isinstance(each, kind)]
+
     def finish(self) -> None:
         """Stop the monitor, and assert that it has left no process behind."""
         self.stop()

@@ -104,7 +104,7 @@ def test_a_new_resource_that_cannot_start_leaves_its_running_group_alone(cluster
     epoch = cluster.query("group", "CHECKED", on=cluster.lab[1])[0]["epoch"]
     run(cluster, "res", "NEW", "/online")
     eventually(
-        lambda: "so the running group is not moved" in run(cluster, "res", "NEW").stderr, "only the new resource fails"
+        lambda: "its failure causes no failover" in run(cluster, "res", "NEW").stderr, "only the new resource fails"
     )
     assert cluster.query("group", "CHECKED", on=cluster.lab[1])[0]["epoch"] == epoch
     assert cluster.resource_states(on=cluster.lab[1])["SRV"] == "Online"

@@ -52,6 +52,10 @@ def grown(directory):
 
 @pytest.fixture
 def database(grown):
+    """The database with all nodes in sync, even if an earlier test failed while a machine was down."""
+    for node in grown.lab.nodes:
+        if not node.up:
+            grown.boot(node)
     grown.settle()
     return grown
 
@@ -69,6 +73,13 @@ def wait_for_status(database, words):
 def wait_for_result(database, nodes, query, expected):
     for node in nodes:
         wait_until(lambda node=node: database.query(node, query) == expected, f"{node.name}: {query}")
+
+
+def answer(database, node, query):
+    """Return the first answer of a replica, which may be restarting to apply a setting or to be rewound."""
+    answers = []
+    wait_until(lambda: answers.append(database.query(node, query)) or answers[-1], f"{node.name} answers {query}")
+    return answers[-1]
 
 
 def client(database, address, query):
@@ -281,7 +292,7 @@ def test_a_node_whose_disk_was_reverted_is_not_promoted(database):
     assert not stale.run("sh", "-c", f"find {DATA} -mindepth 1 -delete; mv {MOUNT_POINT}/snapshot/* {DATA}").returncode
     database.start(stale)
     wait_for_log(stale, "lack commits: they end at")
-    assert "t" == database.query(stale, "select pg_is_in_recovery()")
+    assert "t" == answer(database, stale, "select pg_is_in_recovery()")
 
     database.boot(primary)
     groups(database, "/online", "SQL Copies")
@@ -304,7 +315,7 @@ def test_a_replica_follows_across_a_skipped_timeline(database):
     assert forced is database.primary
     assert copied == behind.log.read_text().count("taking a base backup")
     assert not behind.run("grep", "-rq", "skipped this timeline", f"{DATA}/pg_wal", "--include=*.history").returncode
-    assert "t" == database.query(primary, "select pg_is_in_recovery()")
+    assert "t" == answer(database, primary, "select pg_is_in_recovery()")
 
 
 def test_a_point_in_time_recovery_survives_a_move(database):

@@ -306,11 +306,24 @@ def test_a_removed_address_that_another_host_has_taken_is_a_failure(cable: Cable
 
 
 def test_an_address_that_is_removed_repeatedly_is_a_failure(cable: Cable) -> None:
+    """A removal that coincides with an extension of the lifetime is undone without being counted, so more than 21 may
+    be needed.
+    """
     assert ResourceState.ONLINE is cable.driver.online(ADDRESS).state
-    for _ in range(21):
-        wait_until(cable.has_address, "it is added again")
-        ip("-n", cable.here, "address", "delete", f"{VIP}/24", "dev", "eth0")
-    assert "more than 20 times in 60 s" in cable.driver.wait_state(ADDRESS, ResourceState.FAILED).detail
+    removals = []
+
+    def failures() -> list[ResourceReported]:
+        reports = cable.driver.received(ResourceReported)
+        return [each for each in reports if each.state is ResourceState.FAILED]
+
+    def remove_once_more() -> list[ResourceReported]:
+        if cable.has_address():
+            removals.append(ip("-n", cable.here, "address", "delete", f"{VIP}/24", "dev", "eth0"))
+        return failures()
+
+    wait_until(remove_once_more, "the resource fails")
+    assert "more than 20 times in 60 s" in failures()[0].detail
+    assert len(removals) > 20
 
 
 def test_a_prefix_that_covers_another_node_is_refused(cable: Cable) -> None:
