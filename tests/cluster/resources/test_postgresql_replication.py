@@ -152,6 +152,13 @@ def test_a_replica_that_was_written_to_is_kept_and_loses_its_readers(database):
     wait_for_result(database, [replica], "table old", "7")
     wait_for_log(primary, "the role clussvc was changed")
 
+    # Nothing is left of the abandoned timeline, and the replica can be promoted again.
+    current = database.query(primary, "select pg_walfile_name(pg_current_wal_lsn())")[:8]
+    segments = re.findall(r"\b[0-9A-F]{24}\b", replica.run("ls", f"{DATA}/pg_wal").stdout)
+    assert current == max(segments)[:8]
+    database.command("group", "SQL", f"/moveto:{replica.name}", "/wait:60")
+    assert replica is database.primary
+
 
 def test_readers_are_spread_by_load_balancing(database):
     address, node = f"{NETWORK}.203", database.lab[1]
@@ -177,6 +184,7 @@ def test_readers_are_spread_by_load_balancing(database):
 def test_an_unused_replication_slot_is_reported(database):
     primary = database.lab[2]  # Its server started after KeepMB was set.
     database.move(database.lab[1])
+    assert primary is database.primary
     database.query(primary, "select pg_create_physical_replication_slot('forgotten', true)")
     for _ in range(KEEP_MB // 16):
         database.query(primary, "select pg_logical_emit_message(true, '', ''), pg_switch_wal()")
@@ -291,7 +299,7 @@ def test_a_node_whose_disk_was_reverted_is_not_promoted(database):
     database.mount(stale)
     assert not stale.run("sh", "-c", f"find {DATA} -mindepth 1 -delete; mv {MOUNT_POINT}/snapshot/* {DATA}").returncode
     database.start(stale)
-    wait_for_log(stale, "lack commits: they end at")
+    wait_for_log(stale, f"the data on {stale.name} lack commits: they end at")
     assert "t" == answer(database, stale, "select pg_is_in_recovery()")
 
     database.boot(primary)

@@ -12,6 +12,7 @@ from clussvc.resources.types.postgresql.server.timelines import (
     fill_gaps,
     lineage_at,
     read_history,
+    remove_abandoned_segments,
     remove_unused_placeholders,
 )
 
@@ -47,6 +48,32 @@ def test_a_fetched_history_file_does_not_put_a_standby_on_that_timeline(tmp_path
     assert 1 == lineage_at(tmp_path, "7", 0x300, 1 << 24).end.timeline
     (wal / "000000020000000000000000").touch()
     assert [1, 2] == [lineage_at(tmp_path, "7", offset, 1 << 24).end.timeline for offset in (0x80, 0x300)]
+
+
+@pytest.mark.parametrize("history", ["", PLACEHOLDER], ids=["no history file", "placeholder"])
+def test_a_segment_of_an_abandoned_timeline_does_not_put_a_standby_on_it(tmp_path, history):
+    wal = tmp_path / "pg_wal"
+    wal.mkdir()
+    (wal / "00000002.history").write_text(SECOND)
+    if history:
+        (wal / "00000003.history").write_text(history)
+    (wal / "000000030000000000000000").touch()
+    assert lineage(3, 0x300, {}) == lineage_at(tmp_path, "7", 0x300, 1 << 24), "as after pg_resetwal"
+    (wal / "000000020000000000000000").touch()
+    assert lineage(2, 0x300, {1: 0x100}) == lineage_at(tmp_path, "7", 0x300, 1 << 24)
+
+
+def test_only_segments_outside_the_history_are_removed(tmp_path):
+    wal = tmp_path / "pg_wal"
+    wal.mkdir()
+    (wal / "00000004.history").write_text(FOURTH)
+    for timeline in range(1, 6):
+        (wal / f"{timeline:08X}0000000000000001").touch()
+
+    remove_abandoned_segments(tmp_path)
+
+    kept = [f"{timeline:08X}0000000000000001" for timeline in (1, 2, 4)]
+    assert {"00000004.history", *kept} == {path.name for path in wal.iterdir()}
 
 
 def test_gaps_are_filled_with_real_ancestors_and_placeholders(tmp_path):

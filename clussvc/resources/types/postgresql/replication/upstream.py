@@ -24,7 +24,12 @@ from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, li
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
 from clussvc.resources.types.postgresql.server.origin import Origin, discard_code, may_replace, origin_of, record_origin
 from clussvc.resources.types.postgresql.server.replay import Replay
-from clussvc.resources.types.postgresql.server.timelines import Lineage, history_name, parse_history
+from clussvc.resources.types.postgresql.server.timelines import (
+    Lineage,
+    history_name,
+    parse_history,
+    remove_abandoned_segments,
+)
 
 CHECKPOINT_TIMEOUT_MS: Final = 600_000
 QUERY_TIMEOUT_MS: Final = 5_000
@@ -212,6 +217,7 @@ class Upstream:
                 f"the replica cannot be rewound: {data.failure_reason(self._resource.last_output())}"
             )
             return False
+        remove_abandoned_segments(self._layout.data)
         (self._layout.directory / "rewinding").unlink()
         return True
 

@@ -77,12 +77,14 @@ def lineage_at(data: Path, system: str, offset: int, segment_bytes: int) -> Line
     """Return the lineage of a standby whose WAL ends at ``offset``.
 
     The timeline is taken from the WAL segment files, because a standby also fetches the history files of timelines that
-    it cannot follow.
+    it cannot follow. A timeline without a history is the last choice: pg_resetwal creates such a timeline, but so does
+    a rewind that leaves a segment of the abandoned one behind.
     """
     high, low = divmod(offset - 1, 1 << 32)
     segments = (data / "pg_wal").glob(f"{'[0-9A-F]' * 8}{high:08X}{low // segment_bytes:08X}")
-    for timeline in sorted((int(path.name[:8], 16) for path in segments), reverse=True):
-        ancestors = parse_history(read_history(data, timeline))
+    histories = {each: parse_history(read_history(data, each)) for each in map(_timeline_of, segments)}
+    for timeline in sorted(histories, key=lambda each: (each == 1 or bool(histories[each]), each), reverse=True):
+        ancestors = histories[timeline]
         if max(ancestors.values(), default=0) <= offset:
             return Lineage(end=WalPosition(system=system, timeline=timeline, offset=offset), ancestors=ancestors)
     return Lineage(end=WalPosition(system=system, timeline=0, offset=offset), ancestors={})
@@ -109,6 +111,23 @@ def remove_unused_placeholders(data: Path) -> None:
     for timeline in _numbers(data):
         if timeline > newest:
             (data / "pg_wal" / history_name(timeline)).unlink()
+
+
+def remove_abandoned_segments(data: Path) -> None:
+    """After a rewind, remove the WAL segments of timelines that are not part of the primary's history.
+
+    pg_rewind keeps the segments between the last common checkpoint and the fork, under the number of the abandoned
+    timeline. A later promotion can reuse that number, and recovery would then read the discarded changes.
+    """
+    newest = newest_timeline(data)
+    kept = {newest, *parse_history(read_history(data, newest))}
+    for path in list((data / "pg_wal").glob("[0-9A-F]" * 24)):
+        if _timeline_of(path) not in kept:
+            path.unlink()
+
+
+def _timeline_of(segment: Path) -> int:
+    return int(segment.name[:8], 16)
 
 
 def _numbers(data: Path) -> list[int]:
