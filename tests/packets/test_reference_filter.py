@@ -10,12 +10,14 @@ from collections import Counter
 from dataclasses import replace
 
 from clussvc.nlb.filter.binding import NativeFilter, XdpFilter
-from clussvc.nlb.packets.filter_table import FrameDecision, FrameVerdict, Reason
+from clussvc.nlb.packets.filter_table import FlowTimes, FrameDecision, FrameVerdict, Reason
 from clussvc.nlb.packets.reference_filter import Flows, decide, siphash13
 from tests.packets.random_frames import Frames, random_table
 
 SEEDS = 100
 FRAMES = 200
+HOUR_MS = 3_600_000
+NO_EXPIRY = FlowTimes(opening_ms=HOUR_MS, closing_ms=HOUR_MS, fragment_ms=HOUR_MS)
 
 
 def random_run(seed: int) -> tuple[NativeFilter, list[tuple[bytes, int, FrameDecision]]]:
@@ -67,7 +69,8 @@ def test_kernel_decides_like_the_reference_filter(kernel_filter: XdpFilter) -> N
     decided = 0
     for seed in range(1000, 1040):
         chance = random.Random(seed)
-        table = random_table(chance)
+        # The kernel's clock runs while the reference's stands still, so no entry may expire during the test.
+        table = replace(random_table(chance), times=NO_EXPIRY)
         kernel_filter.load(replace(table, running=False))
         kernel_filter.load(table)
         flows = Flows()
