@@ -17,9 +17,10 @@ from clussvc.model.states import InterfaceState, NodePhase
 
 
 def quorum_problems(situation: Situation) -> Iterator[Problem]:
-    """Report that the answering node is not a member with quorum."""
+    """Report that the answering node is not a member with quorum, or is about to lose quorum."""
     config, view = situation.config, situation.view
     if is_current(view):
+        yield from _expiring_quorum(situation)
         return
     name = config.node_name(view.node)
     since_ms = 0 if view.outage_ms is None else situation.now_ms - view.outage_ms
@@ -50,6 +51,36 @@ def quorum_problems(situation: Situation) -> Iterator[Problem]:
             ]
         ),
         next_step=_restore_quorum(missing),
+    )
+
+
+def _expiring_quorum(situation: Situation) -> Iterator[Problem]:
+    """Report a majority that rests on the last lease from a node that has been stopped."""
+    config, view = situation.config, situation.view
+    stopped = [
+        node
+        for key, peer in sorted(view.peers.items())
+        if (node := config.nodes.get(key)) is not None and node.voter and was_stopped(node)
+        if peer.lease_ms > 0 and not peer.released
+    ]
+    # With a witness or dynamic votes, the lease may yet be replaced or become unnecessary.
+    if config.quorum.on_disk or config.dynamic_votes or view.witness_problem is not None:
+        return
+    if not stopped or (votes := view.votes_held - len(stopped)) >= view.votes_needed:
+        return
+    name = config.node_name(view.node)
+    yield Problem(
+        kind="cluster",
+        object=config.name,
+        node=name,
+        since_ms=max(each.down_ms for each in stopped),
+        code="quorum-expires",
+        health=Health.DEGRADED,
+        summary=f"{name} loses quorum within {view.quorum_lease_ms / 1000:.1f} s and then runs no groups",
+        cause="; ".join(
+            [f"{votes} of {view.votes_needed} required votes remain", *_describe_missing(situation, stopped)]
+        ),
+        next_step=_restore_quorum(stopped),
     )
 
 

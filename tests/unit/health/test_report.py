@@ -139,6 +139,16 @@ def test_node_without_quorum_says_why_each_other_node_is_missing() -> None:
     assert "Unknown" == report(config, started)["nodes"][2]["state"]
 
 
+def test_majority_that_rests_on_the_last_lease_of_a_stopped_node() -> None:
+    config = after(healthy(), NodeDown(node=N3, incarnation=1, voters_version=0, because="x", stopped=True))
+    view = replace(MEMBER, quorum_lease_ms=4_200, peers={N3: PeerView(silent_ms=800, lease_ms=4_200)})
+
+    assert "quorum-expires" not in [each["code"] for each in report(config, view)["problems"]]
+    problem = report(config, replace(view, votes_held=2))["problems"][0]
+    assert "NODE1 loses quorum within 4.2 s and then runs no groups" == problem["summary"]
+    assert "Start the service on NODE3" in problem["next_step"]
+
+
 def test_owner_that_has_not_returned_from_a_power_loss() -> None:
     config = replace(healthy(), outage_reported_ms=NOW_MS - 100)
     config = replace(config, resources={key: replace(each, since_ms=5) for key, each in config.resources.items()})
