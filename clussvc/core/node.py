@@ -270,7 +270,7 @@ class NodeCore:
             suspended=self._resources.suspended.views(now_ms),
             witness_problem=quorum.witness_problem,
             disk_problem=quorum.access.disk_problem,
-            trials=self._coordinator.uptime.uptimes(config, now_ms) if config is not None else {},
+            trials=self._coordinator.uptime.uptimes(config, now_ms, context.table) if config is not None else {},
             worst_stall_ms=self._timing.stalls.worst_ms,
             stalls=self._timing.stalls.count,
             outage_ms=now_ms - outage.began_ms if outage else None,

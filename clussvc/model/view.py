@@ -35,6 +35,8 @@ class NodeUptime:
     """How often it has failed, not counting clean stops, since it was last considered stable."""
     newcomer: bool = False
     """The node has never been up before."""
+    silent: bool = False
+    """Its last heartbeats are missing, so it may have failed although it has not been declared down."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -342,6 +342,24 @@ def test_a_group_fails_back_when_its_preferred_node_returns(world: World) -> Non
     world.run_until(lambda: world.online_on(group) == "n1", limit_ms=20_000)
 
 
+def test_no_failback_to_a_node_that_has_just_lost_power(world: World) -> None:
+    """The failback delay ends after the node has fallen silent, but before it is declared down."""
+    group = sql(world)
+    assert world.do(SetPreferredOwners(group=group, nodes=(NodeId(1), NodeId(2)))) is None
+    assert world.do(SetGroupProperties(group=group, common={"AutoFailbackType": 1})) is None
+    world.crash("n1")
+    world.run_until(lambda: world.online_on(group) == "n2", limit_ms=5_000)
+    world.start("n1")
+    world.run_until(lambda: world.config.nodes[NodeId(1)].up, limit_ms=5_000)
+    epoch = world.config.groups[group].epoch
+    world.run_for(10_000 - world.config.timing.lease_ms)
+
+    world.crash("n1")
+    world.run_for(5_000)
+
+    assert ("n2", epoch) == (world.online_on(group), world.config.groups[group].epoch)
+
+
 def test_flapping_node_does_not_get_a_failback_each_time() -> None:
     """The node is killed each time after the delay that the first failback took."""
     failbacks = 0

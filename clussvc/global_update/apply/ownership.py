@@ -125,6 +125,8 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
     if bad is not None:
         return bad
     by_hand = group.move is not None and group.move.cause is MoveCause.ADMIN
+    # A pending failback survives a restart of the owner.
+    stays = config.level >= 2 and group.move is None and update.to == group.owner
     assigned = replace(
         group,
         owner=update.to,
@@ -135,7 +137,7 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
         move=None,
         failover=None,
         placed_because=update.because,
-        homecoming=False,
+        homecoming=group.homecoming and stays,
         moved_by_hand=group.moved_by_hand and (by_hand or update.to == group.owner),
     )
     if update.counts_as_failover:

@@ -100,7 +100,7 @@ def coordinate(
     planned = None
     if members or plan_due:
         expected = _config_after(config, members, node, wall_ms) if members else config
-        uptimes = uptime.uptimes(expected, now_ms) if uptime is not None else None
+        uptimes = uptime.uptimes(expected, now_ms, table) if uptime is not None else None
         planned = _plan_one_batch(
             expected, now_ms=wall_ms, unfit=unfit, uptimes=uptimes, down_ms=down_ms, holds_elapsed=holds_elapsed
         )

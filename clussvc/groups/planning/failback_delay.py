@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.view import NodeUptime
@@ -22,6 +23,10 @@ WAIT_MS_MAX = 3_600_000
 """Upper bound of the backoff. A longer FailbackDelay still applies."""
 STABLE_MS = 3_600_000
 """Uptime after which a node counts as stable, so that its next failure counts as the first again."""
+SILENT_HEARTBEATS = 3
+"""Number of missed heartbeats after which no group fails back to a node."""
+SILENT_RETRY_MS = 1_000
+"""Interval at which a failback to such a node is considered again."""
 
 
 def failback_wait_ms(uptime: NodeUptime, delay_s: int) -> int:
@@ -78,12 +83,17 @@ class UptimeTracker:
         unknown = _Record(incarnation=node.incarnation, since_ms=now_ms, up=False)
         return self._records.get(node.id, unknown).updated(node, now_ms)
 
-    def uptimes(self, config: Config, now_ms: int) -> dict[NodeId, NodeUptime]:
+    def uptimes(self, config: Config, now_ms: int, table: HeartbeatTable | None = None) -> dict[NodeId, NodeUptime]:
         """Return the uptime of the nodes that are up in ``config``, which may be a configuration not yet committed."""
         found = {}
+        silent = table.unheard(SILENT_HEARTBEATS * config.timing.heartbeat_interval_ms, now_ms) if table else ()
         for node in config.nodes.values():
             if node.up:
                 record = self._record(node, now_ms)
-                up_ms = now_ms - record.since_ms
-                found[node.id] = NodeUptime(up_ms=up_ms, losses=record.losses, newcomer=node.incarnation <= 1)
+                found[node.id] = NodeUptime(
+                    up_ms=now_ms - record.since_ms,
+                    losses=record.losses,
+                    newcomer=node.incarnation <= 1,
+                    silent=node.id in silent,
+                )
         return found

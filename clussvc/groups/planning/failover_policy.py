@@ -20,7 +20,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from clussvc.groups.networks import failed_network_nodes
-from clussvc.groups.planning.failback_delay import failback_wait_ms
+from clussvc.groups.planning.failback_delay import SILENT_RETRY_MS, failback_wait_ms
 from clussvc.groups.planning.placement import Hosting, obstacle
 from clussvc.groups.readiness import unready_nodes
 from clussvc.model.config import Config, Group, Resource, failback_window_open, failovers_in_period
@@ -163,5 +163,8 @@ def failback(
             lost = f" and has failed {uptime.losses} times recently" if uptime.losses > 1 else ""
             because = f"{better}, but has been up for only {uptime.up_ms // 1000} s{lost}; failback waits"
             return Failback(node=node, because=f"{because} another {-(-wait_ms // 1000)} s", opens_ms=now_ms + wait_ms)
+        if uptime is not None and uptime.silent:
+            because = f"failback to {config.node_name(node)} waits, because its heartbeats are missing"
+            return Failback(node=node, because=because, opens_ms=now_ms + SILENT_RETRY_MS)
         return Failback(node=node, because=f"{FAILBACK_PREFIX}{better}")
     return None
