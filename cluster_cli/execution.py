@@ -83,19 +83,29 @@ class _Commands(Protocol):
     def run(self, invocation: Invocation, session: Session) -> render.Screen: ...
 
 
-def execute(args: tuple[str, ...], *, json: bool, socket_path: str | None = None, yaml: bool = False) -> int:
-    """Run one command, print its output, and return the exit code. ``json`` prints data; ``yaml`` formats it
-    as YAML.
+def execute(
+    args: tuple[str, ...],
+    *,
+    json: bool,
+    socket_path: str | None = None,
+    yaml: bool = False,
+    on_failure: Callable[[Report], int | None] | None = None,
+) -> int:
+    """Run one command, print its output, and return the exit code. ``json`` prints data; ``yaml`` formats it as YAML.
+
+    ``on_failure`` may report a failure in its own way, and then returns the exit code.
     """
-    formatter = as_yaml if yaml else render.as_json if json else None
+
+    def show(found: render.Screen | Report) -> int:
+        code = on_failure(found) if on_failure and isinstance(found, Report) else None
+        return _show(found, as_yaml if yaml else render.as_json if json else None) if code is None else code
+
     try:
         invocation = parse(args)
     except SyntaxProblem as problem:
         where = "" if problem.object == "cluster" else f" {problem.object}"
         hint = f"'cluster{where} /?' shows the syntax."
-        return _show(
-            Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"), formatter
-        )
+        return show(Report(code="bad-syntax", status=BAD_SYNTAX, message=f"{masked_text(problem.message)}\n{hint}"))
     for warning in invocation.warnings:
         streams.print_error(f"Warning: {warning}")
     sessions = [Session(target=each, socket_path=socket_path, json=json) for each in _clusters(invocation)]
@@ -108,11 +118,9 @@ def execute(args: tuple[str, ...], *, json: bool, socket_path: str | None = None
             )
             return 0
         invocation = secret_options.with_files_read(invocation)
-        return _show(
-            _run_on_several(invocation, sessions) if sessions[1:] else _outcome(invocation, *sessions), formatter
-        )
+        return show(_run_on_several(invocation, sessions) if sessions[1:] else _outcome(invocation, *sessions))
     except CommandFailed as failed:
-        return _show(failed.report, formatter)
+        return show(failed.report)
     except BrokenPipeError:
         # The reader (head, less) closed the pipe. That is not a failure, but nothing more can be written.
         sys.stdout = None

@@ -40,7 +40,7 @@ def _resource(session: Session, name: str, wanted: str) -> tuple[WaitState, str]
 
 def _group(session: Session, name: str, wanted: str) -> tuple[WaitState, str]:
     group = session.call("Group", "status", name)[0]
-    return _progress(group, wanted), _failures(session, group) if group["failed"] else _sentence(group)
+    return _progress(group, wanted), _failures(session, group) if group["failed"] else _sentence(group, wanted)
 
 
 def _groups(session: Session, names: Sequence[str], wanted: str) -> tuple[WaitState, str]:
@@ -77,8 +77,9 @@ def _failures(session: Session, group: Mapping[str, Any]) -> str:
     return f"Group '{group['name']}' on {group['node']} has failed resources: {', '.join(failed)}."
 
 
-def _sentence(group: Mapping[str, Any]) -> str:
+def _sentence(group: Mapping[str, Any], wanted: str) -> str:
     if group["moving"]:
         target = f" to {group['moving_to']}" if group["moving_to"] else ""
         return f"Group '{group['name']}' is still moving{target} ({group['because'] or 'waiting for its owner'})."
-    return f"Group '{group['name']}' on {group['node']} is still {group['state']}."
+    doing = "stopping" if wanted == "offline" else "starting"
+    return f"Group '{group['name']}' on {group['node']} has not finished {doing}."

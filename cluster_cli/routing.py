@@ -10,11 +10,10 @@ from __future__ import annotations
 import itertools
 from collections.abc import Sequence
 
-from cluster_cli import execution, streams
+from clussvc.model.reports import Report
+from clussvc.model.security.secrets import masked_text
+from cluster_cli import execution, impact, streams
 from cluster_cli.grammar.syntax import SyntaxProblem, parse
-
-UNREACHABLE = 217
-"""The exit code of the cluster.exe syntax if the cluster is unknown or does not respond."""
 
 
 def is_linux_style(args: Sequence[str]) -> bool:
@@ -59,10 +58,37 @@ def run_linux_style(args: Sequence[str]) -> int:
 
 def run_cluster_exe(words: tuple[str, ...], output: str = "text", socket_path: str | None = None) -> int:
     """Run a line of the cluster.exe syntax. If it fails and resembles a Linux-style command, point to that command."""
-    code = execution.execute(words, json=output in ("json", "yaml"), socket_path=socket_path, yaml=output == "yaml")
-    if code and not any(word.startswith("/") for word in words):
-        from cluster_cli.verbs import program
+    as_data = output in ("json", "yaml")
 
-        if hint := program.hint(words, unreachable=code == UNREACHABLE, accepted=_is_accepted(words)):
-            streams.print_error(f"Note: {hint}")
-    return code
+    def on_failure(report: Report) -> int | None:
+        return _answer_mistake(words, report, socket_path, as_data=as_data)
+
+    has_options = any(word.startswith("/") for word in words)
+    return execution.execute(
+        words,
+        json=as_data,
+        socket_path=socket_path,
+        yaml=output == "yaml",
+        on_failure=None if has_options else on_failure,
+    )
+
+
+def _answer_mistake(words: Sequence[str], report: Report, socket_path: str | None, *, as_data: bool) -> int | None:
+    """Answer a failed line that was meant as a Linux-style command, and return the exit code; None for any other.
+
+    A valid cluster.exe line keeps its exit code in scripts, which may use it to test whether an object exists.
+    """
+    from cluster_cli.verbs import errors, mistakes, program
+
+    accepted = _is_accepted(words)
+    message = mistakes.of_failed_line(words, report.code) if accepted else mistakes.of_refused_line(words)
+    if not message:
+        return None
+    if as_data:
+        streams.print_error(f"Note: {masked_text(message)}")
+        return None
+    is_list = mistakes.names_missing_object(words, report.code) and program.split(words).path[-1] == "list"
+    if is_list and impact.at_terminal():
+        return run_linux_style([*words, "--all", *(("--socket", socket_path) if socket_path else ())])
+    errors.print_failure(masked_text(message))
+    return execution.exit_code(report.status) if accepted else errors.ExitCode.USAGE

@@ -98,7 +98,9 @@ def of_group(config: Config, view: LiveView, group: Group, operation: Operation)
         target = f" to {config.node_name(group.move.to)}" if group.move and group.move.to is not None else ""
         reason = f"Group '{group.name}' is still moving{target} ({status.because or 'waiting for its owner'})."
     else:
-        reason = f"Group '{group.name}' on {status.node} is still {status.state.value}."
+        # This names no state, because commands print it below a table with a later one.
+        doing = "stopping" if operation is Operation.GROUP_OFFLINE else "starting"
+        reason = f"Group '{group.name}' on {status.node} has not finished {doing}."
     return Progress(stage=stage, why=reason, waits_for=_group_waits_for(status) if stage is Stage.PENDING else "")
 
 

@@ -18,13 +18,19 @@ from clussvc.model.user_input.known_settings import (
     command_line_problem,
     setting_problems,
 )
+from clussvc.model.user_input.spelling import closest_name
 from clussvc.resources.known_types import find_type
 from clussvc.resources.server_mistakes import server_mistakes
 
 _WITH_COMMAND_LINE: Final = frozenset({"Generic Application", "Scheduled Task", "Message Trigger"})
-_MILLISECONDS: Final = {"PendingTimeout": "pending_timeout_ms", "RestartPeriod": "restart_period_ms"}
+_MILLISECONDS: Final = {
+    "PendingTimeout": ("pending_timeout_ms", 1_000),
+    "RestartPeriod": ("restart_period_ms", 1_000),
+    "LooksAlivePollInterval": ("looks_alive_poll_interval_ms", 500),
+    "IsAlivePollInterval": ("is_alive_poll_interval_ms", 500),
+}
+"""Properties in milliseconds, each with its attribute and the value below which seconds were probably meant."""
 _WINDOW: Final = ("FailbackWindowStart", "FailbackWindowEnd")
-SECONDS_MEANT_BELOW_MS: Final = 1_000
 
 
 def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | None = None) -> Iterator[SettingProblem]:
@@ -36,9 +42,17 @@ def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | N
         undeclared = [name for name in private if info is not None and info.property_named(name) is None]
         found = [*setting_problems(config, owner, undeclared), *_of_resource(owner), *server_mistakes(config, owner)]
         found += _of_disk(config, owner)
+        found += _misspellings(undeclared, [each.name for each in info.private] if info else [])
     else:
         found = [*setting_problems(config, owner, private), *(_of_group(owner) if isinstance(owner, Group) else ())]
     return (each for each in found if wanted is None or each.name.casefold() in wanted)
+
+
+def _misspellings(undeclared: Collection[str], declared: Collection[str]) -> Iterator[SettingProblem]:
+    """Find mistyped names. Types such as Generic Script accept any name, and pass it on to their program."""
+    for name in undeclared:
+        if meant := closest_name(name, declared):
+            yield SettingProblem(name=name, reason=f"its type does not read it; you may mean {meant}", certain=False)
 
 
 def _of_resource(resource: Resource) -> Iterator[SettingProblem]:
@@ -52,8 +66,8 @@ def _of_resource(resource: Resource) -> Iterator[SettingProblem]:
             yield SettingProblem(
                 name="StartupParameters", reason=f"it cannot be split into arguments: {str(error).lower()}"
             )
-    for name, attribute in _MILLISECONDS.items():
-        if 0 < (value := getattr(resource, attribute)) < SECONDS_MEANT_BELOW_MS:
+    for name, (attribute, limit_ms) in _MILLISECONDS.items():
+        if 0 < (value := getattr(resource, attribute) or 0) < limit_ms:
             reason = f"it is in milliseconds; for {value} seconds write {value * 1_000}"
             yield SettingProblem(name=name, reason=reason, certain=False)
 

@@ -76,7 +76,20 @@ def restore(invocation: Invocation, session: Session) -> Screen:
     if invocation.has("prune"):
         session.note("/prune was not needed: restoring to an event always deletes what was created later.")
     cursor = int(text) if text.isdecimal() else _cursor_at(session, insight.time_argument(invocation, "restore"), text)
+    if text.isdecimal() and session.on_risk == "warn" and not is_event(session, cursor):
+        session.print_warning(
+            f"Warning: This node has no event {cursor}. The target is the configuration before all events with a "
+            "higher number. An event's ID, such as 1135, is not its number."
+        )
     return _apply_document(invocation, session, {}, False, cursor)
+
+
+def is_event(session: Session, cursor: int) -> bool:
+    """Return whether the answering node's history has an event with exactly this number."""
+    if not 0 < cursor < 10**18:
+        return False
+    found = session.call("EventStream", "poll", cursor - 1, 1, 0)["events"]
+    return bool(found) and found[0]["cursor"] == cursor
 
 
 def _cursor_at(session: Session, at_ms: int, text: str) -> int:

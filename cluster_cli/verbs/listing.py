@@ -21,6 +21,10 @@ def listed(call: Call, kind: str, pattern: str | None, **filters: OptionValue) -
     found = call.run(kind, **filters).data
     if pattern:
         found = [each for each in found if _matches(kind, each["name"], pattern.casefold())]
+        if not found:
+            call.session.note(
+                f"No name matches {pattern!r}. A pattern must match the whole name; * stands for any text."
+            )
     return Screen(text=call.table(kind, found), data=found)
 
 

@@ -12,7 +12,6 @@ import click
 from clussvc.model.security.secrets import masked_text
 from cluster_cli import streams
 from cluster_cli.grammar.objects import OBJECT_KEYWORDS
-from cluster_cli.grammar.syntax import suggestion
 from cluster_cli.verbs.errors import ExitCode, print_failure
 
 COMMANDS: Final = {
@@ -43,27 +42,6 @@ _ALIASES: Final = {
     **{f"{word}s": word for word in ("log", "notification", "type", "template")},
     "event": "events",
 }
-_OTHER_WORDS: Final = {
-    "health": "status",
-    "move": "group move",
-    "drain": "node drain",
-    "standby": "node drain",
-    "stonith": "fence",
-    "shutdown": "stop",
-    "startup": "start",
-    **{word: f"config {word}" for word in ("undo", "rollback")},
-}
-"""First words that people try, with the commands that they probably mean."""
-_OTHER_VERBS: Final[dict[tuple[str, ...], str]] = {
-    ("node", "standby"): "node drain",
-    ("node", "unstandby"): "node resume",
-    ("node", "cordon"): "node pause",
-    ("node", "uncordon"): "node resume",
-    **{(kind, "cleanup"): "group clear-failures" for kind in ("group", "resource")},
-    **{(kind, "enable"): f"{kind} start" for kind in ("group", "resource")},
-    **{(kind, "disable"): f"{kind} stop" for kind in ("group", "resource")},
-}
-"""Commands of pcs and kubectl, with their counterparts."""
 _LEADING_OPTIONS: Final = ("--output", "-o", "--socket", "--cluster")
 """The options that may also stand before the command's words."""
 _HELP: Final = ("--help", "-h")
@@ -76,8 +54,8 @@ Examples:
   cluster resource set APP Port=8080 --dry-run
 
 'cluster /?' shows the cluster.exe syntax, which also has explain, simulate, validate, diagnose, monitor, stress, import
-and admincert. A line that is valid in that syntax keeps its meaning: 'cluster group list' shows the group named 'list',
-and 'cluster group list --all' lists all groups."""
+and admincert. A line that is valid in that syntax keeps its meaning: 'cluster group list' shows the group named 'list'
+if there is one, so write 'cluster group list --all' in scripts."""
 
 
 class _Root(click.Group):
@@ -175,36 +153,6 @@ def has_slash_option(line: Line, words: Sequence[str], *, partial: bool = False)
         for before, word in zip(["", *words], words, strict=False)
         if word.startswith("/") and not before.startswith("--")
     )
-
-
-def hint(words: Sequence[str], *, unreachable: bool, accepted: bool) -> str:
-    """Return advice for a failed cluster.exe line that looks like a Linux-style command, or an empty string."""
-    from difflib import get_close_matches
-
-    line = split(words)
-    if not line.path:
-        if not words or (accepted and not unreachable):
-            return ""
-        meant = _OTHER_WORDS.get(words[0]) or next(iter(get_close_matches(words[0], COMMANDS, 1, 0.8)), "")
-        # The cluster.exe syntax suggests its own object keywords.
-        is_new = meant and meant not in OBJECT_KEYWORDS.keys() - _OTHER_WORDS.values()
-        return f"For the Linux-style command, see 'cluster {meant} --help'." if is_new else ""
-    if line.path == ("status",) and len(line.rest) == 1 and unreachable:
-        return f"For the status of the group {line.rest[0]!r}, use 'cluster group show {line.rest[0]}'."
-    typed, is_object = " ".join(("cluster", *line.path)), line.path[0] in OBJECT_KEYWORDS
-    if not accepted:
-        if other := _OTHER_VERBS.get((*line.path, *line.rest[:1])):
-            return f"'{typed}' has no command {line.rest[0]!r}; see 'cluster {other} --help'."
-        verbs = line.command.commands if isinstance(line.command, click.Group) else {}
-        near = suggestion(line.rest[0], verbs) if line.rest[1:] else ""
-        return f"'{typed}' has no command {line.rest[0]!r}; {near}" if near else ""
-    if is_object and (unreachable or not line.is_complete):
-        return ""
-    # Never suggest --all for a change whose object was forgotten.
-    needs_all = (line.path[-1] == "list" or not is_object) and any("--all" in each.opts for each in line.command.params)
-    remedy = f"'{typed} --all'" if needs_all else f"'{typed} --help'"
-    kind = OBJECT_KEYWORDS[line.path[0]].name if is_object else "cluster"
-    return f"In the cluster.exe syntax, {line.path[-1]!r} is the name of a {kind} here. For the command, try {remedy}."
 
 
 def parameters(args: Sequence[str]) -> dict[str, Any]:

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 import click
 
+from clussvc.model.security.secrets import MASK
 from cluster_cli.commands import common
 from cluster_cli.grammar.syntax import Assignment, Option
 from cluster_cli.render import Screen, printable
@@ -21,7 +22,7 @@ _Decorator = Callable[[Callable[..., Screen]], Callable[..., Screen]]
 
 _WITH_UNIT: Final = re.compile(r"\s*-?[0-9][0-9.]* ?[a-z]", re.IGNORECASE)
 
-PRIVATE: Final = flag("--private", "Take every name for that of a private property.")
+PRIVATE: Final = flag("--private", "Treat all names as private properties.")
 SECRET_FILE: Final[_Decorator] = option(
     "--secret-file",
     Word("name=file"),
@@ -119,38 +120,50 @@ class Properties:
         own_values = converted(own, self._private_quantities() if has_units(own) else {})
         if shared and secret_files:
             raise click.UsageError(f"--secret-file cannot be combined with the common property {shared[0].name}.")
+        before = self._rows_by_name()
         if secret_files:
             values = Option(name="", assignments=own_values)
             screen = self._call.run(self._kind, *self._name, privproperties=values, secretfile=joined(secret_files))
         else:
             screen = self._change(Option(name="", assignments=shared), Option(name="", assignments=own_values))
-        return self._call.done(screen, lambda: self._confirmation(screen.data["changed"]))
+        return self._call.done(screen, lambda: self._confirmation(screen.data["changed"], before))
 
-    def _confirmation(self, names: Sequence[str]) -> str:
+    def _confirmation(self, names: Sequence[str], before: Mapping[str, Mapping[str, Any]]) -> str:
         """Report the values that these properties have now, as the service shows them."""
-        rows = {row["name"].casefold(): row for row in sorted(self.rows(), key=self._precedence)}
-        states = []
+        rows = self._rows_by_name()
+        states, changed = [], False
         for name in names:
             row = rows.get(name.casefold())
-            if row is None or (self._private and not row["private"]):
-                states.append(f"{name} is not set")
+            # A masked secret may have changed although it looks the same.
+            same = row == before.get(name.casefold()) and not (row and MASK in row["text"])
+            changed |= not same
+            if row is None:
+                states.append(f"{name} {'was' if same else 'is'} not set")
             else:
                 text = row["text"] if len(row["text"]) <= VALUE_SHOWN_MAX else f"{row['text'][:VALUE_SHOWN_MAX]}..."
-                states.append(f"{row['name']} is now {text or 'empty'}")
-        return f"Changed {self._subject}: {'; '.join(states)}."
+                states.append(f"{row['name']} {'was already' if same else 'is now'} {text or 'empty'}")
+        return f"{'Changed' if changed else 'No change to'} {self._subject}: {'; '.join(states)}."
+
+    def _rows_by_name(self) -> dict[str, dict[str, Any]]:
+        """Return the rows that ``set`` and ``unset`` change."""
+        rows = (row for row in sorted(self.rows(), key=self._precedence) if row["private"] or not self._private)
+        return {row["name"].casefold(): row for row in rows}
 
     def _precedence(self, row: Mapping[str, Any]) -> tuple[bool, bool]:
         """Rank rows of the same name. The highest is the one that ``set`` changes."""
         return not row["read_only"], row["private"] == self._private
 
     def _refuse_misspellings(self, names: Sequence[str]) -> None:
-        """Refuse a new private property that is nearly the name of a common one. Scripts accept any name."""
+        """Refuse a new private property that is nearly the name of a known one. Scripts accept any name."""
         if self._private or not names:
             return
         from difflib import get_close_matches
 
-        spelled = {row["name"].casefold(): row["name"] for row in self._common_rows()}
-        for name in names:
+        declared = (
+            [each["name"] for each in _declarations(self._call, self._type())] if self._kind == "resource" else []
+        )
+        spelled = {each.casefold(): each for each in (*(row["name"] for row in self._common_rows()), *declared)}
+        for name in (each for each in names if each.casefold() not in map(str.casefold, declared)):
             near = get_close_matches(name.casefold(), spelled, 1, 0.9)
             if near and all(row["name"].casefold() != name.casefold() for row in self._private_rows()):
                 problem = f"{name!r} is not a property of {self._subject}; did you mean {spelled[near[0]]!r}?"
@@ -158,12 +171,12 @@ class Properties:
 
     def unset(self, names: Sequence[str]) -> Screen:
         """Reset properties in one atomic change."""
-        is_common = self._common_test(names)
+        is_common, before = self._common_test(names), self._rows_by_name()
         screen = self._change(
             Option(name="", names=tuple(filter(is_common, names))),
             Option(name="", names=tuple(name for name in names if not is_common(name))),
         )
-        return self._call.done(screen, lambda: self._confirmation(names))
+        return self._call.done(screen, lambda: self._confirmation(names, before))
 
     def _change(self, shared: Option, own: Option) -> Screen:
         if not (own.assignments or own.names):
@@ -220,15 +233,21 @@ class Properties:
     def _private_quantities(self) -> Mapping[str, units.Quantity]:
         if self._kind != "resource":
             return units.SETTINGS if self._kind == "cluster" else {}
-        return quantities_of_type(self._call, self._call.session.call("Resource", "status", *self._name)[0]["type"])
+        return quantities_of_type(self._call, self._type())
+
+    def _type(self) -> str:
+        return str(self._call.session.call("Resource", "status", *self._name)[0]["type"])
+
+
+def _declarations(call: Call, type_name: str) -> list[dict[str, Any]]:
+    (info,) = call.session.call("ResourceType", "types", type_name)
+    return list(info["private"])
 
 
 def quantities_of_type(call: Call, type_name: str) -> dict[str, units.Quantity]:
     """Return the quantities of the private properties that a resource type declares."""
-    (info,) = call.session.call("ResourceType", "types", type_name)
-    return {
-        each["name"].casefold(): units.declared(each["name"], each["kind"], each["doc"]) for each in info["private"]
-    }
+    declared = _declarations(call, type_name)
+    return {each["name"].casefold(): units.declared(each["name"], each["kind"], each["doc"]) for each in declared}
 
 
 def has_units(settings: Sequence[Assignment]) -> bool:
@@ -236,7 +255,14 @@ def has_units(settings: Sequence[Assignment]) -> bool:
     return any(_WITH_UNIT.match(each.text) for each in settings)
 
 
-_USUALLY_SECONDS: Final = ("restartperiod", "pendingtimeout", "retryperiodonfailure", "timeout")
+_USUALLY_SECONDS: Final = (
+    "restartperiod",
+    "pendingtimeout",
+    "retryperiodonfailure",
+    "timeout",
+    "looksalivepollinterval",
+    "isalivepollinterval",
+)
 """Common properties in milliseconds for which a small number without a unit almost always means seconds."""
 
 

@@ -182,19 +182,6 @@ def test_command_runs_the_operation_of_the_cluster_exe_line(line, run, monkeypat
     assert set(expected.options) == set(invocation.options)
 
 
-@pytest.mark.parametrize(
-    ("line", "advice"),
-    [
-        ("group stop", "'cluster group stop --help'"),
-        ("statsu", "'cluster status --help'"),
-        ("node standby NODE2", "'cluster node drain --help'"),
-        ("resource cleanup WEB", "'cluster group clear-failures --help'"),
-    ],
-)
-def test_a_likely_mistake_gets_advice(line, advice):
-    assert advice in program.hint(line.split(), unreachable=line == "statsu", accepted=len(line.split()) < 3)
-
-
 def test_a_misspelt_common_property_does_not_become_a_private_one(run):
     run("group create WEB")
     run("resource create S --group WEB --type 'Generic Script' ScriptFilepath=/s.py")

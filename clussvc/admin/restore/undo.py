@@ -81,9 +81,19 @@ class _Touched:
 def last_change(own: Sequence[HistoryEntry], who: str) -> int | Report:
     """Return the event of the last command among one administrator's events, which are ordered oldest first.
 
-    It never goes further back, so that neither a repeated command nor one after a move reverts an older change.
+    It never goes further back, so that neither a repeated command nor one after a move reverts an older change. A
+    command that only set properties or owners to the values that they had does not count.
     """
-    commands = [each for each in own if not each.record.name.startswith("audit.")]
+    effective = {
+        each.cursor // RECORDS_PER_ENTRY_MAX
+        for each in own
+        if each.record.changes or not each.record.name.endswith((".properties", ".owners"))
+    }
+    commands = [
+        each
+        for each in own
+        if not each.record.name.startswith("audit.") and each.cursor // RECORDS_PER_ENTRY_MAX in effective
+    ]
     entry = commands[-1].cursor // RECORDS_PER_ENTRY_MAX if commands else 0
     events = [each for each in commands if each.cursor // RECORDS_PER_ENTRY_MAX == entry]
     change = next((each for each in events if each.record.changes), None)

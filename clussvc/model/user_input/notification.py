@@ -12,24 +12,25 @@ from clussvc.model.reports import Severity
 from clussvc.model.user_input.spelling import closest_name
 
 EVENT_NAMES: Final = {
-    "cluster": "certificate changed formed hold level more outage properties quorum renamed token witness"
+    "cluster": "certificate changed formed hold level more outage properties quorum renamed token undo witness"
     " witness-closed witness-open",
     "copies": "forced in-step",
     "fence": "begins changed created deleted done failed on properties renamed self used",
     "group": "changed created deleted failed failover_denied failover_wanted failures_cleared hold instance_added"
-    " instance_removed moved moving offline online owners placed properties released renamed wanted_offline"
-    " wanted_online",
+    " instance_removed moved moving offline online owners partially_online placed properties released renamed resumed"
+    " terminated wanted_offline wanted_online",
     "interface": "failed unreachable up",
     "monitor": "died isolated",
     "network": "changed contact-lost contact-restored down partitioned priorities properties renamed up",
     "nlb": "health",
     "node": "added addresses admitted changed down evicted evicting fencing-failed hold outage paused properties"
-    " quarantine-cleared quarantined ready releasing renamed resumed stopped stopping trouble types unready up voter",
+    " quarantine-cleared quarantined ready releasing renamed resumed stalled stopped stopping trouble types"
+    " unready up voter",
     "property": "lost",
     "quorum": "forced lost owned",
     "resource": "alternatives changed checkpoints created deleted dependency_added dependency_removed event fail_asked"
-    " failed log moved offline online owner_added owner_removed properties reload_failed renamed wanted_offline"
-    " wanted_online warning warning_cleared",
+    " failed log moved offline online owner_added owner_removed owners properties reload_failed renamed"
+    " wanted_offline wanted_online warning warning_cleared",
     "type": "deleted properties registered",
     "witness": "lost reached",
 }
@@ -38,7 +39,7 @@ EVENT_NAMES: Final = {
 WILDCARDS_MAX: Final = 4
 """A pattern with more wildcards than this is accepted unchecked, because matching it could take long."""
 
-_EVENTS: Final = tuple(f"{first}.{rest}" for first, names in EVENT_NAMES.items() for rest in names.split())
+EVENTS: Final = tuple(f"{first}.{rest}" for first, names in EVENT_NAMES.items() for rest in names.split())
 _SEVERITIES: Final = tuple(each.value for each in Severity)
 _ADDRESS: Final = re.compile(r"[\w.!#$%&'*+/=?^`{|}~-]+(@([\w-]+(\.[\w-]+)*|\[[\w.:]+\]))?")
 _NAMED: Final = re.compile(r'("[^"]*"|[^,;<>"@]*)\s*<([^<>]*)>')
@@ -60,7 +61,7 @@ def check_event_patterns(text: str) -> list[str]:
         if re.fullmatch(r"[0-9*?\[\]!-]+", pattern) or _matches_some(pattern):
             continue
         starred = (f"{first}.*" for first in EVENT_NAMES)
-        meant = closest_name(pattern, (*_SEVERITIES, *_EVENTS, *starred)) or (pattern in EVENT_NAMES and f"{pattern}.*")
+        meant = closest_name(pattern, (*_SEVERITIES, *EVENTS, *starred)) or (pattern in EVENT_NAMES and f"{pattern}.*")
         if meant:
             raise ValueError(f"{pattern!r} matches no event; the nearest is {meant!r}")
         if not re.search(r"[.*?]", pattern):
@@ -73,7 +74,7 @@ def check_event_patterns(text: str) -> list[str]:
 def _matches_some(word: str) -> bool:
     """Whether a shell-style pattern matches a severity or a usual event. A set in brackets counts as any character."""
     pattern = re.escape(re.sub(r"\[[^\]]+\]", "?", word)).replace(r"\*", ".*").replace(r"\?", ".")
-    return word.count("*") > WILDCARDS_MAX or any(re.fullmatch(pattern, each) for each in (*_SEVERITIES, *_EVENTS))
+    return word.count("*") > WILDCARDS_MAX or any(re.fullmatch(pattern, each) for each in (*_SEVERITIES, *EVENTS))
 
 
 def mail_recipients(text: str) -> list[str]:

@@ -38,6 +38,7 @@ def shutdown(invocation: Invocation, session: Session) -> Screen:
         progress, reason = WaitState.DONE, ""
     if progress is not WaitState.DONE:
         return common.with_outcome(progress, reason, common.done("The cluster has not stopped."))
+    session.close()  # The notes of earlier answers describe a node that was still stopping.
     return common.done("The cluster has stopped. To start it, run on any node: cluster /startup")
 
 

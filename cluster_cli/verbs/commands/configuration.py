@@ -8,6 +8,7 @@ from typing import Final
 import click
 
 from cluster_cli.render import Screen
+from cluster_cli.session import CommandFailed
 from cluster_cli.verbs import properties
 from cluster_cli.verbs.call import Call
 from cluster_cli.verbs.parameters import FILE, Subject, Time, Word, argument, flag, option
@@ -59,10 +60,19 @@ def undo(call: Call, event: str) -> Screen:
 def rollback(call: Call, when: str) -> Screen:
     """Undo all changes since an event or a time.
 
-    WHEN is the number of an event, a time in UTC such as '2026-12-31 23:59', or an age such as 2h.
+    WHEN is a number from the first column of 'cluster events list', a time in UTC such as '2026-12-31 23:59', or an
+    age such as 2h.
     """
     if not when.isdecimal() and ("/" in when or when.endswith((".zip", ".age")) or Path(when).is_file()):
         raise click.UsageError(f"{when!r} is a file; restore a backup with 'cluster config restore'.")
+    from cluster_cli.commands.configuration import is_event
+
+    if when.isdecimal() and not (len(when) <= 18 and is_event(call.session, int(when))):
+        message = (
+            f"This node has no event {when}, so nothing was changed. Use the number in the column EVENT of 'cluster "
+            "events list', not the ID. An age needs a unit, as in 30min."
+        )
+        raise CommandFailed(5023, message, "cannot-undo")
     return call.run("cluster", restore=when, yes=True)
 
 

@@ -64,9 +64,8 @@ def _event_line(event: Mapping[str, Any]) -> str:
         name, old, new = change["name"], change["old"], change["new"]
         with_units = f"{name} from {units.in_difference(name, old)} to {units.in_difference(name, new)}"
         line = line.replace(f"{name} from {old} to {new}", with_units, 1)
-    return _COLUMNS.format(
-        event["cursor"], render.utc(event["at_ms"]), event["event_id"] or "-", event["severity"][:4].upper(), line
-    )
+    level = "ERROR" if event["severity"] == "error" else event["severity"][:4].upper()
+    return _COLUMNS.format(event["cursor"], render.utc(event["at_ms"]), event["event_id"] or "-", level, line)
 
 
 @log.query("show")

@@ -9,6 +9,7 @@ from typing import Any, Final
 import click
 
 from cluster_cli.render import Screen
+from cluster_cli.verbs import spelling
 from cluster_cli.verbs.call import Call
 from cluster_cli.verbs.parameters import GROUP, NODE, RESOURCE, TEXT, Amount, Change, LocalChange, Subject, flag, option
 
@@ -57,7 +58,8 @@ def stop(call: Call, all_: bool) -> Screen:
     This needs --force. Groups that are online now start again with the cluster.
     """
     _require_all("stop", all_)
-    return call.run("cluster", shutdown=True)
+    screen = call.run("cluster", shutdown=True)
+    return replace(screen, text=spelling.with_commands(screen.text))
 
 
 @click.command("start", cls=LocalChange)

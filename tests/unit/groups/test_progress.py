@@ -40,8 +40,8 @@ def app(state="Online", **fields):
         (group("SQL", 1), [app()], ONLINE, DONE, "Group 'SQL' on NODE1 is Online."),
         (group("SQL", 1), [], MOVE, DONE, "Group 'SQL' on NODE1 is Offline."),
         (group("SQL", 1), [app("Offline", persistent_state=False)], MOVE, DONE, "Group 'SQL' on NODE1 is Offline."),
-        (group("SQL", 1), [app("Offline")], ONLINE, PENDING, "Group 'SQL' on NODE1 is still Offline."),
-        (group("SQL", 1), [app("Online Pending")], ONLINE, PENDING, "Group 'SQL' on NODE1 is still Pending."),
+        (group("SQL", 1), [app("Offline")], ONLINE, PENDING, "Group 'SQL' on NODE1 has not finished starting."),
+        (group("SQL", 1), [app("Online Pending")], ONLINE, PENDING, "Group 'SQL' on NODE1 has not finished starting."),
         (
             group("SQL", 1, move=TO_TWO),
             [app()],
@@ -65,7 +65,13 @@ def app(state="Online", **fields):
             "Group 'SQL' on NODE1 has failed resources: APP.",
         ),
         (group("SQL", 1), [app("Offline")], OFFLINE, DONE, "Group 'SQL' on NODE1 is Offline."),
-        (group("SQL", 1), [app("Offline Pending")], OFFLINE, PENDING, "Group 'SQL' on NODE1 is still Pending."),
+        (
+            group("SQL", 1),
+            [app("Offline Pending")],
+            OFFLINE,
+            PENDING,
+            "Group 'SQL' on NODE1 has not finished stopping.",
+        ),
     ],
     ids=[
         "online",

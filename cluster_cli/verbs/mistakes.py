@@ -1,0 +1,114 @@
+"""Advice for a line that failed in the cluster.exe syntax and was probably meant as a Linux-style command."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from difflib import get_close_matches
+from typing import Final
+
+import click
+
+from cluster_cli.grammar.objects import OBJECT_KEYWORDS
+from cluster_cli.verbs import program
+
+_OTHER_WORDS: Final = {
+    "health": "status",
+    "move": "group move",
+    "drain": "node drain",
+    "standby": "node drain",
+    "stonith": "fence",
+    "shutdown": "stop --all",
+    "startup": "start --all",
+    **{word: f"config {word}" for word in ("undo", "rollback")},
+}
+"""First words that people try, with the commands that they probably mean."""
+_OTHER_VERBS: Final = {
+    ("node", "standby"): "node drain NODE",
+    ("node", "unstandby"): "node resume NODE",
+    ("node", "cordon"): "node pause NODE",
+    ("node", "uncordon"): "node resume NODE",
+    ("resource", "clear-failures"): "group clear-failures GROUP",
+    **{(kind, "cleanup"): "group clear-failures GROUP" for kind in ("group", "resource")},
+    **{
+        (kind, other): f"{kind} {verb} {kind.upper()}"
+        for kind in ("group", "resource")
+        for other, verb in (("enable", "start"), ("disable", "stop"), ("online", "start"), ("offline", "stop"))
+    },
+}
+"""Commands of pcs, kubectl and other objects, with their counterparts."""
+_NOT_FOUND: Final = {"fence": "fence-device-not-found", "resourcetype": "type-not-found"}
+
+
+def of_refused_line(words: Sequence[str]) -> str:
+    """Return the error for a line that neither syntax accepts, or an empty string if it resembles no command."""
+    line = program.split(words)
+    if not line.path:
+        meant = _first_word_meant(words)
+        return f"There is no command {words[0]!r}; did you mean 'cluster {meant}'?" if meant else ""
+    if not isinstance(line.command, click.Group) or not line.rest[1:]:
+        return ""
+    subject, verbs, (first, second) = line.command.name or "", line.command.commands, line.rest[:2]
+    if second in verbs and second != "list":
+        # Further words are not repeated, because they may be secrets.
+        name = f'"{first}"' if " " in first else first
+        meant = f"cluster {subject} {second} {name}{' ...' if line.rest[2:] else ''}"
+        return f"The command goes before the name; did you mean '{meant}'?"
+    near = _closest(first, verbs)
+    meant = _OTHER_VERBS.get((subject, first)) or (near and f"{subject} {near}")
+    return f"'cluster {subject}' has no command {first!r}; did you mean 'cluster {meant}'?" if meant else ""
+
+
+def of_failed_line(words: Sequence[str], code: str) -> str:
+    """Return the error for a cluster.exe line that failed with ``code`` because it took a command's word for a name.
+
+    The result is an empty string for any other failure.
+    """
+    line = program.split(words)
+    typed = " ".join(("cluster", *line.path))
+    if code == "unknown-cluster" and not line.path:
+        meant = _first_word_meant(words)
+        return f"There is no command or cluster {words[0]!r}; did you mean 'cluster {meant}'?" if meant else ""
+    if code == "unknown-cluster" and line.path[0] not in OBJECT_KEYWORDS:
+        if line.path == ("status",) and len(line.rest) == 1:
+            remedy = f"For the status of the group {line.rest[0]!r}, use 'cluster group show {line.rest[0]}'."
+        else:
+            remedy = f"For the command, use '{typed} {'--all' if _takes_all(line) else '--help'}'."
+        return f"This line names a cluster {line.path[0]!r}, which is unknown. {remedy}"
+    if not names_missing_object(words, code):
+        return ""
+    kind = OBJECT_KEYWORDS[line.path[0]].name
+    # Never suggest --all for a change whose object was forgotten.
+    if line.path[-1] == "list":
+        remedy = "For the list, add --all." if line.rest else f"For the list, use '{typed} --all'."
+    else:
+        remedy = f"For the command, put a name directly after {line.path[-1]!r}; see '{typed} --help'."
+    return f"This line names a {kind} {line.path[-1]!r}, which does not exist. {remedy}"
+
+
+def names_missing_object(words: Sequence[str], code: str) -> bool:
+    """Return whether the line failed because no object is named like the command in it, as in ``group list``."""
+    line = program.split(words)
+    spec = OBJECT_KEYWORDS.get(line.path[0]) if line.path[1:] else None
+    return spec is not None and code == _NOT_FOUND.get(spec.name, f"{spec.name}-not-found")
+
+
+def _takes_all(line: program.Line) -> bool:
+    return any("--all" in each.opts for each in line.command.params)
+
+
+def _first_word_meant(words: Sequence[str]) -> str:
+    """Return the command that a line with an unknown first word probably means, or an empty string."""
+    first, second = (*words, "", "")[:2]
+    if first in _OTHER_WORDS:
+        return _OTHER_WORDS[first]
+    for subject, verb in ((second.removesuffix("s"), first), (_closest(first, program.COMMANDS), second)):
+        top = program.top_command(subject)
+        if isinstance(top, click.Group) and verb in top.commands:
+            return f"{subject} {verb}"
+    near = _closest(first, program.COMMANDS, 0.8)
+    # The cluster.exe syntax suggests its own object keywords.
+    return "" if near in OBJECT_KEYWORDS else near
+
+
+def _closest(word: str, known: Iterable[str], cutoff: float = 0.75) -> str:
+    return next(iter(get_close_matches(word.casefold()[:40], known, 1, cutoff)), "")

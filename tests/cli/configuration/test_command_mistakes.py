@@ -1,0 +1,93 @@
+"""Mistakes on the command line get one line with a remedy, and cluster.exe lines keep their exit codes."""
+
+import pytest
+
+from cluster_cli import impact
+from tests.cli.test_linux_style import access, run
+
+__all__ = ["access", "run"]
+
+
+@pytest.fixture
+def web(run):
+    run("group create WEB")
+    run("resource create APP --group WEB --type 'Generic Script' ScriptFilepath=/s.py")
+    return run
+
+
+def test_a_mistyped_command_gets_one_line_with_the_command_meant(web):
+    for line, code, advice in (
+        ("group list", 149, "'cluster group list --all'"),
+        ("node list", 178, "'cluster node list --all'"),
+        ("resource list --group WEB", 143, "add --all"),
+        ("group stop", 149, "'cluster group stop --help'"),
+        ("stauts", 217, "'cluster status'"),
+        ("stop", 217, "'cluster stop --all'"),
+        ("group WEB stop", 2, "'cluster group stop WEB'"),
+        ("res APP set Password=hunter2", 2, "'cluster resource set APP ...'"),
+        ("group strat WEB", 2, "'cluster group start'"),
+        ("grup list", 2, "'cluster group list'"),
+        ("list groups", 217, "'cluster group list'"),
+        ("node standby NODE2", 2, "'cluster node drain NODE'"),
+        ("resource clear-failures APP", 2, "'cluster group clear-failures GROUP'"),
+    ):
+        done = web(line)
+        assert (code, 1, True) == (done.exit_code, done.output.count("\n"), advice in done.stderr), done.output
+    assert "System error 87" in web("group Cluster Group").stderr
+    assert '"code": "group-not-found"' in web("group list --output json").stdout
+
+
+def test_list_shows_the_list_at_a_terminal_unless_an_object_has_that_name(web, monkeypatch):
+    monkeypatch.setattr(impact, "at_terminal", lambda: True)
+    for kind in ("group", "node", "resource", "network", "fence", "restype"):
+        done = web(f"{kind} list")
+        assert (0, web(f"{kind} list --all").output) == (done.exit_code, done.output)
+    web("group list /create")
+    assert "WEB" not in web("group list").output
+
+
+def test_a_rollback_needs_the_number_of_an_event(web, access):
+    for number in ("0", "2", "1135", "9" * 30):
+        done = web(f"config rollback {number} --force")
+        assert (1, True) == (done.exit_code, "has no event" in done.stderr), done.output
+    assert access.config().group_named("WEB")
+    old = web("/restore:1135 /whatif")
+    assert (0, True) == (old.exit_code, "Warning: This node has no event 1135" in old.stderr)
+    assert not web(f"/restore:{access.history(after=0, limit=1)[0].cursor} /whatif").stderr
+
+
+def test_setting_the_current_value_is_no_change_and_does_not_block_an_undo(web, access):
+    web("group set WEB FailoverThreshold=5")
+    again = web("group set WEB FailoverThreshold=5")
+    assert "No change to group 'WEB': FailoverThreshold was already 5.\n" == again.output
+    assert web("group unset WEB Description").stdout.startswith("No change")
+    assert 0 == web("config undo last").exit_code
+    assert 10 == access.config().group_named("WEB").failover_threshold
+    web("resource set APP Password=one")
+    assert web("resource set APP Password=two").stdout.startswith("Changed")
+
+
+@pytest.mark.parametrize(("new", "old"), [("", ""), ("--dry-run", "/whatif")])
+def test_a_doubtful_property_is_reported_by_the_command_and_by_its_preview(web, new, old):
+    for setting, option, refusal, note in (
+        ("ScriptFilePth=/x", "/priv", "did you mean 'ScriptFilepath'", "you may mean ScriptFilepath"),
+        ("IsAlivePollInterval=10", "/prop", "write 10s or 10ms", "for 10 seconds write 10000"),
+    ):
+        refused, noted = web(f"resource set APP {setting} {new}"), web(f"res APP {option} {setting} {old}")
+        assert (2, True) == (refused.exit_code, refusal in refused.stderr), refused.output
+        assert (0, True) == (noted.exit_code, note in noted.stderr), noted.output
+
+
+def test_other_filters_report_a_mistake(web):
+    for line in ("group list --all --node N9", "resource list --all --group WBE", "fence list --all --node N9"):
+        assert 4 == web(line).exit_code, line
+    assert "No name matches 'WBE'" in web("group list WBE").stderr
+
+
+def test_the_level_of_an_error_is_spelled_out(run, access):
+    access.kill("NODE3")
+    assert "1135  ERROR  Node NODE3" in run("events list").stdout
+
+
+def test_a_notification_may_name_the_events_of_suspension(run):
+    assert 0 == run("config set NotifyEvents=group.resumed,group.terminated").exit_code
