@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 from clussvc.core.actions import PeerAddress, PingNetworks, SendQuorumChange, SetPeers
 from clussvc.core.context import NodeContext
 from clussvc.core.events import InterfacesChanged, PeerMoved
+from clussvc.global_update.format_versions import allowed_at_level
 from clussvc.global_update.updates import ReportInterfaces
 from clussvc.membership.interface_reports import InterfaceReporter
 from clussvc.membership.peer_addresses import Endpoint, PeerAddresses
@@ -135,7 +137,7 @@ class PeerNetwork:
 
     def interfaces_changed(self, event: InterfacesChanged) -> None:
         """Record a new observation of this node's interfaces."""
-        self._interfaces.update(dict(event.links), event.reachable)
+        self._interfaces.update(dict(event.links), event.reachable, self._context.now_ms)
 
     def admitted(self) -> None:
         """Start the interface reports of a new incarnation."""
@@ -169,7 +171,9 @@ class PeerNetwork:
         view = self._interfaces.pending_report(config, self._reachable_peers, context.now_ms, silent_ms=silent_ms)
         if view is not None:
             update = ReportInterfaces(node=context.node, incarnation=context.admission.incarnation, interfaces=view)
-            context.propose("interfaces", update)
+            silent_ms, restored_ms = self._interfaces.delays_ms(config, view, context.now_ms)
+            dated = replace(update, silent_ms=silent_ms, restored_ms=restored_ms)
+            context.propose("interfaces", dated if allowed_at_level(config, dated) else update)
 
     def _reachable_peers(self) -> set[NodeId]:
         context = self._context

@@ -94,13 +94,15 @@ class StopSequence:
         if self._leave_by_ms is None:
             self._leave_by_ms = context.now_ms + LEAVE_TIMEOUT_MS
         if member is None or not member.up or context.now_ms >= self._leave_by_ms:
-            self.finish("its groups were handed over")
+            self.finish("it no longer runs any group")
         elif not self._vote_still_needed(config):
+            # Below level 2, only the usual reason marks a clean stop.
+            is_last = config.all_stopping and config.level >= 2
             down = NodeDown(
                 node=context.node,
                 incarnation=context.admission.incarnation,
                 voters_version=config.voters_version,
-                because="it handed its groups over",
+                because="the whole cluster was shutting down" if is_last else "it handed its groups over",
                 stopped=True,
             )
             context.propose("farewell", down)

@@ -52,6 +52,8 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("ReportStandings", "term"): 14,
     ("SetHold", "left_ms"): 14,
     ("NodeDown", "silent"): 14,
+    ("ReportInterfaces", "silent_ms"): 14,
+    ("ReportInterfaces", "restored_ms"): 14,
     ("NoteCertificate", "expires_ms"): 14,
 }
 """The format version that added each of these fields to an existing update. Such a field is omitted while it is empty.

@@ -27,6 +27,7 @@ CLUSTER_CREATED: Final = StoredReason("the cluster was created", "the cluster wa
 NODE_REJOINED: Final = StoredReason("{} rejoined and released its groups", "{} was admitted anew and holds nothing")
 REJOINS_TOO_OFTEN: Final = StoredReason("{}, and it has rejoined too often", "{}, which it does too often")
 BECOMING_PARALLEL: Final = StoredReason("{} is becoming a parallel group", "{} is to run in instances")
+STARTED_ON_NODE: Final = StoredReason("an administrator started it on {}", "an administrator brings it online on {}")
 IS_PARALLEL: Final = StoredReason("it is a parallel group", "it runs in instances")
 FEWER_INSTANCES: Final = StoredReason("{} was reduced to {} instances", "{} runs in {} instances now")
 NOT_CAUGHT_UP: Final = StoredReason(

@@ -11,12 +11,12 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
-from clussvc.insight.outages import REPLAYED, EventIndex, GroupHistory
+from clussvc.insight.outages import REPLAYED, EventIndex, GroupHistory, client_networks
 from clussvc.model.config import Config, Group
 from clussvc.model.records import GAP, HistoryEntry
 from clussvc.model.states import ResourceState
 
-EVENTS: Final = (*REPLAYED, GAP, "group.created", "group.instance_added", "group.renamed", "resource.renamed")
+EVENTS: Final = (*REPLAYED, GAP, "group.instance_added", "group.renamed", "resource.renamed", "network.renamed")
 """The events that the calculation needs."""
 
 Span = tuple[int, int]
@@ -37,7 +37,7 @@ class GroupAvailability:
     outages: int
     longest_ms: int
     uncertainty_ms: int
-    """How much shorter the downtime may have been, because a node's last sign of life is known only roughly."""
+    """How much shorter the downtime may have been, after a power loss or a network fault that cannot be located."""
     at_least: bool
     """Whether an outage may have begun earlier than the history shows."""
     down_now: bool
@@ -104,7 +104,7 @@ def _times(config: Config, group: Group, segments: Iterable[_Segment]) -> _Times
     times, resources = _Times(), list(config.resources_of(group.id))
     for segment in segments:
         index, end_ms = segment.index, segment.ended_ms
-        history = index.history(group.name, [each.name for each in resources])
+        history = index.history(group.name, [each.name for each in resources], client_networks(config, resources))
         own = index.events_of("group", index.names("group", [group.name]))
         created = [each.at_ms for each in own if each.record.name in ("group.created", "group.instance_added")]
         if first := [*created, *history.switched_ms[:1]]:
@@ -127,8 +127,8 @@ def _add(times: _Times, history: GroupHistory, end_ms: int) -> None:
         failed_ms = outage.failed_ms or (ended_ms if outage.planned else began_ms)
         times.planned.append((began_ms, failed_ms))
         times.unplanned.append((failed_ms, ended_ms))
-        times.uncertain.append((began_ms, began_ms + outage.onset.uncertainty_ms))
-        times.at_least += [(began_ms, ended_ms)] if outage.onset.at_least else []
+        times.uncertain.append((began_ms, began_ms + outage.uncertainty_ms(end_ms)))
+        times.at_least += [(began_ms, ended_ms)] if outage.onset.is_lower_bound else []
 
 
 def _figures(group: Group, parts: Sequence[_Times], period: Span, assumed: Sequence[Span]) -> GroupAvailability:

@@ -29,7 +29,7 @@ SLACK_MS: Final = 2_000
 
 _SILENCE: Final = re.compile(r"(\d+) ms")
 _ANNOUNCED: Final = re.compile(r"exited, and|has stopped all its resources(?!, and)")
-"""A node announces these at once, by its last will or in its heartbeats."""
+"""A node announces these by its last will or in its heartbeats, as soon as its resources have stopped."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,9 +42,16 @@ class Onset:
     """How much later it may have begun."""
     at_least: bool = False
     """It may have begun earlier, by an unknown time."""
+    announced: bool = False
+    """The node announced it after stopping its resources, so it began earlier by the time that this took."""
     planned: bool = False
     reports: tuple[HistoryEntry, ...] = ()
     """The outage events that describe it, the node's own first."""
+
+    @property
+    def is_lower_bound(self) -> bool:
+        """Whether the downtime was probably longer than the history shows."""
+        return self.at_least or self.announced
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,15 +124,16 @@ def _onset(loss: _Loss, cluster: Iterable[_Report]) -> Onset:
     )
     reports = [each for each in (loss.report, whole) if each is not None]
     silence_ms = _silence_ms(entry)
-    measured = record.name == "node.down" and bool(silence_ms or _ANNOUNCED.search(record.because))
+    announced = record.name == "node.down" and bool(_ANNOUNCED.search(record.because))
+    measured = announced or bool(silence_ms)
     if not reports:
-        return Onset(earlier_ms=silence_ms, at_least=not (measured and loss.observed))
+        return Onset(earlier_ms=silence_ms, at_least=not (measured and loss.observed), announced=announced)
     best, noticed_ms = reports[0], entry.at_ms - silence_ms
     if best is whole:
         best = _from_last_heartbeat(best, record.object)
     agrees = noticed_ms <= best.began_ms + best.uncertainty_ms + SLACK_MS
     if noticed_ms <= best.began_ms or (measured and agrees and whole is None):
-        return Onset(earlier_ms=silence_ms, reports=tuple(each.entry for each in reports))
+        return Onset(earlier_ms=silence_ms, announced=announced, reports=tuple(each.entry for each in reports))
     return _reported(entry, best, reports)
 
 

@@ -1,7 +1,9 @@
 """Outages of a group, derived from the event history.
 
 An outage begins when an online resource of the group stops being online, or a resource fails to start. It ends when all
-of these are online again. A resource that an administrator takes offline does not count.
+of these are online again. A resource that an administrator takes offline does not count, unless its group was
+deleted while it ran and the deletion was undone. A group is also down while its owner is cut off from the network of an
+address that is online.
 """
 
 from __future__ import annotations
@@ -9,12 +11,16 @@ from __future__ import annotations
 import re
 from bisect import bisect
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice
 from typing import Final
 
+from clussvc.global_update.undo_marks import undone_change
+from clussvc.groups.networks import network_of
 from clussvc.insight.losses import LOSSES, Onset, find_onsets
+from clussvc.model.config import Config, Resource
+from clussvc.model.network_outage import CUT_OFF, RECONNECTED, UNLOCATED, delay_of
 from clussvc.model.node_outage import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry, Record
 
@@ -22,7 +28,8 @@ _PLANS: Final = ("group.moving", "group.restarting", "resource.restarting", "nod
 _REMOVALS: Final = ("resource.wanted_offline", "resource.deleted", "group.wanted_offline", "group.instance_removed")
 REPLAYED: Final = (
     *(*LOSSES, *_PLANS, *_REMOVALS, NODE_OUTAGE, CLUSTER_OUTAGE),
-    *("group.moved", "group.placed", "group.released", "group.online"),
+    *(CUT_OFF, RECONNECTED),
+    *("group.moved", "group.placed", "group.released", "group.online", "group.created", "group.deleted"),
     *("resource.online", "resource.offline", "resource.failed"),
 )
 """The events that decide when a group was down."""
@@ -31,6 +38,10 @@ _REPORTED_LATE: Final = re.compile(r"reported (\d+) s later$")
 _NOTICED_AT_ONCE: Final = re.compile(r"ended (with|by)|exited|killed|forced it to fail")
 """Any other failure of an online resource was found by a health check, some time after it happened."""
 _NETWORK_FAILURE: Final = re.compile(r"^\S+ has lost ")
+_DELETION_MS: Final = 60_000
+"""A resource that is deleted this shortly before its group counts as deleted with it."""
+_NETWORK: Final = "the connection to its clients"
+"""What an outage is missing, beside resources, while the owner is cut off from a client network."""
 
 
 @dataclass(slots=True)
@@ -42,6 +53,10 @@ class Outage:
     onset: Onset = field(default_factory=Onset)
     failed_ms: int | None = None
     """When a failure turned a planned outage into an unplanned one."""
+    failure: tuple[HistoryEntry, int] | None = None
+    """The event of that failure, and when it happened. A node may have failed before the outage began."""
+    doubtful_ms: int | None = None
+    """When the group stopped running, or 0 while it has not, if clients may have reached it until then."""
 
     @property
     def cause(self) -> Record:
@@ -62,7 +77,16 @@ class Outage:
     @property
     def ended_ms(self) -> int | None:
         """The end time; None while the outage lasts."""
-        return None if self.missing else max(self.steps[-1].at_ms, self.began_ms)
+        last = self.steps[-1]
+        late_ms = delay_of(last.record.because) if last.record.name == RECONNECTED else 0
+        online = (each.at_ms for each in reversed(self.steps) if late_ms and each.record.name == "resource.online")
+        return None if self.missing else max(last.at_ms - late_ms, next(online, 0), self.began_ms)
+
+    def uncertainty_ms(self, now_ms: int) -> int:
+        """Return how much of its beginning may not have been downtime."""
+        if self.doubtful_ms is None:
+            return self.onset.uncertainty_ms
+        return max(0, (self.doubtful_ms or self.ended_ms or now_ms) - self.began_ms)
 
     @property
     def planned(self) -> bool:
@@ -79,8 +103,12 @@ class GroupHistory:
         resources: Collection[str],
         entries: Sequence[HistoryEntry],
         onsets: Mapping[int, Onset] | None = None,
+        networks: Mapping[str, Collection[str]] | None = None,
     ) -> None:
-        """``names`` and ``resources`` must include all former names. ``onsets`` are computed if they are not given."""
+        """``networks`` has the group's address resources by client network. All names must include the former ones.
+
+        ``onsets`` are computed if they are not given.
+        """
         self.owner = ""
         self.online: set[str] = set()
         self.outages: list[Outage] = []
@@ -92,15 +120,22 @@ class GroupHistory:
         self._plan: list[HistoryEntry] = []
         self._alive_ms = 0
         """When a resource last came online."""
+        self._networks = networks or {}
+        self._cut_off: dict[tuple[str, str], HistoryEntry] = {}
+        """The events of the nodes that are cut off now, by node and network."""
+        self._deleted: list[HistoryEntry] = []
+        """The latest deletion of resources that were in service, followed by that of the group."""
         self._onsets = find_onsets(entries) if onsets is None else onsets
         self._losses = [each for each in entries if each.record.name in LOSSES and each.cursor in self._onsets]
         ours = {"group": names, "resource": resources, "cluster": ()}
         for entry in entries:
             record = entry.record
+            self._track_networks(entry)
             if (
                 record.object in ours.get(record.kind, ())
                 or (record.kind, record.object) == ("node", self.owner)
                 or (record.kind == "cluster" and record.name in REPLAYED)
+                or (self._is_of_network(record) and record.node == self.owner)
             ):
                 self._apply(entry, record)
                 if bool(self.online or self.open) != len(self.switched_ms) % 2:
@@ -115,6 +150,7 @@ class GroupHistory:
         missing: set[str] = set()
         if record.name in _REMOVALS and self.online and self.open is None:
             self._anticipate_loss(entry)
+        self._track_deletion(entry)
         if (outage := self.open) is not None:
             outage.steps.append(entry)
             missing = outage.missing
@@ -143,10 +179,65 @@ class GroupHistory:
                 self.owner = ""
             case "cluster.outage":
                 self._mark_down(entry, set(), self._onsets.get(entry.cursor))
+        self._apply_network(entry, outage)
         if record.name.startswith("group.wanted_"):
             self.last_request = entry
         if outage is not None and not missing:
             self._plan = [each for each in self._plan if each.record.name in ("group.moving", "node.stopping")]
+
+    def _is_of_network(self, record: Record) -> bool:
+        return record.name in (CUT_OFF, RECONNECTED) and record.object in self._networks
+
+    def _track_networks(self, entry: HistoryEntry) -> None:
+        record = entry.record
+        if self._is_of_network(record):
+            # The network may have been renamed since the node was cut off.
+            same = [name for name, each in self._networks.items() if each == self._networks[record.object]]
+            for name in same:
+                self._cut_off.pop((record.node, name), None)
+            if record.name == CUT_OFF:
+                self._cut_off[record.node, record.object] = entry
+        elif record.name in LOSSES and self._cut_off:
+            self._cut_off = {key: each for key, each in self._cut_off.items() if key[0] != record.object}
+
+    def _apply_network(self, entry: HistoryEntry, outage: Outage | None) -> None:
+        """Begin, extend or end the outage according to the owner's networks. ``outage`` was open before this event."""
+        own = (each for (node, _), each in self._cut_off.items() if node == self.owner)
+        cut = next((each for each in own if not self.online.isdisjoint(self._networks[each.record.object])), None)
+        outage = outage or self.open
+        is_certain = cut is not None and not cut.record.because.startswith(UNLOCATED)
+        if outage is not None and outage.doubtful_ms == 0 and (is_certain or outage.missing - {_NETWORK}):
+            outage.doubtful_ms = entry.at_ms
+        if cut is None:
+            if outage is not None:
+                outage.missing.discard(_NETWORK)
+            return
+        cut_ms = cut.at_ms - delay_of(cut.record.because)
+        if outage is None:
+            began_ms = max([cut_ms, *self.switched_ms[-1:], *(each.ended_ms or 0 for each in self.outages[-1:])])
+            began_ms = began_ms if cut is entry else entry.at_ms
+            # Only the loss of a link is reported at once. A silence is dated if its report says how long it has lasted.
+            is_dated = cut is not entry or cut_ms < cut.at_ms or "no carrier" in cut.record.because
+            onset = Onset(earlier_ms=cut.at_ms - began_ms, at_least=is_certain and not is_dated)
+            outage = Outage([cut] if cut is entry else [cut, entry], onset=onset, doubtful_ms=None if is_certain else 0)
+            self.outages.append(outage)
+        elif outage.planned:
+            outage.failed_ms, outage.failure = max(outage.began_ms, cut_ms), (cut, cut_ms)
+        outage.missing.add(_NETWORK)
+
+    def _track_deletion(self, entry: HistoryEntry) -> None:
+        """Remember the deletion of a running group, and make it the start of an outage if it is undone."""
+        record, deleted = entry.record, self._deleted
+        down = self.open.missing if self.open else ()
+        if record.name == "resource.deleted" and (record.object in self.online or record.object in down):
+            self._deleted = [*(each for each in deleted if entry.at_ms - each.at_ms < _DELETION_MS), entry]
+        elif record.name == "group.deleted":
+            resources = [each for each in deleted if entry.at_ms - each.at_ms < _DELETION_MS]
+            self._deleted = [*resources, entry] if resources else []
+        elif record.name == "group.created":
+            self._deleted = []
+            if deleted and deleted[-1].record.name == "group.deleted" and undone_change(record):
+                self.outages.append(Outage([deleted[-1]], {each.record.object for each in deleted[:-1]}))
 
     def _anticipate_loss(self, entry: HistoryEntry) -> None:
         """Begin the outage if the owner was already lost at this event, although its loss is recorded only later."""
@@ -175,7 +266,8 @@ class GroupHistory:
         outage.missing |= resources
         self.online -= resources
         if outage.planned and onset is not None and not onset.planned and (onset.reports or not _is_return(entry)):
-            outage.failed_ms = max(outage.began_ms, entry.at_ms - onset.earlier_ms)
+            outage.failure = entry, entry.at_ms - onset.earlier_ms
+            outage.failed_ms = max(outage.began_ms, outage.failure[1])
 
     def _begin(self, entry: HistoryEntry, onset: Onset | None) -> Outage:
         if self._plan and (onset is None or entry.at_ms - onset.earlier_ms >= self._plan[0].at_ms):
@@ -219,9 +311,30 @@ class EventIndex:
         """Return the given names together with the objects' former names."""
         return {each for name in present for each in (name, *self._former.get((kind, name), ()))}
 
-    def history(self, group: str, resources: Iterable[str]) -> GroupHistory:
-        """Replay the events of the group that now has this name and these resources."""
+    def history(
+        self, group: str, resources: Iterable[str], networks: Mapping[str, Collection[str]] | None = None
+    ) -> GroupHistory:
+        """Replay the events of the group that now has this name, these resources and these addresses by network."""
         names, members = self.names("group", [group]), self.names("resource", resources)
         own = [*self.events_of("group", names), *self.events_of("resource", members)]
+        addresses = with_former_names(networks or {}, self.names)
+        own += self.events_of("network", addresses)
         own += [*self.events_of("node", {each.record.node for each in own}), *self.events_of("cluster", [""])]
-        return GroupHistory(names, members, sorted(own, key=lambda each: each.cursor), self.onsets)
+        return GroupHistory(names, members, sorted(own, key=lambda each: each.cursor), self.onsets, addresses)
+
+
+def client_networks(config: Config, resources: Iterable[Resource]) -> dict[str, list[str]]:
+    """Return the names of the address resources among these, by the name of their client network."""
+    found: dict[str, list[str]] = {}
+    for resource in resources:
+        if (network := network_of(config, resource)) is not None:
+            found.setdefault(network.name, []).append(resource.name)
+    return found
+
+
+def with_former_names(
+    networks: Mapping[str, Collection[str]], names: Callable[[str, Iterable[str]], Collection[str]]
+) -> dict[str, Collection[str]]:
+    """Extend the result of :func:`client_networks`. ``names`` adds the former names of objects of one kind."""
+    addresses = {network: names("resource", each) for network, each in networks.items()}
+    return {name: each for network, each in addresses.items() for name in names("network", [network])}

@@ -17,6 +17,8 @@ from clussvc.global_update.undo_marks import undone_change
 from clussvc.insight.causes import Suspect, likely_cause
 from clussvc.insight.losses import LOSSES, OWN_LOSS, SLACK_MS
 from clussvc.insight.outages import GroupHistory, Outage
+from clussvc.model.network_outage import CUT_OFF, RECONNECTED, delay_of
+from clussvc.model.node_outage import NODE_OUTAGE, without_times
 from clussvc.model.properties import find_property
 from clussvc.model.records import HistoryEntry, Record, ValueChange
 from clussvc.model.security.secrets import MASK
@@ -58,8 +60,8 @@ def suspension_of(outage: Outage, later: Sequence[Outage], entries: Iterable[His
 def describe_outage(group: str, outage: Outage, now_ms: int, suspension: Record | None = None) -> Iterator[str]:
     """Describe the cause of an outage, where the group moved, and the downtime."""
     yield f"{format_time(outage.began_ms)}: {outage.summary}"
-    yield from (each.record.message for each in outage.onset.reports if each.record.message != outage.summary)
     yield from describe_detection(outage)
+    yield from (each for each in describe_reports(outage) if each != outage.summary)
     if outage.cause.name == OWN_LOSS:
         node, duration = outage.cause.object, format_duration(now_ms - outage.began_ms)
         yield f"{group} has been down for {duration} so far, unless nodes that {node} cannot reach have taken it over."
@@ -67,6 +69,10 @@ def describe_outage(group: str, outage: Outage, now_ms: int, suspension: Record 
     moves = [each.record for each in outage.steps if each.record.name == "group.moved"]
     if suspension is not None and suspension.name == "group.resumed":
         yield f"{group} was not restarted and has not moved."
+    elif outage.cause.name == "group.deleted":
+        yield f"{format_time(outage.steps[1].at_ms)}: {outage.steps[1].record.message}"
+    elif outage.cause.name == CUT_OFF and all(each.record.kind == "network" for each in outage.steps):
+        yield f"{group} kept running on {outage.cause.node}, but its clients need {outage.cause.object}."
     else:
         yield moves[-1].message if moves else f"{group} has not moved."
     yield from _describe_downtime(group, outage, now_ms)
@@ -75,33 +81,56 @@ def describe_outage(group: str, outage: Outage, now_ms: int, suspension: Record 
 
 
 def describe_detection(outage: Outage) -> Iterator[str]:
-    """Give the time of the event ``node.down`` if the outage is dated noticeably earlier."""
-    if outage.cause.name == "node.down" and outage.onset.earlier_ms >= SLACK_MS:
-        yield (
-            f"{outage.cause.object} was declared down {format_duration(outage.onset.earlier_ms)} later, at "
-            f"{format_time(outage.steps[0].at_ms)}."
-        )
+    """Give the time of the first event if the outage is dated noticeably earlier."""
+    if outage.onset.earlier_ms < SLACK_MS:
+        return
+    late_ms = delay_of(outage.cause.because) or outage.onset.earlier_ms
+    when = f"at {format_time(outage.steps[0].at_ms)}, {format_duration(late_ms)} after"
+    if outage.cause.name == "node.down":
+        yield f"{outage.cause.object} was declared down {when} its last sign of life."
+    elif outage.cause.name == CUT_OFF:
+        yield f"That was reported {when} the last heartbeat on that network."
+
+
+def describe_reports(outage: Outage) -> Iterator[str]:
+    """Quote what was reported afterwards. A node's own estimate of the time is omitted if the others measured it."""
+    is_measured = outage.cause.name == "node.down" and not outage.onset.uncertainty_ms
+    for report in (each.record for each in outage.onset.reports):
+        if is_measured and report.name == NODE_OUTAGE and report.message != outage.summary:
+            yield f"After its return, {report.object} reported the cause: {without_times(report.because)}."
+        else:
+            yield report.message
 
 
 def _describe_downtime(group: str, outage: Outage, now_ms: int) -> Iterator[str]:
-    onset, last = outage.onset, outage.steps[-1].record
+    onset, last, doubt_ms = outage.onset, outage.steps[-1].record, outage.uncertainty_ms(now_ms)
     duration_ms = (outage.ended_ms or now_ms) - outage.began_ms
-    duration, shortest = format_duration(duration_ms), format_duration(duration_ms - onset.uncertainty_ms)
+    duration, shortest = format_duration(duration_ms), format_duration(duration_ms - doubt_ms)
     if outage.ended_ms is None:
-        yield f"Down for {'at least ' * onset.at_least}{duration} so far: {', '.join(sorted(outage.missing))}."
-    elif not last.name.endswith("online"):
+        down = "Possibly down" if outage.doubtful_ms == 0 else "Down"
+        yield f"{down} for {'at least ' * onset.is_lower_bound}{duration} so far: {', '.join(sorted(outage.missing))}."
+    elif not last.name.endswith(("online", RECONNECTED)):
         yield f"The outage ended without recovery after {duration}: {last.message}"
-    elif onset.uncertainty_ms and shortest != duration:
+    elif outage.doubtful_ms == 0:
+        yield f"{group} may have been down for up to {duration}."
+    elif doubt_ms and shortest != duration:
         yield f"{group} was down for between {shortest} and {duration}."
     else:
-        about = "at least" if onset.at_least else "at most" if onset.planned else "about"
+        about = "at least" if onset.is_lower_bound else "at most" if onset.planned else "about"
         yield f"{group} was down for {about} {duration}."
     if onset.at_least and outage.cause.name == "resource.failed":
         yield "That counts from the health check that found the failure. Clients may have noticed it earlier."
     elif onset.at_least and outage.cause.name in LOSSES:
         yield f"The event history does not say when {outage.cause.object} stopped serving."
-    if outage.failed_ms is not None:
-        yield f"The outage began as planned, but was prolonged by a failure at {format_time(outage.failed_ms)}."
+    elif onset.announced:
+        yield f"That does not include the time that {outage.cause.object} took to stop its resources and announce it."
+    elif onset.at_least and outage.cause.name == CUT_OFF:
+        yield "That counts from the report of the network failure. Clients may have noticed it earlier."
+    if outage.failure is not None:
+        entry, at_ms = outage.failure
+        earlier = ", before it began" if at_ms < outage.began_ms else ""
+        when = f"{format_time(at_ms)}{earlier}"
+        yield f"The outage was planned, but was prolonged by a failure at {when}: {entry.record.message}"
 
 
 def outage_steps(outage: Outage, others: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> list[str]:
@@ -170,13 +199,18 @@ def describe_moment(group: str, history: GroupHistory, at_ms: int, outage: Outag
         else:
             # A node may serve for a while after its last heartbeat, but not for its whole silence.
             doubt_ms = onset.uncertainty_ms or (onset.earlier_ms // 2 if outage.summary == outage.cause.message else 0)
+            doubt_ms = outage.uncertainty_ms(at_ms + 1) if outage.cause.name == CUT_OFF else doubt_ms
             is_certain = at_ms >= outage.began_ms + doubt_ms and not onset.planned
             yield f"At {format_time(at_ms)} {group} {'was' if is_certain else 'may have been'} down."
         return
-    state = "not online" if history.open is not None else "online" if history.online else "offline"
-    where = f"on {history.owner}" if history.owner else "with no owner"
-    yield f"At {format_time(at_ms)} {group} was {state}, {where}."
-    if history.open is None and (reason := history.placed if history.online else history.last_request) is not None:
+    if history.open is not None and outage is not None:
+        verb = "may have been" if history.open.doubtful_ms == 0 else "was"
+        owner = f"Its owner was {history.owner}" if history.owner else "It had no owner"
+        yield f"At {format_time(at_ms)} {group} {verb} down. {owner}."
+        return
+    where = f"on {history.owner}" if history.owner else "and had no owner"
+    yield f"At {format_time(at_ms)} {group} was {'online' if history.online else 'offline'} {where}."
+    if (reason := history.placed if history.online else history.last_request) is not None:
         yield f"{format_time(reason.at_ms)}: {reason.record.message}"
 
 

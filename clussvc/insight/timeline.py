@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from clussvc.insight.losses import LOSSES
-from clussvc.insight.outages import EventIndex, Outage
+from clussvc.insight.outages import EventIndex, Outage, client_networks
 from clussvc.model.config import Config
 from clussvc.model.records import HistoryEntry
 
@@ -52,7 +52,10 @@ def _all(config: Config, entries: Sequence[HistoryEntry]) -> Iterator[tuple[str,
     for node in config.nodes.values():
         yield "node", node.name, list(_of_node(index, node.name))
     for group in config.groups.values():
-        outages = index.history(group.name, [each.name for each in config.resources_of(group.id)]).outages
+        resources = list(config.resources_of(group.id))
+        outages = index.history(
+            group.name, [each.name for each in resources], client_networks(config, resources)
+        ).outages
         yield "group", group.name, [_downtime(each, each.ended_ms) for each in outages]
 
 
@@ -76,5 +79,5 @@ def _of_node(index: EventIndex, name: str) -> Iterator[Downtime]:
 
 
 def _downtime(outage: Outage, ended_ms: int | None) -> Downtime:
-    onset = outage.onset
-    return Downtime(outage.began_ms, ended_ms, outage.planned, outage.summary, onset.uncertainty_ms, onset.at_least)
+    doubt_ms, at_least = outage.uncertainty_ms(outage.steps[-1].at_ms), outage.onset.is_lower_bound
+    return Downtime(outage.began_ms, ended_ms, outage.planned, outage.summary, doubt_ms, at_least)

@@ -14,7 +14,13 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 from operator import is_not
 
-from clussvc.membership.connectivity import LinkStatus, has_new_fault, own_view, working_client_networks
+from clussvc.membership.connectivity import (
+    LinkStatus,
+    has_new_fault,
+    own_view,
+    reported_interface,
+    working_client_networks,
+)
 from clussvc.model.config import Config, Interface
 from clussvc.model.ids import NodeId
 
@@ -34,6 +40,9 @@ class InterfaceReporter:
         self._node = node
         self._links: dict[int, LinkStatus] = {}
         self._reachable: Collection[tuple[NodeId, int]] = frozenset()
+        self._changed_ms: dict[tuple[NodeId, int], int] = {}
+        """When each peer last became reachable or unreachable at each address position."""
+        self._link_changed_ms: dict[int, int] = {}
         self._watched = False
         """False until the first observation. Nothing is reported before then."""
         self._since_ms: int | None = None
@@ -43,8 +52,10 @@ class InterfaceReporter:
         self._counted_from: tuple[object, ...] = ()
         """The inputs of the last count of working client networks."""
 
-    def update(self, links: dict[int, LinkStatus], reachable: Collection[tuple[NodeId, int]]) -> None:
+    def update(self, links: dict[int, LinkStatus], reachable: Collection[tuple[NodeId, int]], now_ms: int = 0) -> None:
         """Record the link states and whose heartbeats recently arrived at which address."""
+        self._changed_ms |= dict.fromkeys({*reachable} ^ {*self._reachable}, now_ms)
+        self._link_changed_ms |= {at: now_ms for at, link in links.items() if link != self._links.get(at)}
         self._links, self._reachable, self._watched = links, reachable, True
         self._next_ms = 0
 
@@ -78,6 +89,22 @@ class InterfaceReporter:
             return None
         urgent = has_new_fault(reported, view) and not (isolated and len(config.nodes) > 1)
         return view if urgent or now_ms - self._since_ms >= settle_ms else None
+
+    def delays_ms(self, config: Config, view: tuple[Interface, ...], now_ms: int) -> tuple[int, int]:
+        """Return how long ago the new silences in this report began, and how long ago the reported faults ended.
+
+        Each is 0 if there is no such change, or if its time is unknown.
+        """
+        lost: list[int] = []
+        restored: list[int] = []
+        for new in view:
+            at, old = new.position, reported_interface(config.nodes[self._node], new.position)
+            lost += [self._changed_ms.get((peer, at), 0) for peer in new.silent if peer not in old.silent]
+            restored += [self._changed_ms.get((peer, at), 0) for peer in old.silent if (peer, at) in self._reachable]
+            restored += [self._link_changed_ms.get(at, 0)] if old.trouble and not new.trouble else []
+        # A peer counts as unreachable at an address one lease after its last heartbeat there.
+        silent_ms = now_ms - max(lost) + config.timing.lease_ms if any(lost) else 0
+        return silent_ms, now_ms - max(restored) if any(restored) else 0
 
     def reset(self) -> None:
         """Restart the debounce timer for a new incarnation."""

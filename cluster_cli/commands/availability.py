@@ -13,7 +13,7 @@ from cluster_cli import render
 from cluster_cli.render import Column, Screen, Table
 from cluster_cli.session import CommandFailed, Session
 
-FIGURES: Final = ("Available", "Unplanned", "Planned", "Outages", "Longest", "Covered")
+FIGURES: Final = ("Available", "Unplanned", "Planned", "Outages", "Longest", "Observed")
 TABLE: Final = Table(
     columns=(Column(header="Group", width=19), *(Column(header=each, width=9, align_right=True) for each in FIGURES))
 )

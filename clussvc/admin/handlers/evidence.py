@@ -11,7 +11,7 @@ from clussvc.health.observed import is_current, unreachable_nodes
 from clussvc.insight import absences, availability, past
 from clussvc.insight.causes import Suspect, likely_cause
 from clussvc.insight.losses import LOSSES, OWN_LOSS, find_onsets
-from clussvc.insight.outages import GroupHistory, Outage
+from clussvc.insight.outages import GroupHistory, Outage, client_networks, with_former_names
 from clussvc.insight.timeline import TimelineRow, timeline_rows
 from clussvc.model.config import Group, Node
 from clussvc.model.missing_votes import QUORUM_LOST
@@ -72,13 +72,15 @@ class EvidenceCollector:
         names = self.names("group", [group.name])
         resources = self.names("resource", (each.name for each in config.resources_of(group.id)))
         nodes = (each.name for each in config.nodes.values())
-        only = Selection(objects=(*names, *resources, *nodes, *self.names("cluster", [config.name])))
+        networks = with_former_names(client_networks(config, config.resources_of(group.id)), self.names)
+        only = Selection(objects=(*names, *resources, *nodes, *networks, *self.names("cluster", [config.name])))
         before = self.newest(replace(only, until_ms=at_ms))
         later = self._access.history(after=before[-1].cursor if before else 0, limit=POLL_EVENTS_MAX, only=only)
         own = [each for each in before + later if each.record.kind in ("group", "resource")]
         whole = before + later + (self._own_outage() if len(later) < POLL_EVENTS_MAX else [])
         onsets = find_onsets(whole)
-        return GroupHistory(names, resources, before, onsets), GroupHistory(names, resources, whole, onsets), own
+        then, since = (GroupHistory(names, resources, each, onsets, networks) for each in (before, whole))
+        return then, since, own
 
     def _own_outage(self) -> list[HistoryEntry]:
         """Return an event for this node's outage, if it is in one. The history gets it only when it has ended."""
@@ -160,6 +162,8 @@ class EvidenceCollector:
     def _from_own_log(outage: Outage, logs: Mapping[str, Sequence[LogLine]]) -> list[str]:
         """Return what the lost node's service log says, unless it says nothing and the node has reported the cause."""
         node = outage.cause.object
+        if node not in logs and outage.onset.announced:
+            return []  # The node has said what happened.
         found = past.describe_node_loss(node, outage.steps[0].at_ms, logs.get(node), outage.began_ms)
         reported = any(each.record.name == NODE_OUTAGE for each in outage.onset.reports)
         return [] if reported and (node not in logs or found == past.NO_ENTRIES.format(node)) else [found]
@@ -190,7 +194,7 @@ class EvidenceCollector:
         sentences = [f"{format_time(dated_ms)}: {what}", *past.describe_detection(loss)]
         if loss.cause.name != "node.up":
             sentences += [f"{format_time(each.at_ms)}: {each.record.message}" for each in back[:1]]
-        return [*sentences, *(each.record.message for each in loss.onset.reports), *from_log, *missing]
+        return [*sentences, *past.describe_reports(loss), *from_log, *missing]
 
     def describe_contact(self, node: Node) -> list[str]:
         """Describe what this node sees of another one, if the event history may be out of date about that node."""
@@ -251,8 +255,8 @@ class EvidenceCollector:
             notes.append("Some outages may have begun before they were noticed, so their downtime is a lower bound.")
         if most_ms := max((each.uncertainty_ms for each in rows), default=0):
             notes.append(
-                "The times of some outages are known only roughly, as after a power loss. A group may have been down "
-                f"for up to {format_duration(most_ms)} less."
+                "Some outages are known only roughly, as after a power loss or a network fault between two nodes. A "
+                f"group may have been down for up to {format_duration(most_ms)} less."
             )
         return {"since_ms": since_ms, "until_ms": until_ms, "at_ms": self._now_ms, "groups": rows, "notes": notes}
 

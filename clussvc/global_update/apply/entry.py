@@ -17,6 +17,7 @@ from dataclasses import dataclass, replace
 from clussvc.global_update.apply import cluster, networks
 from clussvc.global_update.apply.farm_events import farm_events
 from clussvc.global_update.apply.handlers import handle
+from clussvc.global_update.apply.network_outages import cut_off_events
 from clussvc.global_update.audit_trail import number_changes, with_audit_details
 from clussvc.global_update.checks.names import with_existing_name
 from clussvc.global_update.instances import with_instances
@@ -164,7 +165,8 @@ def _apply_one(config: Config, update: Update, proposal: Proposal) -> Result:
         after, instance_records = with_instances(after, config)
         result = Accepted(config=after, records=(*result.records, *instance_records))
     if after.nodes is not config.nodes or after.networks is not config.networks:
-        result = replace(result, records=(*result.records, *networks.network_events(config, after)))
+        of_networks = (*networks.network_events(config, after), *cut_off_events(config, after, update))
+        result = replace(result, records=(*result.records, *of_networks))
     if of_farms := farm_events(config, after, update):
         result = replace(result, records=(*result.records, *of_farms))
     return result

@@ -32,7 +32,7 @@ from clussvc.global_update.result import (
     with_groups,
     with_resources,
 )
-from clussvc.global_update.stored_reasons import BECOMING_PARALLEL
+from clussvc.global_update.stored_reasons import BECOMING_PARALLEL, STARTED_ON_NODE
 from clussvc.global_update.updates import (
     ClearFailures,
     CreateGroup,
@@ -251,7 +251,7 @@ def online_group(config: Config, update: OnlineGroup) -> Result:
         return bad
     wanted = replace(group, persistent_state=True, halted=False, failover=None)
     if update.to is not None and update.to != group.owned:
-        because = f"an administrator brings it online on {config.node_name(update.to)}"
+        because = STARTED_ON_NODE.at_level(config.level, config.node_name(update.to))
         wanted = with_pending_move(wanted, update.to, MoveCause.ADMIN, because, bring_online=True)
     resources = [
         replace(resource, persistent_state=True, online_ticket=resource.online_ticket + 1, failures=())

@@ -26,8 +26,8 @@ def report_node_outage(config: Config, update: ReportNodeOutage, at_ms: int) -> 
     when = f"for {format_duration(update.duration_ms)} from {format_time(update.began_ms)}"
     doubt = ""
     if update.uncertainty_ms >= UNCERTAINTY_SHOWN_MS:
-        later = format_duration(update.uncertainty_ms)
-        doubt = f" That time is the last sign of life of {node.name}; the outage began up to {later} later."
+        excess = format_duration(update.uncertainty_ms)
+        doubt = f" This counts from the last sign of life of {node.name}, so it may be up to {excess} too long."
     because = with_times(update.because, update.duration_ms, update.uncertainty_ms)
     records = event_records(
         NODE_OUTAGE,

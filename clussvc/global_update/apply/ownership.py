@@ -181,7 +181,7 @@ def group_released(config: Config, update: GroupReleased) -> Result:
         config=all_offline(with_groups(config, [released]), [group.id]),
         records=event_records(
             "group.released",
-            f"{name} released group {group.name}: {update.because}.",
+            f"{name} gave up ownership of group {group.name}: {update.because}.",
             kind="group",
             subject=group.name,
             because=update.because,

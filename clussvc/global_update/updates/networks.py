@@ -37,3 +37,7 @@ class ReportInterfaces:
     node: NodeId
     incarnation: int
     interfaces: tuple[Interface, ...]
+    silent_ms: int = 0
+    """The time since the last heartbeat of the peers that are newly reported as silent. It only dates events."""
+    restored_ms: int = 0
+    """The time since the end of the faults that are no longer reported. It only dates events."""

@@ -49,8 +49,10 @@ def test_explain_gives_the_cause_of_a_failover_and_the_fate_of_the_node(cluster,
     cluster.wait_group(second.name, on=second)
     reported = cluster.command("explain", "WEB", "/last", on=second)
     assert "Node NODE1 went down" in reported and "moved from NODE1 to NODE2" in reported, reported
-    assert "it is not yet known" in reported and "Resource WEB IP is online on NODE2" in reported, reported
-    missed_s = float(re.search(r"WEB was down for about ([\d.]+) s", reported)[1])
+    assert "Resource WEB IP is online on NODE2" in reported, reported
+    assert ("it is not yet known" in reported) == (fault != "kill_service"), reported
+    bound = "at least" if fault == "kill_service" else "about"
+    missed_s = float(re.search(rf"WEB was down for {bound} ([\d.]+) s", reported)[1])
     assert missed_s >= (0 if fault == "kill_service" else 1.2)
     assert "cannot be shut down safely" in cluster.command("explain", "NODE3", on=second)
 
@@ -58,7 +60,7 @@ def test_explain_gives_the_cause_of_a_failover_and_the_fate_of_the_node(cluster,
     assert truth in cluster.command("explain", "NODE1", "/last", on=second)
     reported = cluster.command("explain", "WEB", f"/at:{then[11:]}", on=second)
     # The node may have sent its last heartbeat before that moment.
-    assert re.search("WEB (was online, on NODE1|may have been down)", reported) and truth in reported, reported
+    assert re.search("WEB (was online on NODE1|may have been down)", reported) and truth in reported, reported
 
 
 def test_a_power_loss_of_all_nodes_is_in_the_history_with_its_duration(cluster):

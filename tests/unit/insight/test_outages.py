@@ -1,15 +1,17 @@
 """Outages and availability, from histories of a few events. Times are in seconds."""
 
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
+from clussvc.global_update.undo_marks import undo_cause
 from clussvc.insight.availability import availability
 from clussvc.insight.outages import EventIndex
 from clussvc.insight.past import describe_outage
 from clussvc.insight.patterns import diagnose
 from clussvc.model.node_outage import with_times
-from clussvc.model.records import GAP, HistoryEntry, Record
+from clussvc.model.records import GAP, Author, HistoryEntry, Record
 from clussvc.model.reports import Severity
 from clussvc.model.states import ResourceState
 
@@ -30,7 +32,7 @@ def history(*events):
 
 
 def figures(entries, period=(0, 1_010_000), **options):
-    app = SimpleNamespace(name="App", state=ResourceState.ONLINE, persistent_state=True)
+    app = SimpleNamespace(name="App", type="Generic Script", state=ResourceState.ONLINE, persistent_state=True)
     config = SimpleNamespace(instances_of=lambda _: (), resources_of=lambda _: [app])
     return availability(config, [SimpleNamespace(id="g", name="WEB")], entries, (0, 1_010_000), period, **options)[0]
 
@@ -91,3 +93,33 @@ def test_diagnose_ignores_failures_that_were_requested():
 
     assert not list(diagnose(failures("an administrator forced it to fail"), []))
     assert "App fails repeatedly" in next(diagnose(failures("is_alive returned false"), [])).text
+
+
+def test_a_killed_service_gives_a_lower_bound_and_no_second_start_time():
+    exited = (100, "node.down", "A", "the service on A exited, and its resource monitors have terminated all resources")
+    report = (500, "node.outage", "A", with_times("its service exited", 404_000, 5_000))
+    entries = history(exited, (101, "resource.online", "App", "", "B"), (500, "node.up", "A"), report)
+    (outage,) = EventIndex(entries).history("WEB", ["App"]).outages
+    sentences = list(describe_outage("WEB", outage, 0))
+    assert "WEB was down for at least 1.0 s." in sentences and figures(entries).at_least
+    assert "After its return, A reported the cause: its service exited." in sentences
+
+
+def test_a_move_to_a_node_that_had_already_failed_gives_the_time_of_that_failure():
+    move = [(103, "group.moving", "WEB"), (103, "resource.offline", "App"), (103, "group.moved", "WEB", "", "B")]
+    entries = history(*move, (106, "node.down", "B", "no heartbeat for 6000 ms"), (107, "resource.online", "App"))
+    (outage,) = EventIndex(entries).history("WEB", ["App"]).outages
+    assert "failure at 1970-01-01 00:01:40 UTC, before it began" in list(describe_outage("WEB", outage, 0))[-1]
+    assert figures(entries).unplanned_ms == 4_000
+
+
+@pytest.mark.parametrize(
+    ("before", "because", "down_ms"),
+    [([], undo_cause(5), 8_000), ([], "", 0), ([(50, "group.wanted_offline", "WEB")], undo_cause(5), 0)],
+    ids=["undone", "created anew", "it was offline"],
+)
+def test_the_deletion_of_a_running_group_is_an_outage_if_it_is_undone(before, because, down_ms):
+    deleted = [(100, "resource.deleted", "App"), (100, "group.deleted", "WEB")]
+    events = history(*before, *deleted, (107, "group.created", "WEB", because), (108, "resource.online", "App"))
+    found = figures([replace(each, record=replace(each.record, author=Author(who="root"))) for each in events])
+    assert (found.unplanned_ms, found.down_now) == (down_ms, False)
