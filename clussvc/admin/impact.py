@@ -15,7 +15,7 @@ from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.impact.values import Caution, Impact
 from clussvc.groups.planning.drain import drain
 from clussvc.groups.reporting.status import is_unused_default_group
-from clussvc.groups.reporting.what_if import Changed, WhatIf, project, readiness_warnings
+from clussvc.groups.reporting.what_if import Changed, Hypothesis, WhatIf, new_owners, project, readiness_warnings
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.ports import ClusterAccess
@@ -46,6 +46,23 @@ def consequences(
         # The group only follows a node that is drained, stopped or resumed. A move that was asked for is shown.
         what_if, impact = _without_moves_of(after.groups[after.default_group].name, what_if, impact)
     return {"what_if": to_plain(what_if), "impact": to_plain(impact)}
+
+
+def checked_simulation(access: ClusterAccess, config: Config, hypothesis: Hypothesis, now_ms: int) -> WhatIf:
+    """Simulate an event with what the planner knows, and then ask the chosen nodes whether they are ready now."""
+    projection = project(config, hypothesis, now_ms=now_ms)
+    if not projection.what_if.holds:
+        return projection.what_if
+    after = projection.config
+    arrivals = {
+        group: node
+        for group, node in new_owners(config, after).items()
+        if any(each.persistent_state for each in after.resources_of(group))
+    }
+    checked = check_targets(
+        access, after, arrivals.keys(), {each for each in arrivals.values() if config.nodes[each].up}
+    )
+    return replace(projection.what_if, doubts=tuple(readiness_warnings(config, checked.config)))
 
 
 def _without_moves_of(group: str, what_if: WhatIf, impact: Impact) -> tuple[WhatIf, Impact]:

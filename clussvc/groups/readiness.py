@@ -1,4 +1,4 @@
-"""Readiness check results: the nodes that have reported that they could not run a group's resources."""
+"""The nodes that may be unable to run a group: those whose readiness check fails, and those on which it has failed."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
+from clussvc.model.resources.failures import failed_operation, root_cause
 
 
 def unready_nodes(config: Config, resources: Iterable[Resource]) -> dict[NodeId, str]:
@@ -25,3 +26,21 @@ def unready_nodes(config: Config, resources: Iterable[Resource]) -> dict[NodeId,
                 found[node.id] = f"{node.name} is not ready for {resource.name}: {reason.rstrip('.')}"
                 break
     return found
+
+
+def unresolved_failures(
+    config: Config, resources: Iterable[Resource], now_ms: int, *, starts_only: bool = False
+) -> dict[NodeId, str]:
+    """Return the nodes on which one of the resources has failed and has not run since, each with the cause.
+
+    Once the resource runs elsewhere, a failure counts for its RestartPeriod, as in status. Placement does not avoid
+    these nodes.
+    """
+    return {
+        failure.node: f"{each.name} has failed on {config.node_name(failure.node)} ({root_cause(failure.detail)})"
+        for each in resources
+        for failure in each.failures
+        if not failure.ran_again and failure.node in config.nodes
+        if not failure.recovered or now_ms - failure.last_ms < each.restart_period_ms
+        if not starts_only or failed_operation(failure.detail) == "start"
+    }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from clussvc.health.model import Health, Problem, Situation, worst
+from clussvc.health.model import NO_HISTORY, Health, History, Problem, Situation, worst
 from clussvc.health.observed import is_current, node_state, observed, unreachable_nodes, was_stopped
 from clussvc.health.replication import replications
 from clussvc.health.sources import find_problems
@@ -17,12 +17,12 @@ from clussvc.model.view import LiveView
 class Assessment:
     """The health of everything, as one node sees it at one moment. Its cost is linear in the number of resources."""
 
-    def __init__(self, config: Config, view: LiveView, now_ms: int) -> None:
+    def __init__(self, config: Config, view: LiveView, now_ms: int, history: History = NO_HISTORY) -> None:
         """Assess the configuration that the node has applied. ``now_ms`` is the wall clock."""
         self.config = config = observed(config, view)
         self.view = view
         self.is_current = is_current(view)
-        self.situation = Situation(config=config, view=view, now_ms=now_ms)
+        self.situation = Situation(config=config, view=view, now_ms=now_ms, history=history)
         self.problems = find_problems(self.situation)
         self.replications = replications(config)
         self._by_group: dict[str, list[Problem]] = {}

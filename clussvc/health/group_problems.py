@@ -11,7 +11,9 @@ from clussvc.groups.planning.placement import rejection
 from clussvc.groups.reporting.suspended import describe_suspension
 from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, command
 from clussvc.health.observed import has_ignored_failure, is_current, silent_since_ms
+from clussvc.health.replication import stale_replicas
 from clussvc.model.config import Config, Group, Resource
+from clussvc.model.ids import NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure, failed_operation, root_cause
 from clussvc.model.states import MoveCause, ResourceState
@@ -80,25 +82,39 @@ def _failures(situation: Situation, group: Group, resource: Resource) -> Iterato
         return
     records = _current_failures(situation, group, resource)
     failing = any(not each.recovered for each in records)
+    suspect = situation.history.suspected_change(resource) if failing else None
     for record in reversed(records):
         operation, node = failed_operation(record.detail), config.node_name(record.node)
         if not failing:
-            step = f"It has recovered. Fix the cause, then run: {command('group', group.name, '/clearfailures')}"
+            step = _step_after_recovery(config, group, resource, record)
         elif operation == "stop":
             step = f"Stop it by hand on {node}, or reboot {node}. The group cannot move until then."
         else:
             step = f"Fix the cause on {node}, then run: {retry}"
+        cause = root_cause(record.detail)
+        if suspect is not None and record is records[-1] and operation != "stop":
+            cause += f". It has not started successfully since {suspect.clause}"
+            step = f"Fix the cause on {node}, or undo that change: {suspect.undo}" if suspect.undo else step
         yield problem(
             code="resource-failed" if failing else "resource-recovered",
             health=Health.FAILED if failing else Health.DEGRADED,
             node=node,
             operation=operation,
             summary=f"{name} {_VERBS[operation]}{f' {record.count} times' if record.count > 1 else ''} on {node}",
-            cause=root_cause(record.detail),
+            cause=cause,
             since_ms=record.first_ms,
             count=record.count,
             next_step=step,
         )
+
+
+def _step_after_recovery(config: Config, group: Group, resource: Resource, record: NodeFailure) -> str:
+    node, clear = config.node_name(record.node), command("group", group.name, "/clearfailures")
+    if record.ran_again:
+        return f"It has run on {node} again since. To dismiss this failure: {clear}"
+    elsewhere = resource.state is ResourceState.ONLINE and group.owned is not None
+    runs = f"It runs on {config.node_name(group.owned)} now, but" if elsewhere else "It"
+    return f"{runs} may fail on {node} again. Fix the cause there, then run: {clear}"
 
 
 def _current_failures(situation: Situation, group: Group, resource: Resource) -> list[NodeFailure]:
@@ -127,13 +143,13 @@ def _not_running(situation: Situation, group: Group, resources: list[Resource], 
     problem = partial(
         Problem, kind="group", object=name, group=listed_name(config, group), node=owner, since_ms=since_ms
     )
-    wait = f"Wait, or see what it is waiting for: {command('explain', name)}"
+    wait = f"Wait, or follow its progress: {command('events', f'/object:{name}')}"
     if any(each.state is ResourceState.UNKNOWN for each in down):
         summary, step = f"The state of {name} is unknown", f"See why: {command('explain', owner)}"
         cause = f"its owner {owner} is unreachable"
         problem = partial(problem, since_ms=silent_since_ms(situation.view, group.owned, situation.now_ms))
         return problem(code="owner-unreachable", health=Health.UNKNOWN, summary=summary, cause=cause, next_step=step)
-    if group.owned is None and (blocked := _why_no_owner(config, group, resources)) is not None:
+    if group.owned is None and (blocked := _why_no_owner(situation, group, resources)) is not None:
         summary, (cause, step) = f"{name} has no node to run on", blocked
         return problem(code="no-owner", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
     if group.owned is None or group.move is not None:
@@ -157,8 +173,9 @@ def _not_running(situation: Situation, group: Group, resources: list[Resource], 
     return problem(code="group-starting", health=Health.UNKNOWN, summary=summary, cause=cause, next_step=wait)
 
 
-def _why_no_owner(config: Config, group: Group, resources: list[Resource]) -> tuple[str, str] | None:
+def _why_no_owner(situation: Situation, group: Group, resources: list[Resource]) -> tuple[str, str] | None:
     """Return why no node takes a released group, with the next step; None if one is about to."""
+    config = situation.config
     if group.move is None and group.owner is not None and (reason := maintenance_reason(config, group)):
         cause = f"it waits for {config.node_name(group.owner)}, because the {reason}"
         return cause, f"To start it on another node: {command('group', group.name, '/online')}"
@@ -166,11 +183,33 @@ def _why_no_owner(config: Config, group: Group, resources: list[Resource]) -> tu
     free = [node for node in config.nodes if node not in taken]
     reasons = [rejection(config, resources, node, allow_paused=node == group.owner) for node in free]
     if all(reasons):
-        cause = "; ".join(filter(None, reasons[:4])) or "every node already has an instance"
-        return cause, f"Start or resume a node that may run it. For details: {command('explain', group.name)}"
+        stale = stale_replicas(situation, group)
+        causes = [stale[node][0] if node in stale else reason for node, reason in zip(free, reasons, strict=True)]
+        cause = "; ".join(filter(None, causes[:4])) or "every node already has an instance"
+        return cause, _step_to_get_owner(config, resources, free)
     if wait := describe_wait(config, group):
         return wait, f"To start it on another node now: {command('group', group.name, '/moveto')}"
     return None
+
+
+def _step_to_get_owner(config: Config, resources: list[Resource], free: list[NodeId]) -> str:
+    """Return how to give the group a node, if every node without an instance of it is rejected."""
+    allowed = [
+        config.nodes[node]
+        for node in free
+        if all(node in (each.in_step or free) for each in resources)
+        if all(each.possible_owners is None or node in each.possible_owners for each in resources)
+    ]
+    if paused := next((each for each in allowed if each.up and each.paused), None):
+        return f"Resume {paused.name}: {command('node', paused.name, '/resume')}"
+    down = [each.name for each in allowed if not each.up or each.stopping]
+    start = f"Start {' or '.join(down[:4])}"
+    if down and (primary := next((each for each in resources if each.in_step), None)):
+        return (
+            f"{start}; no other replica is known to have every commit. Only if that is impossible, accept the loss of "
+            f"commits and promote another one: {command('res', primary.name, '/forceleader:NODE')}"
+        )
+    return f"{start}." if down else "Fix that on one of the nodes, or add a possible owner."
 
 
 def suspension_problems(situation: Situation) -> Iterator[Problem]:
@@ -243,9 +282,14 @@ def restart_problems(situation: Situation) -> Iterator[Problem]:
                 group=listed_name(config, group),
                 node=config.node_name(group.owned),
                 summary=f"{resource.name} has a restart pending",
-                cause=resource.restart_pending,
+                cause=resource.restart_pending + _pending_address(situation, resource),
                 next_step=command("res", config.resources[resource.instance_of or resource.id].name, "/restart"),
             )
+
+
+def _pending_address(situation: Situation, resource: Resource) -> str:
+    in_use = situation.history.value_in_use(resource, "Address") if resource.awaits_restart_for("Address") else None
+    return f"; it still uses {in_use} instead of {resource.private.get('Address')}" if in_use else ""
 
 
 def readiness_problems(situation: Situation) -> Iterator[Problem]:

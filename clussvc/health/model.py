@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
 
 from clussvc.model.config import Config, Resource
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.view import LiveView
 
 RESTART_PENDING = "restart-pending"
@@ -76,6 +77,35 @@ class Problem:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class SuspectedChange:
+    """The configuration change that probably keeps a resource from starting."""
+
+    clause: str
+    """Who changed what, and when."""
+    undo: str
+    """The command that undoes it; empty if there is none."""
+
+
+class History:
+    """The facts about the present state that only the event history has. This base class knows none."""
+
+    def stopped_by(self, resources: Sequence[Resource]) -> str:
+        """Return who set these resources to offline, when and why, as in ``by alice at TIME (reason)``."""
+        return ""
+
+    def suspected_change(self, resource: Resource) -> SuspectedChange | None:
+        """Return the change, still in effect, after which the resource has failed to start."""
+        return None
+
+    def value_in_use(self, resource: Resource, name: str) -> PropertyValue | None:
+        """Return the value with which the resource was started, for a property that waits for a restart."""
+        return None
+
+
+NO_HISTORY = History()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Situation:
     """What one node knows at one moment."""
 
@@ -84,6 +114,7 @@ class Situation:
     view: LiveView
     now_ms: int
     """Wall-clock time."""
+    history: History = NO_HISTORY
 
 
 Source = Callable[[Situation], Iterable[Problem]]

@@ -18,7 +18,9 @@ from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, co
 from clussvc.health.observed import is_current
 from clussvc.health.primary_address import address_mismatches, unapplied_address
 from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
+from clussvc.model.resources.failures import root_cause
 from clussvc.model.resources.replicas import NOT_STREAMING
 from clussvc.model.states import ResourceState
 
@@ -120,7 +122,7 @@ def replication_problems(situation: Situation) -> Iterator[Problem]:
         yield from _pending_restart(config, service)
         behind = [each for each in service.replicas if _is_behind(config, service, each)]
         if behind:
-            yield _lost_redundancy(config, service, behind)
+            yield _lost_redundancy(situation, service, behind)
         for each in behind:
             if each.resource is not None and each.role == REPLICA:
                 yield Problem(
@@ -131,7 +133,7 @@ def replication_problems(situation: Situation) -> Iterator[Problem]:
                     group=service.group.name,
                     node=each.node.name,
                     summary=f"{each.resource.name} on {each.node.name} is out of sync",
-                    cause=_cause(config, service, each),
+                    cause=_cause(situation, service, each),
                     next_step=_next_step(config, service, each),
                 )
 
@@ -174,11 +176,12 @@ def _is_behind(config: Config, service: Replication, replica: Replica) -> bool:
     return not replica.in_sync
 
 
-def _lost_redundancy(config: Config, service: Replication, behind: list[Replica]) -> Problem:
+def _lost_redundancy(situation: Situation, service: Replication, behind: list[Replica]) -> Problem:
+    config = situation.config
     group = config.groups[service.primary.group]
     others = len(service.replicas) - 1
     alone = len(behind) >= others
-    causes = dict.fromkeys(_cause(config, service, each) for each in behind[:CAUSES_MAX])
+    causes = dict.fromkeys(_cause(situation, service, each) for each in behind[:CAUSES_MAX])
     return Problem(
         code="no-sync-replica" if alone else "replication-degraded",
         health=Health.DEGRADED,
@@ -194,12 +197,44 @@ def _lost_redundancy(config: Config, service: Replication, behind: list[Replica]
     )
 
 
-def _cause(config: Config, service: Replication, replica: Replica) -> str:
-    node = replica.node.name
+def stale_replicas(situation: Situation, group: Group) -> dict[NodeId, tuple[str, str]]:
+    """Return the nodes that are up but whose replica cannot become the group's primary, with cause and next step."""
+    config, found = situation.config, {}
+    for service in (each for each in replications(config) if each.primary.group == group.id):
+        for each in service.replicas:
+            if not each.node.up or each.in_sync is not False or each.role == PRIMARY:
+                continue
+            if each.role == REPLICA and service.primary.state is not ResourceState.ONLINE:
+                cause = f"the replica on {each.node.name} is out of sync and may lack commits"
+                found[each.node.id] = cause, f"The replica on {each.node.name} can catch up only when a primary runs."
+            else:
+                cause = _cause(situation, service, each)
+                subject = f"the replica on {each.node.name} "
+                if cause.startswith(subject):
+                    cause = f"{subject}is out of sync, because it {cause.removeprefix(subject)}"
+                found[each.node.id] = cause, _next_step(config, service, each)
+    return found
+
+
+def _failure(resource: Resource) -> str:
+    """Return the root cause of a failure from which a replica has not recovered, or an empty string."""
+    details = [each.detail for each in resource.failures if not each.recovered]
+    if resource.state is ResourceState.FAILED and not details:
+        details = [resource.detail]
+    return root_cause(details[-1]) if details else ""
+
+
+def _cause(situation: Situation, service: Replication, replica: Replica) -> str:
+    config, node = situation.config, replica.node.name
     if not replica.node.up:
         return f"{node} is down"
     if replica.resource is None:
         return f"{node} runs no replica"
+    if not replica.resource.persistent_state:
+        by = situation.history.stopped_by([replica.resource])
+        return f"the replica on {node} {f'was stopped {by}' if by else 'is set to offline'}"
+    if replica.role != REPLICA and (failure := _failure(replica.resource)):
+        return f"the replica on {node} has failed ({failure})"
     if replica.role != REPLICA:
         return f"the replica on {node} {replica.resource.state.phrase}"
     if replica.in_sync is None:
@@ -213,10 +248,14 @@ def _next_step(config: Config, service: Replication, replica: Replica) -> str:
     node, resource = replica.node.name, replica.resource
     if not replica.node.up:
         return f"Start {node}. Its replica then catches up by itself."
-    if resource is not None and not resource.persistent_state:
-        return f"Start the replica: {command('group', service.group.name, '/online')}"
+    if resource is not None and replica.role != REPLICA:
+        start = command("group", config.groups[resource.group].name, "/online")
+        if not resource.persistent_state:
+            return f"Start the replica on {node}: {start}"
+        if _failure(resource):
+            return f"Fix the cause on {node}, then run: {start}"
     if resource is None or replica.role != REPLICA:
-        return f"See what the replica is waiting for: {command('explain', service.group.name)}"
+        return f"See what the replica on {node} is waiting for: {command('explain', service.group.name)}"
     if wrong := _wrong_address(config, service):
         return wrong[1]
     return (

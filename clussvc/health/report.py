@@ -99,7 +99,7 @@ def group_row(found: Assessment, group: Group) -> Plain:
         "node": _owner(config, group),
         "since_ms": _since_ms(status.resources) if found.is_current else 0,
         "parallel": has_instances(config, group),
-        "addresses": _addresses(config, config.resources_of(group.id)),
+        **_addresses(found, group),
         "maintenance": found.in_maintenance(group),
         "restart_pending": any(each.code == RESTART_PENDING for each in problems),
         "places": [SUSPENDED if suspended and node == view.node else cell for node, cell in cells],
@@ -171,7 +171,20 @@ def _since_ms(resources: Iterable[Resource]) -> int:
     return min(down) if down else max((each.since_ms for each in known), default=0)
 
 
-def _addresses(config: Config, resources: Iterable[Resource]) -> list[str]:
-    types = ((find_type(config, each.type), each) for each in resources)
-    claims = (pair for info, each in types if info is not None and info.claims for pair in claimed(info, each.private))
-    return list(dict.fromkeys(text for claim, text in claims if claim.kind == "address"))
+def _addresses(found: Assessment, group: Group) -> Plain:
+    """Return the group's addresses, apart from those that it gets only with a restart."""
+    config = found.config
+    configured, in_use = [], []
+    for resource in config.resources_of(group.id):
+        info = find_type(config, resource.type)
+        if info is None or not info.claims:
+            continue
+        configured += [text for claim, text in claimed(info, resource.private) if claim.kind == "address"]
+        values = dict(resource.private)
+        for name in (name for claim in info.claims if claim.kind == "address" for name in claim.properties):
+            members = resource_instances(config, resource) or [resource]
+            if waiting := next((each for each in members if each.awaits_restart_for(name)), None):
+                values[name] = found.situation.history.value_in_use(waiting, name) or ""
+        in_use += [text for claim, text in claimed(info, values) if claim.kind == "address"]
+    pending = [each for each in dict.fromkeys(configured) if each not in in_use]
+    return {"addresses": list(dict.fromkeys(in_use)), "pending_addresses": pending}

@@ -4,24 +4,28 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from clussvc.global_update.instances import resource_instances
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.impact.losses import listed
 from clussvc.groups.networks import failed_network_nodes
-from clussvc.groups.planning.failover_policy import better_owners
-from clussvc.groups.planning.placement import rejection
-from clussvc.groups.readiness import unready_nodes
-from clussvc.groups.reporting.explain import explain_group, unresolved_failures
+from clussvc.groups.planning.failover_policy import better_owners, failback
+from clussvc.groups.planning.placement import Hosting, rejection
+from clussvc.groups.readiness import unready_nodes, unresolved_failures
+from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.resilience import loss_of_network, problems_after, second_failure_problems
-from clussvc.groups.reporting.what_if import NodesDie, project, simulate
+from clussvc.groups.reporting.what_if import NodesDie, failure_warnings, project, readiness_warnings, simulate
 from clussvc.health.assessment import Assessment
 from clussvc.health.model import Problem, command
+from clussvc.health.replication import stale_replicas
 from clussvc.membership.connectivity import interface_states
 from clussvc.model.config import Config, Group, Network, Node, Resource
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import InterfaceState, ResourceState
 from clussvc.resources.dependency import is_blocked_by
+
+_LACKS_REPLICAS = ("no-owner", "no-sync-replica", "replication-degraded")
 
 
 def describe_problems(problems: Iterable[Problem]) -> Iterator[str]:
@@ -36,19 +40,25 @@ def describe_resource(found: Assessment, resource: Resource) -> Iterator[str]:
     config = found.config
     group, members = config.groups[resource.group], resource_instances(config, resource) or [resource]
     for each in (config.resources[member.id] for member in members):
-        yield _describe_state(config, each)
+        yield _describe_state(found, each)
     names, problems = {each.name for each in (resource, *members)}, found.problems_of(group)
     own = [each for each in problems if each.kind == "resource" and each.object in names]
     down = any(each.persistent_state and each.state is not ResourceState.ONLINE for each in members)
     yield from describe_problems(own or (problems if down else ()))
 
 
-def _describe_state(config: Config, resource: Resource) -> str:
+def _describe_stop(found: Assessment, name: str, resources: Sequence[Resource]) -> str:
+    by = found.situation.history.stopped_by(resources)
+    return f"{name} is set to offline{f'; it was stopped {by}' if by else ''}."
+
+
+def _describe_state(found: Assessment, resource: Resource) -> str:
+    config = found.config
     group, name = config.groups[resource.group], resource.name
     below = [config.resources[each] for each in resource.depends_on]
     away = {each.id: each.name for each in below if each.state is not ResourceState.ONLINE}
     if resource.state is ResourceState.OFFLINE and not resource.persistent_state:
-        return f"{name} is set to offline. To start it: {command('res', name, '/online')}"
+        return f"{_describe_stop(found, name, [resource])} To start it: {command('res', name, '/online')}"
     if group.owned is None:
         return f"{name} is waiting, because its group {group.name} has no owner."
     if resource.state is ResourceState.OFFLINE and is_blocked_by(resource, away):
@@ -59,18 +69,24 @@ def _describe_state(config: Config, resource: Resource) -> str:
 def describe_group_problems(found: Assessment, group: Group) -> Iterator[str]:
     """Explain why a group is not online, or not on its preferred node. Yields nothing if all is well."""
     yield from describe_problems(found.problems_of(group))
-    if not found.is_wanted(group) and any(found.config.resources_of(group.id)):
-        yield f"{group.name} is set to offline. To start it: {command('group', group.name, '/online')}"
+    config = found.config
+    steps = {each.next_step for each in found.problems_of(group)}
+    if any(each.code in _LACKS_REPLICAS for each in found.problems_of(group)):
+        further = dict.fromkeys(step for _, step in stale_replicas(found.situation, group).values())
+        yield from (f"  {step}" for step in further if step not in steps)
+    for each in config.instances_of(group.id) if found.is_wanted(group) and config.instances_of(group.id) else [group]:
+        if not found.is_wanted(each) and (resources := list(config.resources_of(each.id))):
+            yield f"{_describe_stop(found, each.name, resources)} To start it: {command('group', each.name, '/online')}"
     if group.owned is not None and group.move is None and group.preferred_owners[:1] not in ((), (group.owned,)):
-        yield from _describe_failback(found.config, group)
+        yield from _describe_failback(found.config, group, found.situation.now_ms)
 
 
-def _describe_failback(config: Config, group: Group) -> Iterator[str]:
+def _describe_failback(config: Config, group: Group, now_ms: int) -> Iterator[str]:
     """Explain why a group stays away from the nodes that it prefers to its owner."""
     resources, better = list(config.resources_of(group.id)), better_owners(group)
     unready = {**unready_nodes(config, resources), **failed_network_nodes(config, resources)}
     obstacles = {node: rejection(config, resources, node) or unready.get(node) for node in better}
-    failed = unresolved_failures(config, resources)
+    failed = unresolved_failures(config, resources, now_ms)
     able = [node for node, reason in obstacles.items() if not reason]
     target = next((config.node_name(node) for node in able if node not in failed), None)
     if target is None and able:
@@ -90,8 +106,19 @@ def _describe_failback(config: Config, group: Group) -> Iterator[str]:
         nodes = " or ".join(map(config.node_name, better))
         reason = f"failback starts only when {nodes} joins or is resumed, which has not happened since the group left"
     else:
-        reason = "its failback is waiting, as the policies below show"
+        reason = _failback_wait(config, group, resources, now_ms)
     yield f"It prefers {target}, but {reason}. To fail back: {command('group', group.name, f'/moveto:{target}')}"
+
+
+def _failback_wait(config: Config, group: Group, resources: list[Resource], now_ms: int) -> str:
+    """Return what a failback that is due is waiting for."""
+    planned = failback(config, group, resources=resources, hosting=Hosting.of(config), now_ms=now_ms)
+    if planned is None:
+        broken = group.halted or group.failover or any(each.state is ResourceState.FAILED for each in resources)
+        return "a failed group does not fail back" if broken else "a group there has anti-affinity with it"
+    if planned.opens_ms is not None:
+        return f"its failback window opens only at {group.failback_window_start_h:02}:00"
+    return "it fails back only after that node has been up for long enough (FailbackDelay)"
 
 
 def describe_placement(
@@ -105,6 +132,9 @@ def describe_placement(
         yield f"Compare it with {' or '.join(passed[:3])}, where the checks pass."
     failures = [each for each in found.problems_of(group) if each.node == node.name and each.operation]
     yield from describe_problems(failures)
+    if stale := stale_replicas(found.situation, group).get(node.id):
+        yield from (f"{node.name} cannot take {group.name}: {stale[0]}.", f"  {stale[1]}")
+        return
     for each in explained.candidates:
         if each.node == node.name and not (each.able and problems):
             yield f"{each.words}."
@@ -143,18 +173,34 @@ def unsafe_shutdown(node: Node) -> str:
     return f"{node.name} cannot be shut down safely."
 
 
-def describe_shutdown(config: Config, node: Node, now_ms: int) -> Iterator[str]:
-    """Explain whether a node that is up can be shut down safely."""
+def describe_shutdown(config: Config, node: Node, now_ms: int, stored: Config | None = None) -> Iterator[str]:
+    """Explain whether a node that is up can be shut down safely.
+
+    ``config`` has the results of readiness checks made just now, which a drain uses. ``stored`` has the last reported
+    ones, which a failover uses.
+    """
     loss = NodesDie(nodes=(node.id,), what=node.name)
     if reasons := list(problems_after(config, loss, now_ms)):
         yield from (unsafe_shutdown(node), *reasons)
         return
-    impact = assess(Comparison.of(config, project(config, loss, now_ms=now_ms)))
+    projection = project(config, loss, now_ms=now_ms)
+    if failures := failure_warnings(config, projection.config, now_ms, starts_only=True):
+        yield unsafe_shutdown(node)
+        for name, sentence in failures.items():
+            yield sentence
+            yield f"  Move it elsewhere first, or fix the cause and run: {command('group', name, '/clearfailures')}"
+        return
+    impact = assess(Comparison.of(config, projection))
     if impact.risky:
         yield from (unsafe_shutdown(node), *(each.text for each in impact.warnings if each.risky))
         return
     moves = listed(f"{one.group} to {one.target}" for one in impact.moves if one.running)
     yield f"{node.name} can be shut down safely. Running groups that would move: {moves or 'none'}."
+    yield from projection.what_if.failed_before
+    if stored is not None and stored.nodes != config.nodes:
+        undrained = replace(project(stored, loss, now_ms=now_ms).config, nodes=config.nodes)
+        for doubt in readiness_warnings(stored, undrained):
+            yield f"Without a drain, a node that is not ready would be tried first for {doubt}"
     if impact.stops:
         yield f"These instances would stop until it is back: {listed(one.group for one in impact.stops)}."
     if needed := next(second_failure_problems(config, node, now_ms), ""):

@@ -113,14 +113,19 @@ def describe_simulation(data: Mapping[str, Any]) -> str:
 
 def describe_consequences(data: Mapping[str, Any]) -> str:
     """Describe the steps that the cluster would take, and the resulting owners."""
-    changes = [f"{one['group']}: {one['before'] or '(none)'} -> {one['after'] or '(none)'}" for one in data["changes"]]
+    moves = [
+        f"{one['group']}: {one['before'] or '(none)'} -> {one['after']}" for one in data["changes"] if one["after"]
+    ]
+    stops = [f"{one['group']} on {one['before']}" for one in data["changes"] if not one["after"]]
     return paragraphs(
         [],
         [
             ("What would happen:", data["steps"]),
-            ("Groups that would move:", changes),
+            ("Groups that would move:", moves),
+            ("Groups that would lose their node:", stops),
             ("Groups that no node could take:", data["blocked"]),
             ("Groups that would move to a node that is not ready for them:", data.get("doubts", [])),
+            ("Known failures:", data.get("failed_before", [])),
             ("Later:", data["later"]),
             ("", [f"Groups that would stay where they are: {data['unchanged']}"]),
         ],

@@ -52,17 +52,18 @@ def _shares(wanted: Sequence[int], room: int) -> list[int]:
 
 def _head(health: Data, paint: Paint, columns: int | None) -> list[str]:
     quorum, level = health["quorum"], health["health"]
-    tolerance = "; tolerates a node failure" if quorum["tolerates_node_failure"] else "; tolerates no node failure"
-    if health["counts"]["failed"]:
-        tolerance = ""  # A failed group rules tolerance out, which here would read as a problem of the quorum.
+    tolerance = "; tolerates a node failure" if quorum["tolerates_node_failure"] else ""
+    # Without quorum, or with a group that is not online, the headline already has the reason.
+    risk = health.get("node_failure_risk") if quorum["held"] and not health["counts"]["failed"] else ""
     votes = f"{quorum['type']}; votes: {quorum['votes']}, needed: {quorum['needed']}"
     name = shortened(cell(health["cluster"]), None if columns is None else max(columns - 50, 10))
     answered = shortened(f" (reported by {cell(health['answered_by'])})", None if columns is None else 32)
     held = f"held ({votes}){tolerance}" if quorum["held"] else f"NOT HELD ({votes})"
     return [
         f"Cluster {paint(name, 'heading')}: {paint(level, level)}{answered}",
-        shortened(cell(health["headline"]), columns),
+        *_wrapped(cell(health["headline"]), columns, 3),
         paint(shortened(f"Quorum: {held}", columns), "" if quorum["held"] else "failed"),
+        *(_wrapped(cell(f"At risk: {risk}"), columns, 2) if risk else ()),
     ]
 
 
@@ -82,7 +83,7 @@ def _groups(health: Data, paint: Paint, columns: int | None, lines: int) -> list
     if not total:
         return []
     shown = groups if len(groups) == total < lines else groups[: max(lines - 2, 0)]
-    rows = [(one["name"], one["health"], state_of(one), _nodes_of(one), tables.text(one["addresses"])) for one in shown]
+    rows = [(one["name"], one["health"], state_of(one), _nodes_of(one), tables.text(_addresses(one))) for one in shown]
     table = terminal.table(("GROUP", "HEALTH", "STATE", "NODE", "ADDRESSES"), rows, paint, columns) if shown else []
     if len(shown) == total:
         return table
@@ -96,6 +97,10 @@ def state_of(one: Data) -> str:
     """Return the observed state of a group or resource, with its marks."""
     marks = [mark for mark in ("maintenance", "restart_pending") if one.get(mark)]
     return str(one["observed"]) + (f" ({', '.join(marks).replace('_', ' ')})" if marks else "")
+
+
+def _addresses(group: Data) -> list[str]:
+    return [*group["addresses"], *(f"pending {each}" for each in group.get("pending_addresses", ()))]
 
 
 def _nodes_of(group: Data) -> str:
@@ -121,9 +126,9 @@ def replication_of(group: Data) -> str:
         if one.get("role") == "primary":
             return f"{one['node']} primary"
         if not one.get("role"):
-            return f"{one['node'] or 'one replica'} NOT running"
+            return f"{one['node'] or 'one replica'} not running"
         lag = f" (lag {units.rounded(one['lag_bytes'], 'B')})" if one.get("lag_bytes") else ""
-        return f"{one['node']} {'in sync' if one['in_sync'] else 'NOT in sync'}{lag}"
+        return f"{one['node']} {'in sync' if one['in_sync'] else 'out of sync'}{lag}"
 
     members = [*group["instances"]] if any(each.get("role") for each in group["instances"]) else []
     members.sort(key=lambda each: (each.get("role") != "primary", bool(each.get("role") and each["in_sync"])))
@@ -185,7 +190,7 @@ def group_details(group: Data, owners: Sequence[str], now_ms: int, paint: Paint)
             ("State", f"{state_of(group)}{since}"),
             ("Desired state", group["desired"]),
             ("Node", _nodes_of(group)),
-            ("Addresses", group["addresses"]),
+            ("Addresses", _addresses(group)),
             ("Preferred owners", list(owners)),
             ("Replication", replication_of(group) or group.get("replication", "")),
         ],

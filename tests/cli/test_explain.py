@@ -2,12 +2,19 @@
 
 from __future__ import annotations
 
+import json
 import re
+import time
 from dataclasses import replace
 
 import pytest
 
+from clussvc.global_update.updates import ReportStates, ResourceFailure, SetResourceWarning
+from clussvc.model.ids import NodeId
+from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.records import Selection
+from cluster_cli.main import execute
+from cluster_cli.verbs import overview
 from tests.cli.configuration.test_restore import APPLICATION, cluster
 
 __all__ = ["cluster"]
@@ -42,6 +49,12 @@ def test_the_change_that_broke_a_resource_comes_first_and_can_be_undone(cluster,
     first, second, *_ = (line for line in cluster(f"explain {question}").splitlines() if "Undo: " in line)
     assert re.search("APP failed to start after this change, which is the likely cause: .* CommandLine of APP", first)
     assert "changed Description of APP" in second
+
+    undo = first.partition("Undo: cluster /undo:")[2]
+    opening, step, *_ = cluster("explain WEB").splitlines()
+    assert re.search("not started successfully since .* changed CommandLine from '/bin/true' to '/bin/false'", opening)
+    assert step.endswith(f"undo that change: cluster /undo:{undo}")
+    assert step.strip() in cluster("/health", status=13)
 
     cluster(f"{first.partition('Undo: cluster ')[2]} /yes")
     assert cluster.resource("APP").private["CommandLine"] == "/bin/true"
@@ -106,3 +119,85 @@ def test_status_names_a_group_whose_client_network_does_not_work(cluster):
         cluster.access.report_interfaces(node, "", tuple({"NODE1", "NODE2", "NODE3"} - {node}))
 
     assert "SHOP may be unreachable for its clients" in cluster("explain SHOP")
+
+
+def health(cluster):
+    assert execute(("/health",), json=True, socket_path=cluster.socket) == 0
+    return json.loads(cluster.capsys.readouterr().out)
+
+
+def status(cluster):
+    return "\n".join(overview.overview(health(cluster), lambda text, style: text, (80, 40)))
+
+
+def test_changes_and_explain_say_who_started_moved_and_stopped_a_group(cluster):
+    cluster("group WEB /online:NODE2 /reason:launch", "group WEB /moveto:NODE3", "group WEB /offline /reason:night")
+    stop, move, start = cluster("explain WEB /changes").partition("Operations, newest first:\n")[2].splitlines()
+    assert re.fullmatch(r"  \S+ stopped group WEB at .* UTC: night\.", stop)
+    assert re.fullmatch(r"  \S+ moved group WEB from NODE2 to NODE3 at .* UTC, without giving a reason\.", move)
+    assert re.fullmatch(r"  \S+ started group WEB on NODE2 at .* UTC: launch\.", start)
+    for name in ("WEB", "APP"):
+        assert re.match(rf"{name} is set to offline; it was stopped by .* \(night\)", cluster(f"explain {name}"))
+
+
+def test_a_database_explains_why_its_replicas_are_out_of_sync(cluster):
+    cluster("group SQL /create /node:NODE2 /template:postgresql-ha address=192.0.2.50/24", "group SQL /online")
+    config = cluster.access.config()
+    number = {config.node_name(each.owned): each.name[-1] for each in config.groups.values() if each.instance_of}
+    cluster.access.report_in_sync("SQL Primary", "NODE2")
+    cluster.access.failing = {f"SQL Replica#{number['NODE3']}"}
+    cluster(f"group 'SQL Replicas#{number['NODE1']}' /offline '/reason:disk swap'")
+    start = f"Start the replica on NODE1: cluster group 'SQL Replicas#{number['NODE1']}' /online"
+
+    assert "At risk: Without NODE2, no node could take SQL: the replica" in status(cluster)
+    assert "..." not in status(cluster).partition("Quorum")[0]
+    assert "disk swap" in cluster("explain SQL /changes")
+    on_first = cluster("explain SQL /node:NODE1")
+    assert on_first.startswith("NODE1 cannot take SQL: ") and "(disk swap)" in on_first and start in on_first
+    assert "has failed (it was told to fail)" in cluster("explain SQL /node:NODE3")
+
+    cluster.access.kill("NODE2")
+    cause, step, further, *_ = cluster("explain SQL").splitlines()
+    assert "(disk swap)" in cause and "(it was told to fail)" in cause
+    assert step.startswith("  Start NODE2; ") and step.endswith("/forceleader:NODE") and start in further
+
+
+def test_predictions_name_a_recent_failure_on_the_target_until_the_group_has_run_there(cluster, monkeypatch):
+    monkeypatch.setattr(cluster.access, "_now_ms", lambda: time.time_ns() // 1_000_000)
+    cluster("group WEB /setowners:NODE1,NODE2,NODE3")
+    failure = ResourceFailure(resource=cluster.resource("APP").id, detail="online failed: no port", count=1)
+    cluster.access.hold = True
+    cluster("group WEB /online /wait:0", status=997 & 0xFF)
+    cluster.access.hold = False
+    assert cluster.access.execute(ReportStates(node=NodeId(2), incarnation=1, lines=(), failures=(failure,))) is None
+    questions = ("simulate node NODE1 down", "explain NODE1", "explain WEB", "group WEB /moveto:NODE2 /whatif")
+
+    for question in questions:
+        assert "APP has failed on NODE2 (no port)" in cluster(question), question
+    assert "cannot be shut down safely" in cluster("explain NODE1")
+    assert "It runs on NODE1 now, but may fail on NODE2 again." in cluster("explain WEB")
+
+    cluster("group WEB /moveto:NODE2", "group WEB /moveto:NODE1")
+    for question in questions:
+        assert "APP has failed on NODE2" not in cluster(question), question
+    assert "It has run on NODE2 again since." in cluster("explain WEB")
+
+
+def test_predictions_follow_the_planner_if_a_node_has_not_yet_reported_that_it_is_not_ready(cluster):
+    cluster("group WEB /setowners:NODE1,NODE2,NODE3", "group WEB /online")
+    cluster.access.replies["NODE2"] = {"problems": {"APP": ["the program is missing"]}}
+    simulated, explained = cluster("simulate node NODE1 down"), cluster("explain NODE1")
+    assert "WEB: NODE1 -> NODE2" in simulated and "NODE2 is not ready for APP: the program is missing" in simulated
+    assert "WEB to NODE3" in explained and re.search("Without a drain, .* WEB: NODE2 is not ready", explained)
+
+
+def test_status_shows_the_address_in_use_until_the_resource_restarts(cluster):
+    cluster("res IP /create /group:WEB '/type:IP Address' /priv Address=10.0.0.200 SubnetMask=255.255.255.0")
+    cluster("group WEB /online", "res IP /priv Address=10.0.0.201", "res IP /priv Address=10.0.0.202")
+    text, address = f"{RESTART_PENDING_PREFIX}Address", cluster.resource("IP").id
+    cluster.access.execute(SetResourceWarning(resource=address, node=NodeId(1), key=RESTART_PENDING_KEY, text=text))
+
+    (row,) = health(cluster)["groups"]
+    assert (["10.0.0.200"], ["10.0.0.202"]) == (row["addresses"], row["pending_addresses"])
+    assert "10.0.0.200, pending 10.0" in status(cluster)
+    assert "it still uses 10.0.0.200 instead of 10.0.0.202" in cluster("explain WEB")

@@ -42,9 +42,9 @@ def effect_notes(config: Config, desired: Resource, remarks: Mapping[Remark, str
     promoted_agent = resource.type == _AGENT and any(primary_resources_of(config, resource))
     if Remark.CANNOT_RELOAD in remarks or promoted_agent or (not decider and needing_restart(resource.type, changed)):
         undone = all(any(each.awaits_restart_for(name) for each in running) for name in changed)
-        unless = ", unless this restores what it runs with" if undone else ""
+        unless = " No restart is needed if you have changed it back to the value in use." if undone else ""
         step = "" if Remark.WARNING in remarks else f" To restart it: {restart}"
-        yield f"{subject} needs a restart to apply {names}{unless}.{step}"
+        yield f"{subject} needs a restart to apply {names}.{unless}{step}"
     elif decider and Remark.RELOADS not in remarks:
         yield (
             f"{subject} applies {names} now if its {decider} accepts the reload. If status shows 'restart pending' "

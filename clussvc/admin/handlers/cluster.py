@@ -13,6 +13,7 @@ from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.handlers.properties import private_changes_of, private_rows
 from clussvc.admin.handlers.waiting import wait_for_operation
+from clussvc.admin.impact import checked_simulation
 from clussvc.admin.many import Change, prepare
 from clussvc.admin.own_certificate import expiry_ms_of
 from clussvc.admin.roles import Role, find_role
@@ -42,7 +43,6 @@ from clussvc.groups.reporting.what_if import (
     NodeResumed,
     NodeReturns,
     ResourceFails,
-    simulate,
 )
 from clussvc.health.overview import overview
 from clussvc.health.tolerance import tolerance
@@ -339,7 +339,7 @@ class ClusterHandler(Handler):
         simulate``.
         """
         config = quorum_checks.config_with_access(self.access)
-        return simulate(config, self._hypothesis(kind, event, name, to), now_ms=self._wall_ms())
+        return checked_simulation(self.access, config, self._hypothesis(kind, event, name, to), self._wall_ms())
 
     @query()
     def any_node_may_fail(self) -> Any:

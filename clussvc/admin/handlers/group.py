@@ -17,7 +17,7 @@ from clussvc.admin.roles import Role
 from clussvc.admin.values import Assigned, common_changes
 from clussvc.admin.views import dto, instances
 from clussvc.admin.views.dto import Plain
-from clussvc.admin.views.health import assess, health_keys
+from clussvc.admin.views.health import assess, assess_with_history, health_keys
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.groups.planning.rolling_restart import restart_steps
@@ -53,7 +53,7 @@ class GroupHandler(Handler):
     @query()
     def health(self, name: str) -> Plain:
         """Return the group's desired state, observed state and health, with its ``resources`` and ``problems``."""
-        return group_report(assess(self.config, self.access.view()), self.group(name))
+        return group_report(assess_with_history(self.access, self.config), self.group(name))
 
     @query()
     def instance(self, name: str, node: str) -> str:

@@ -17,13 +17,13 @@ from clussvc.admin.handlers.base import Handler, Refused, query
 from clussvc.admin.handlers.evidence import EvidenceCollector, Sections
 from clussvc.admin.roles import Role
 from clussvc.admin.views.dto import Plain
-from clussvc.admin.views.health import assess, recent_tolerance
+from clussvc.admin.views.health import assess, assess_with_history, recent_tolerance
 from clussvc.global_update.undo_marks import UNDOS, Undos
 from clussvc.groups.reporting.suspended import suspension_sentence
 from clussvc.health.model import command
 from clussvc.health.observed import is_current, unreachable_nodes
 from clussvc.health.report import cluster_report
-from clussvc.insight import findings, past, patterns, present
+from clussvc.insight import findings, operations, past, patterns, present
 from clussvc.insight.findings import Finding
 from clussvc.insight.health_findings import describe_cluster, with_problems
 from clussvc.insight.network_paths import path_findings
@@ -59,9 +59,10 @@ class InsightHandler(Handler):
         if not 0 <= lines_max <= LINES_MAX:
             raise Refused(reports.bad_argument(f"Request 0 to {LINES_MAX} lines."))
         config = self.config
-        found = assess(config, self.access.view())
-        safe = recent_tolerance(config, found).safe
-        return cluster_report(found, lines_max=lines_max, matching=matching, tolerates_node_failure=safe)
+        found = assess_with_history(self.access, config)
+        tolerance = recent_tolerance(config, found)
+        report = cluster_report(found, lines_max=lines_max, matching=matching, tolerates_node_failure=tolerance.safe)
+        return {**report, "node_failure_risk": next(iter(tolerance.because), "")}
 
     @query()
     def explain(self, name: str = "", about: str = "", at_ms: int = 0, node: str = "", kind: str = "") -> Plain:
@@ -81,7 +82,7 @@ class InsightHandler(Handler):
         if about == "refusals":
             parts: Sections = [("", self._refusals(target.name if target else "", at_ms or _now_ms()))]
         elif about == "changes":
-            parts = [("", self._changes(target, at_ms))]
+            parts = self._changes(target, at_ms)
         elif target is None:
             parts = self._cluster(at_ms)
         elif isinstance(target, Group | Resource):
@@ -119,8 +120,9 @@ class InsightHandler(Handler):
                 for each in others
             )
             return [present.unsafe_shutdown(node), *reasons]
-        checked = check_others(self.access, quorum_checks.config_with_access(self.access), node)
-        return [*present.describe_shutdown(checked.config, node, _now_ms()), *checked.unchecked]
+        stored = quorum_checks.config_with_access(self.access)
+        checked = check_others(self.access, stored, node)
+        return [*present.describe_shutdown(checked.config, node, _now_ms(), stored), *checked.unchecked]
 
     def _find_object(self, name: str, kind: str) -> Group | Resource | Node | Network:
         for word in KINDS:
@@ -136,7 +138,7 @@ class InsightHandler(Handler):
         if about or at_ms:
             each_one = config.instances_of(group.id)[:SHOWN_MAX] or [group]
             return [part for each in each_one for part in evidence.explain_group(each, at_ms)]
-        found = assess(config, self.access.view())
+        found = assess_with_history(self.access, config)
         general = [] if found.is_current else [each for each in found.problems if each.kind == "cluster"]
         if suspended := suspension_sentence(config, group, found.view):
             resumes = "It resumes when this node is a member again, unless it has run elsewhere by then."
@@ -172,7 +174,7 @@ class InsightHandler(Handler):
         if at_ms:
             return [("Last events up to that time:", self._last(Selection(until_ms=at_ms)))]
         checked = self._findings([])
-        return list(describe_cluster(assess(self.config, self.access.view()), checked))
+        return list(describe_cluster(assess_with_history(self.access, self.config), checked))
 
     def _last(self, only: Selection) -> list[str]:
         found = self._evidence.newest(only, 1)[-SHOWN_MAX:]
@@ -180,7 +182,7 @@ class InsightHandler(Handler):
             "There are no events up to that time."
         ]
 
-    def _changes(self, target: Group | Resource | Node | Network | None, at_ms: int) -> list[str]:
+    def _changes(self, target: Group | Resource | Node | Network | None, at_ms: int) -> Sections:
         names = self._evidence.names(tag_of(type(target)).lower(), [target.name]) if target else ()
         names += tuple(each.name for each in self.config.resources_of(target.id)) if isinstance(target, Group) else ()
         entries = self._evidence.newest(Selection(objects=names, numbered=True, until_ms=at_ms))
@@ -188,10 +190,18 @@ class InsightHandler(Handler):
         suspects = self._evidence.suspects(failing[:SHOWN_MAX])
         others = past.by_relevance(past.settings_changed(entries, creations=True), failing, suspects)
         undos = Undos(self._evidence.newest(replace(UNDOS, until_ms=at_ms)))
-        return [
+        changes = [
             *map(past.describe_suspect, suspects),
             *(past.describe_change(each, value, undos.undone_by(each.cursor)) for each, value in others[:SHOWN_MAX]),
-        ] or ["The event history records no matching changes."]
+        ]
+        if isinstance(target, Group | Resource):
+            names += operations.related_names(self.config, target)
+        requests = self._evidence.newest(Selection(objects=names, names=operations.EVENTS, until_ms=at_ms))
+        requested = [operations.describe_operation(each) for each in reversed(requests) if each.record.author.who]
+        return [
+            ("", changes or ["The event history records no matching changes."]),
+            ("Operations, newest first:", requested[:SHOWN_MAX]),
+        ]
 
     def _failing(self, target: Group | Resource | Node | Network | None) -> list[str]:
         """Return the names of the target's resources that have failed and are not online again."""

@@ -11,8 +11,10 @@ from clussvc.health.assessment import Assessment
 from clussvc.health.model import Health, Problem
 from clussvc.health.report import problem_rows
 from clussvc.health.tolerance import tolerance_obstacle
+from clussvc.insight.recorded import RecordedHistory
 from clussvc.model.config import Config
 from clussvc.model.view import LiveView
+from clussvc.ports import ClusterAccess
 
 _OUTLOOK = ResilienceCache(time.monotonic)
 
@@ -20,6 +22,12 @@ _OUTLOOK = ResilienceCache(time.monotonic)
 def assess(config: Config, view: LiveView) -> Assessment:
     """Assess the cluster now."""
     return Assessment(config, view, time.time_ns() // 1_000_000)
+
+
+def assess_with_history(access: ClusterAccess, config: Config) -> Assessment:
+    """Assess the cluster now, and complete the first problems with facts from the event history."""
+    history = RecordedHistory(config, lambda only, limit: access.history(after=0, limit=limit, only=only))
+    return Assessment(config, access.view(), time.time_ns() // 1_000_000, history)
 
 
 def health_keys(health: Health, problems: Iterable[Problem]) -> dict[str, Any]:

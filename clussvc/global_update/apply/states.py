@@ -59,7 +59,7 @@ def report_states(config: Config, update: ReportStates, at_ms: int) -> Result:
             records += _resource_records(updated, node.name)
     if not changed:
         return Accepted(config=config, records=tuple(records))
-    reported = with_resources(config, map(_with_recovery, changed.values()))
+    reported = with_resources(config, (_with_recovery(config, each) for each in changed.values()))
     affected = list(dict.fromkeys(resource.group for resource in changed.values()))
     records += _group_records(config, reported, affected, node.name, at_ms)
     return Accepted(config=reported, records=tuple(records))
@@ -109,10 +109,14 @@ def _with_failure(resource: Resource, failure: ResourceFailure, node: NodeId, at
     return replace(without_ignored_failure(resource), failures=(*kept.values(), record), since_ms=since_ms)
 
 
-def _with_recovery(resource: Resource) -> Resource:
+def _with_recovery(config: Config, resource: Resource) -> Resource:
     if not resource.failures or resource.state is not ResourceState.ONLINE:
         return resource
-    return replace(resource, failures=tuple(replace(each, recovered=True) for each in resource.failures))
+    owner = config.groups[resource.group].owned
+    failures = (
+        replace(each, recovered=True, ran_again=each.ran_again or each.node == owner) for each in resource.failures
+    )
+    return replace(resource, failures=tuple(failures))
 
 
 def _failure_record(config: Config, failure: ResourceFailure, node: str) -> tuple[Record, ...]:

@@ -69,6 +69,7 @@ def assess(compared: Comparison, *, of_document: bool = False, more: Iterable[Ca
         *_outages(compared, stopped, of_document=of_document),
         *_deleted_while_running(deletes),
         *_unready_targets(compared, arrivals, ran),
+        *(Caution(code="target-failed-before", text=each) for each in compared.projection.what_if.failed_before),
         *_requested_failures(before, after),
         *(unserved_farms(before, after) if compared.projection.what_if.holds else ()),
         *more,
@@ -187,7 +188,7 @@ def _outages(compared: Comparison, stopped: Set[ResourceId], *, of_document: boo
         elif wanted and group.id not in then.owners:
             if group.instance_of is None or group.instance_of not in serving:
                 reason = compared.projection.blocked.get(group.id, "it would have no owner")
-                yield Caution(code="cannot-move", text=f"Group {group.name} would stop: {reason}.", risky=True)
+                yield Caution(code="cannot-move", text=f"Group {group.name} would stop, because {reason}.", risky=True)
         elif wanted or of_document:
             node = before.node_name(compared.now.owners.get(group.id, group.owned))
             names = losses.listed(each.name for each in members)

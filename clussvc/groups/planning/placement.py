@@ -42,6 +42,8 @@ from clussvc.model.states import MoveCause
 from clussvc.resources.known_types import is_type_missing
 from clussvc.resources.replicas.sync_set import out_of_sync_reason
 
+NO_CANDIDATE = "no node can take it: "
+"""How the reason begins if every node is rejected."""
 _FAILED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 _ORDERED = (*_FAILED, MoveCause.NODE_DOWN, MoveCause.NODE_STOPPING)
 

@@ -244,7 +244,7 @@ def _previous_owner(draft: _Draft, group: Group) -> Choice | None:
         # The placement rules may find a better node, or choose this one again.
         return None
     name = draft.config.node_name(group.owner)
-    because = f"{name} owned it before and can take it again"
+    because = f"{name} was also its previous owner"
     if group.move is not None and group.move.cause is MoveCause.FAILBACK and group.move.to is not None:
         because = f"{_lost_target(draft, group, group.move)}; it returns to {name}"
     return Choice(node=group.owner, because=because)

@@ -5,7 +5,7 @@ The explanation is computed by the same functions that make the decisions, so it
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from clussvc.global_update.instances import possible_nodes
@@ -23,11 +23,10 @@ from clussvc.groups.planning.placement import (
     rejection,
 )
 from clussvc.groups.planning.planner import plan
-from clussvc.groups.readiness import unready_nodes
+from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource, failovers_in_period
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
-from clussvc.model.resources.failures import root_cause
 from clussvc.model.states import MoveCause
 from clussvc.model.view import NodeUptime
 
@@ -74,7 +73,7 @@ def explain_group(
         group=group.name,
         owner=_owner(config, group),
         because=_because(group),
-        candidates=tuple(_candidates(config, group, resources, hosting)),
+        candidates=tuple(_candidates(config, group, resources, hosting, now_ms)),
         next=_next_owner_text(config, group, resources, hosting, now_ms),
         policies=tuple(_policies(config, group, resources, hosting, now_ms, uptimes)),
     )
@@ -96,22 +95,15 @@ def _because(group: Group) -> str:
     who, moved, rest = reason.partition(" moved it")
     if moved and " " not in who:  # The name of an account must keep its case.
         reason = f"it was moved by {who}{rest}"
+    reason = reason.replace("an administrator brings it online", "an administrator brought it online")
     return f"{reason[:1].upper()}{reason[1:]}." if reason else ""
 
 
-def unresolved_failures(config: Config, resources: Iterable[Resource]) -> dict[NodeId, str]:
-    """Return the nodes on which one of the resources has failed and has not run since, each with the cause."""
-    return {
-        failure.node: f"{each.name} has failed on {config.node_name(failure.node)} ({root_cause(failure.detail)})"
-        for each in resources
-        for failure in each.failures
-        if not failure.recovered and failure.node in config.nodes
-    }
-
-
-def _candidates(config: Config, group: Group, resources: list[Resource], hosting: Hosting) -> Iterator[Candidate]:
+def _candidates(
+    config: Config, group: Group, resources: list[Resource], hosting: Hosting, now_ms: int
+) -> Iterator[Candidate]:
     avoided = {**unready_nodes(config, resources), **failed_network_nodes(config, resources)}
-    failed = unresolved_failures(config, resources)
+    failed = unresolved_failures(config, resources, now_ms)
     for node in node_list(config, group):
         name = config.node_name(node)
         preference = _preference(group, node)
@@ -121,7 +113,7 @@ def _candidates(config: Config, group: Group, resources: list[Resource], hosting
             continue
         reason = obstacle(config, group, node, resources=resources, hosting=hosting)
         if reason is not None:
-            yield Candidate(node=name, able=False, words=f"{reason}{preference}")
+            yield Candidate(node=name, able=False, words=f"{_capitalized(reason)}{preference}")
             continue
         other = hosting.anti_affinity_conflict(group, node)
         if node in avoided:
@@ -135,6 +127,11 @@ def _candidates(config: Config, group: Group, resources: list[Resource], hosting
             yield Candidate(node=name, able=True, words=f"{apart}{preference}")
         else:
             yield Candidate(node=name, able=True, words=f"{name} can take it{preference}")
+
+
+def _capitalized(reason: str) -> str:
+    """Start a reason with a capital, unless it starts with a name."""
+    return f"The {reason.removeprefix('the ')}" if reason.startswith("the ") else reason
 
 
 def _preference(group: Group, node: NodeId) -> str:
@@ -152,7 +149,7 @@ def _next_owner_text(config: Config, group: Group, resources: list[Resource], ho
                 return f"It goes to {config.node_name(update.to)}: {update.because}."
         for blocked in planned.blocked:
             if blocked.group == group.id:
-                return f"It is blocked: {blocked.because}."
+                return f"It is blocked, because {blocked.because}."
         raise AssertionError(group.id)
     if reason := maintenance_reason(config, group):
         return f"If a resource fails, no action is taken: the {reason}."
@@ -171,11 +168,13 @@ def _next_owner_text(config: Config, group: Group, resources: list[Resource], ho
             f"{_threshold_reached_text(config, allowance)}."
         )
     if choice.node is None:
-        return f"If a resource exhausts its restarts, the group stays: {choice.because}."
+        return f"If a resource exhausts its restarts, the group stays, because {choice.because}."
     idle = " and nothing else in the group is running" if allowance.threshold_reached else ""
+    failed = unresolved_failures(config, resources, now_ms).get(choice.node)
+    doubt = f" It may fail there too: {failed}." if failed else ""
     return (
         f"If a resource exhausts its restarts{idle}, the group fails over to {config.node_name(choice.node)}: "
-        f"{choice.because}."
+        f"{choice.because}.{doubt}"
     )
 
 
@@ -305,7 +304,7 @@ def _explain_parallel(
                 Candidate(node=name, able=True, words=f"{name} has {instance_by_node[node].name}{preference}")
             )
         elif reason is not None:
-            candidates.append(Candidate(node=name, able=False, words=f"{reason}{preference}"))
+            candidates.append(Candidate(node=name, able=False, words=f"{_capitalized(reason)}{preference}"))
         else:
             spare.append(name)
             candidates.append(Candidate(node=name, able=True, words=f"{name} can take an instance{preference}"))

@@ -143,9 +143,10 @@ def problems_after(config: Config, loss: NodesDie, now_ms: int) -> Iterator[str]
         if group.name in ownerless and _serves(config, group):
             reason = next((each for each in outcome.blocked if each.startswith(f"{group.name}: ")), f"{group.name}.")
             yield f"Without {loss.what}, no node could take {reason}"
-    yield from (
-        f"Without {loss.what}, a group would move to a node that is not ready for it: {each}" for each in outcome.doubts
-    )
+    for doubt in outcome.doubts:
+        moved = (each for each in config.groups.values() if doubt.startswith(f"{each.name}: "))
+        if any(one.persistent_state for each in moved for one in config.resources_of(each.id)):
+            yield f"Without {loss.what}, a group would move to a node that is not ready for it: {doubt}"
 
 
 def _serves(config: Config, group: Group) -> bool:

@@ -29,9 +29,9 @@ from clussvc.global_update.updates import (
 )
 from clussvc.groups.planning.failover_delay import describe_delay, failover_delay_ms
 from clussvc.groups.planning.failover_policy import failback
-from clussvc.groups.planning.placement import Hosting
+from clussvc.groups.planning.placement import NO_CANDIDATE, Hosting
 from clussvc.groups.planning.planner import plan
-from clussvc.groups.readiness import unready_nodes
+from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.conditional import conditional
 from clussvc.membership.regroup import next_eviction
 from clussvc.model.config import Config, Group, Node, Resource
@@ -146,6 +146,8 @@ class WhatIf:
     """The failbacks that would follow when a failback window opens."""
     doubts: tuple[str, ...] = ()
     """The groups that would move to a node that is not ready for them, and why."""
+    failed_before: tuple[str, ...] = ()
+    """The groups that would move to a node on which they have recently failed, with that failure."""
     holds: bool = True
     """Whether the remaining nodes would hold quorum."""
 
@@ -226,9 +228,13 @@ def project(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> Projectio
         steps=(*simulation.steps, *_failover_delays(config, hypothesis)),
         changes=changes,
         unchanged=_count(config) - len(changes),
-        blocked=tuple(f"{simulation.config.groups[one.group].name}: {one.because}." for one in final.blocked),
+        blocked=tuple(
+            f"{simulation.config.groups[one.group].name}: {one.because.removeprefix(NO_CANDIDATE)}."
+            for one in final.blocked
+        ),
         later=tuple(_pending_failbacks(simulation.config, now_ms)) if final.next_ms is not None else (),
         doubts=tuple(readiness_warnings(config, simulation.config)),
+        failed_before=tuple(failure_warnings(config, simulation.config, now_ms).values()),
     )
     return Projection(
         what_if=what_if, config=simulation.config, blocked={one.group: one.because for one in final.blocked}
@@ -486,13 +492,30 @@ def _changes(before: Config, after: Config) -> Iterator[OwnerChange]:
 
 def readiness_warnings(before: Config, after: Config) -> Iterator[str]:
     """Yield the readiness problems of the nodes that would receive groups."""
-    resources = after.resources_by_group()
-    for group in after.groups.values():
-        old = before.groups[group.id].owned if group.id in before.groups else None
-        if group.owned is not None and group.owned != old:
-            reason = unready_nodes(after, resources[group.id]).get(group.owned)
-            if reason is not None:
-                yield f"{group.name}: {reason}."
+    for group, node in new_owners(before, after).items():
+        if reason := unready_nodes(after, after.resources_of(group)).get(node):
+            yield f"{after.groups[group].name}: {reason}."
+
+
+def failure_warnings(before: Config, after: Config, now_ms: int, *, starts_only: bool = False) -> dict[str, str]:
+    """Return a sentence, by group name, for each group that would start on a node on which it has recently failed."""
+    found = {}
+    for group, node in new_owners(before, after).items():
+        # The earlier configuration has the failure records, which a request to come online clears.
+        known = (before.resources.get(each.id, each) for each in after.resources_of(group) if each.persistent_state)
+        if failure := unresolved_failures(after, known, now_ms, starts_only=starts_only).get(node):
+            name = after.groups[group].name
+            found[name] = f"{name} would move to {after.node_name(node)} and may fail again: {failure}."
+    return found
+
+
+def new_owners(before: Config, after: Config) -> dict[GroupId, NodeId]:
+    """Return the groups that would get another owner, each with that node."""
+    return {
+        group.id: group.owned
+        for group in after.groups.values()
+        if group.owned is not None and (group.id not in before.groups or group.owned != before.groups[group.id].owned)
+    }
 
 
 def _pending_failbacks(config: Config, now_ms: int) -> Iterator[str]:

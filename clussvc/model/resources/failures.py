@@ -41,6 +41,8 @@ class NodeFailure:
     count: int = 1
     recovered: bool = False
     """Whether the resource has been online since, on any node."""
+    ran_again: bool = False
+    """Whether the resource has been online since on this same node."""
 
 
 def failed_operation(detail: str) -> str:

@@ -76,7 +76,7 @@ def test_status_fits_one_screen_with_a_failed_group_a_lost_node_and_no_quorum(cl
         run("group start BAD --on NODE1 --no-wait")
         status_shows(run, "BAD +failed +Failed")
         status_shows(run, "  Next: .* cluster group start BAD")
-        assert "tolerates no node failure" not in run("status --check", ExitCode.UNHEALTHY)
+        assert "At risk" not in run("status --check", ExitCode.UNHEALTHY)
     finally:
         run("group stop BAD --wait")
         run("resource delete Bad --force")
@@ -84,7 +84,7 @@ def test_status_fits_one_screen_with_a_failed_group_a_lost_node_and_no_quorum(cl
 
     third.crash()
     status_shows(run, "NODE3 +failed +Down")
-    status_shows(run, "Quorum: held .* tolerates no node failure")
+    status_shows(run, "At risk: Without NODE")
     assert "Quorum would be lost" in run("node stop NODE2", ExitCode.NEEDS_FORCE)
 
     second.crash()

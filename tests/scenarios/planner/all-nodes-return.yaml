@@ -9,6 +9,6 @@ plan:
   - assign SQL to NODE1
   - assign WEB to NODE2
 because:
-  - NODE1 owned it before and can take it again
-  - NODE2 owned it before and can take it again
+  - NODE1 was also its previous owner
+  - NODE2 was also its previous owner
 then: {SQL: NODE1, WEB: NODE2}

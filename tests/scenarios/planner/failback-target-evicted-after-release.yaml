@@ -7,5 +7,5 @@ event: [NODE1 returns, it is decided, NODE1 dies, SQL is released, NODE1 is evic
 plan:
   - assign SQL to NODE2
 because:
-  - NODE2 owned it before and can take it again
+  - NODE2 was also its previous owner
 then: {SQL: NODE2}

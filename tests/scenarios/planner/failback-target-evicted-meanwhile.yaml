@@ -7,5 +7,5 @@ event: [NODE1 returns, it is decided, NODE1 dies, NODE1 is evicted, SQL is relea
 plan:
   - assign SQL to NODE2
 because:
-  - NODE2 owned it before and can take it again
+  - NODE2 was also its previous owner
 then: {SQL: NODE2}

@@ -7,5 +7,5 @@ event: [NODE1 dies, everything settles, NODE1 returns]
 plan:
   - assign WEB#1 to NODE1
 because:
-  - NODE1 owned it before and can take it again
+  - NODE1 was also its previous owner
 then: {WEB#1: NODE1, WEB#2: NODE2}

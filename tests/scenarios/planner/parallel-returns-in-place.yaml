@@ -9,7 +9,7 @@ plan:
   - nobody takes WEB#1
   - nobody takes WEB#2
 because:
-  - NODE3 owned it before and can take it again
+  - NODE3 was also its previous owner
   - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 already has WEB#3'
   - 'no node can take it: NODE1 is down; NODE2 is down; NODE3 already has WEB#3'
 then: {WEB#1: null, WEB#2: null, WEB#3: NODE3}

@@ -7,5 +7,5 @@ event: [NODE1 is paused, NODE1 dies, NODE1 returns]
 plan:
   - assign SQL to NODE1
 because:
-  - NODE1 owned it before and can take it again
+  - NODE1 was also its previous owner
 then: {SQL: NODE1}

@@ -7,5 +7,5 @@ event: [NODE1 is being stopped, everything settles, NODE1 has stopped, NODE1 ret
 plan:
   - assign SQL to NODE1
 because:
-  - NODE1 owned it before and can take it again
+  - NODE1 was also its previous owner
 then: {SQL: NODE1}

@@ -62,7 +62,7 @@ def test_blocked_group_shows_the_planners_reason() -> None:
 
     assert answer.owner == "SQL has no owner; its last owner was NODE1."
     assert answer.because == "NODE1 went down: it is silent."
-    assert answer.next == "It is blocked: no node can take it: NODE1 is down."
+    assert answer.next == "It is blocked, because no node can take it: NODE1 is down."
 
 
 def test_unowned_group_shows_its_next_owner() -> None:
@@ -84,7 +84,7 @@ def test_moving_group_shows_target_and_reason() -> None:
 
 def test_group_without_another_node_stays_after_a_failure() -> None:
     assert explained(cluster(node(1), group("SQL", 1))).next == (
-        "If a resource exhausts its restarts, the group stays: there is no other node."
+        "If a resource exhausts its restarts, the group stays, because there is no other node."
     )
 
 

@@ -85,8 +85,7 @@ def test_blocked_group_is_reported_with_all_reasons() -> None:
 
     assert answer.changes == (OwnerChange(group="SQL", before="NODE1", after=None),)
     assert answer.blocked == (
-        "SQL: no node can take it: NODE1 is down; NODE2 is not a possible owner of APP; NODE3 is not a possible "
-        "owner of APP.",
+        "SQL: NODE1 is down; NODE2 is not a possible owner of APP; NODE3 is not a possible owner of APP.",
     )
 
 

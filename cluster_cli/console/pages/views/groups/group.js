@@ -26,7 +26,7 @@ function figures(group, nowMs) {
     stat("Observed state", group.observed, { detail: since, tone }),
     stat("Desired state", group.desired),
     stat(group.parallel ? "Nodes" : "Node", nodesOf(group), { detail: placement }),
-    stat("Address", group.addresses.length ? addressesOf(group) : "None"),
+    stat("Address", group.addresses.length || group.pending_addresses?.length ? addressesOf(group) : "None"),
   );
 }
 

@@ -25,7 +25,11 @@ export function marks({ health, maintenance, restart_pending: restartPending }) 
 }
 
 export const stateBadges = (one) => h("span.badges", stateBadge(one.observed, one.health), marks(one));
-export const addressesOf = ({ addresses }) => joined(addresses.map((each) => h("span.mono", each)));
+export const addressesOf = ({ addresses, pending_addresses: pending = [] }) =>
+  joined([
+    ...addresses.map((each) => h("span.mono", each)),
+    ...pending.map((each) => h("span.muted", h("span.mono", each), " (pending)")),
+  ]);
 
 export const byNode = (instances) => instances.toSorted((a, b) => a.node.localeCompare(b.node, "en", { numeric: true }));
 
