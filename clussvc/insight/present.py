@@ -14,15 +14,14 @@ from clussvc.groups.planning.failover_policy import better_owners, failback
 from clussvc.groups.planning.placement import Hosting, rejection
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.explain import explain_group
-from clussvc.groups.reporting.resilience import loss_of_network, problems_after, second_failure_problems
-from clussvc.groups.reporting.what_if import NodesDie, failure_warnings, project, readiness_warnings, simulate
+from clussvc.groups.reporting.resilience import problems_after, second_failure_problems
+from clussvc.groups.reporting.what_if import NodesDie, failure_warnings, project, readiness_warnings
 from clussvc.health.assessment import Assessment
 from clussvc.health.model import Problem, command
 from clussvc.health.replication import stale_replicas
-from clussvc.membership.connectivity import interface_states
-from clussvc.model.config import Config, Group, Network, Node, Resource
+from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.service_log.lines import format_time
-from clussvc.model.states import InterfaceState, ResourceState
+from clussvc.model.states import ResourceState
 from clussvc.resources.dependency import is_blocked_by
 
 _LACKS_REPLICAS = ("no-owner", "no-sync-replica", "replication-degraded")
@@ -140,32 +139,6 @@ def describe_placement(
             yield f"{each.words}."
             if each.able and group.owned != node.id:
                 yield f"{explained.owner} {explained.because}"
-
-
-def describe_network_loss(config: Config, network: Network, now_ms: int) -> Iterator[str]:
-    """Explain what the failure of a network would do, and how to prevent that."""
-    loss = loss_of_network(config, network)
-    reasons, outcome = list(problems_after(config, loss, now_ms)), simulate(config, loss, now_ms=now_ms)
-    yield f"The cluster {'does not tolerate' if reasons else 'tolerates'} the failure of {network.name}."
-    yield from reasons
-    if not network.internal:
-        return
-    left = [each for each in config.nodes.values() if each.up and each.id not in loss.nodes]
-    others = [
-        other.name
-        for other in config.all_networks
-        if other.internal and other.id != network.id
-        if all(interface_states(config, other).get(each.id) is InterfaceState.UP for each in left)
-    ]
-    if not outcome.holds or not others:
-        if loss.nodes:
-            yield "Connect the nodes with a second network, or give this one redundant interfaces and switches."
-        return
-    yield f"{', '.join(each.name for each in left)} would continue over {others[0]}."
-    if cut_off := ", ".join(map(config.node_name, loss.nodes)):
-        moves = ", ".join(f"{each.group} to {each.after}" for each in outcome.changes[:10] if each.after)
-        yield f"{cut_off} would be cut off. Groups that would move: {moves or 'none'}."
-        yield f"Give {cut_off} a working address on {others[0]}."
 
 
 def unsafe_shutdown(node: Node) -> str:

@@ -26,6 +26,7 @@ from clussvc.health.report import cluster_report
 from clussvc.insight import findings, operations, past, patterns, present
 from clussvc.insight.findings import Finding
 from clussvc.insight.health_findings import describe_cluster, with_problems
+from clussvc.insight.network_loss import describe_network
 from clussvc.insight.network_paths import path_findings
 from clussvc.insight.resource_findings import property_findings
 from clussvc.insight.suspension_findings import suspension_findings
@@ -168,7 +169,7 @@ class InsightHandler(Handler):
         elif about or at_ms:
             yield from self._last(Selection(objects=(target.name,), until_ms=at_ms))
         else:
-            yield from present.describe_network_loss(self.config, target, _now_ms())
+            yield from describe_network(self.config, target, _now_ms())
 
     def _cluster(self, at_ms: int) -> Sections:
         if at_ms:
@@ -281,7 +282,7 @@ class InsightHandler(Handler):
         until_ms = min(until_ms or now_ms, now_ms)
         since_ms = since_ms or until_ms - 30 * DAY_MS
         if not 0 <= since_ms < until_ms:
-            raise Refused(reports.bad_argument("The period must begin after 1970, before its end, and in the past."))
+            raise Refused(reports.bad_argument(_period_problem(since_ms, until_ms, now_ms)))
         if group:
             groups = [found := self.group(group), *config.instances_of(found.id)]
         else:
@@ -338,6 +339,15 @@ class InsightHandler(Handler):
     @property
     def _evidence(self) -> EvidenceCollector:
         return EvidenceCollector(self.access, _now_ms())
+
+
+def _period_problem(since_ms: int, until_ms: int, now_ms: int) -> str:
+    if min(since_ms, until_ms) < 0:
+        return "The period begins before 1970. Give a later start."
+    if since_ms >= now_ms:
+        return f"The period begins in the future; it is now {format_time(now_ms)}. Give an earlier start."
+    start, end = format_time(since_ms), format_time(until_ms)
+    return f"The period begins at {start}, which is not before its end at {end}. Give an earlier start or a later end."
 
 
 def _now_ms() -> int:
