@@ -32,6 +32,8 @@ def consequences(
     """Return ``what_if`` and ``impact`` of valid updates. ``drained`` are the nodes that they drain."""
     hypothesis = Changed(updates=tuple(updates), unreachable=_unreachable(access, before))
     compared = Comparison.of(before, project(before, hypothesis, now_ms=time.time_ns() // 1_000_000))
+    if not compared.projection.what_if.holds:
+        compared = replace(compared, quorum_lost_anyway=not _causes_quorum_loss(before, hypothesis))
     after, arrivals = compared.after, compared.arrivals()
     checked = check_targets(access, after, arrivals.keys(), set(arrivals.values()))
     compared = replace(compared, projection=replace(compared.projection, config=checked.config))
@@ -63,6 +65,16 @@ def checked_simulation(access: ClusterAccess, config: Config, hypothesis: Hypoth
         access, after, arrivals.keys(), {each for each in arrivals.values() if config.nodes[each].up}
     )
     return replace(projection.what_if, doubts=tuple(readiness_warnings(config, checked.config)))
+
+
+def _causes_quorum_loss(config: Config, change: Changed) -> bool:
+    """Return whether the change decides the loss of quorum, whether the unreachable nodes return or not."""
+
+    def holds(updates: tuple[Update, ...], unreachable: frozenset[NodeId]) -> bool:
+        hypothesis = Changed(updates=updates, unreachable=unreachable)
+        return project(config, hypothesis, now_ms=time.time_ns() // 1_000_000).what_if.holds
+
+    return any(holds((), each) and not holds(change.updates, each) for each in {change.unreachable, frozenset()})
 
 
 def _without_moves_of(group: str, what_if: WhatIf, impact: Impact) -> tuple[WhatIf, Impact]:

@@ -32,6 +32,8 @@ class Comparison:
     projection: Projection
     now: Forecast
     then: Forecast
+    quorum_lost_anyway: bool = False
+    """Quorum is lost already, or will be lost without the operation."""
 
     @classmethod
     def of(cls, before: Config, projection: Projection) -> Comparison:
@@ -83,7 +85,7 @@ def assess(compared: Comparison, *, of_document: bool = False, more: Iterable[Ca
         moves=tuple(_moves(compared, {before.resources[each].group for each in ran - stopped})),
         deletes=deletes,
         warnings=tuple(sorted(cautions, key=lambda each: not each.risky)),
-        quorum_lost=not compared.projection.what_if.holds,
+        quorum_lost=not compared.projection.what_if.holds and not compared.quorum_lost_anyway,
         risky=any(each.risky for each in cautions),
     )
 
@@ -169,6 +171,10 @@ def _deleted_while_running(deletes: Iterable[Deletion]) -> Iterator[Caution]:
 def _outages(compared: Comparison, stopped: Set[ResourceId], *, of_document: bool) -> Iterator[Caution]:
     """Yield a warning for each group that stops although the command does not ask for that."""
     before, after, then = compared.before, compared.after, compared.then
+    if compared.quorum_lost_anyway:
+        text = "The cluster has lost quorum or is about to, whether or not this change is made."
+        yield Caution(code="no-quorum", text=f"{text} Without quorum, groups stop and changes are refused.")
+        return
     if not any(each.up for each in after.nodes.values()):
         yield Caution(code="quorum-lost", text="No node would be left running, so all groups would stop.", risky=True)
         return

@@ -206,10 +206,13 @@ def project(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> Projectio
         return Projection(what_if=refused, config=config)
     held, quorum = quorum_outlook(simulation.config)
     if not held:
+        step = "No node could make decisions, and the remaining nodes would stop their groups."
+        if not any(each.up for each in simulation.config.nodes.values()):
+            step = "No group would run until the nodes are started again."
         outage = WhatIf(
             event=event,
             quorum=quorum,
-            steps=("No node could make decisions, and the remaining nodes would stop their groups.",),
+            steps=(step,),
             changes=tuple(
                 OwnerChange(group=group.name, before=config.node_name(group.owned), after=None)
                 for group in config.groups.values()

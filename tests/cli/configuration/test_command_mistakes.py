@@ -3,6 +3,8 @@
 import pytest
 
 from cluster_cli import impact
+from cluster_cli.commands.lifecycle import whole_cluster
+from cluster_cli.session import WaitState
 from tests.cli.test_linux_style import access, run
 
 __all__ = ["access", "run"]
@@ -91,3 +93,40 @@ def test_the_level_of_an_error_is_spelled_out(run, access):
 
 def test_a_notification_may_name_the_events_of_suspension(run):
     assert 0 == run("config set NotifyEvents=group.resumed,group.terminated").exit_code
+
+
+def test_a_mistyped_event_filter_is_an_error_and_a_note_in_the_cluster_exe_syntax(web):
+    for filters, code, advice in (
+        ("--object WBE", 4, "did you mean 'WEB'"),
+        ("--kind gruop", 2, "did you mean 'group'"),
+        ("--kind group.move", 2, "did you mean 'group.moved'"),
+        ("--kind error", 2, "use cluster, node, group"),
+        ("--since 1h --until 2h", 2, "swap --since and --until"),
+        ("--since 2999-01-01", 0, "in the future"),
+        ("--by nobody-here", 0, "no change by 'nobody-here'"),
+        ("--kind rare.event", 0, "no event named 'rare.event'"),
+        ("--kind fence --object web", 0, "No event matches"),
+    ):
+        done = web(f"events list {filters}")
+        assert (code, "", True) == (done.exit_code, done.stdout, advice in done.stderr), done.output
+    old = web("events /object:WBE")
+    assert (0, True) == (old.exit_code, "did you mean 'WEB'" in old.stderr)
+    web("group delete WEB --force")
+    assert 0 == web("events list --object WEB --kind fence").exit_code
+
+
+def test_a_loss_of_quorum_that_the_command_does_not_cause_needs_no_force(web, access):
+    web("group start WEB")
+    access.kill("NODE3")
+    assert 7 == web("node stop NODE2").exit_code
+    access.hold = True
+    web("node stop NODE2 --force")
+    assert "whether or not" in web("group stop WEB --dry-run").stdout
+    access.quorum = False
+    assert [6, 6] == [web(line).exit_code for line in ("group stop WEB", "node stop NODE1")]
+
+
+def test_a_shutdown_speaks_of_no_remaining_nodes_and_advises_the_same_syntax(web, monkeypatch):
+    assert "remaining" not in web("stop --all --dry-run").output
+    monkeypatch.setattr(whole_cluster, "_still_answers", lambda session: (WaitState.DONE, ""))
+    assert web("stop --all --force").output.endswith("run on any node: cluster start --all\n")

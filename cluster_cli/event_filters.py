@@ -1,0 +1,96 @@
+"""Finds out why an event filter matches nothing: a typing mistake, or just no such event."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Mapping
+from difflib import get_close_matches
+from typing import Any, Final
+
+from clussvc.admin.client import CommandRefused
+from clussvc.model.user_input.notification import EVENTS
+from clussvc.model.user_input.spelling import closest_name
+from cluster_cli.session import CommandFailed, Session
+
+KINDS: Final = ("cluster", "node", "group", "resource", "network", "fence", "resourcetype")
+_SERVED: Final = ("Group", "Resource", "Node", "Network", "Fence")
+EVENTS_SEARCHED: Final = 1_000
+"""How many of the newest events are searched for a similar name."""
+
+
+def explain_no_match(session: Session, only: Mapping[str, Any], *, follow: bool) -> None:
+    """Report why no event has passed the filter.
+
+    A Linux-style command fails if the filter is a mistake. A cluster.exe line only warns, and keeps its exit code.
+    """
+    strict = session.on_risk == "refuse"
+    try:
+        _check_period(only)
+        _check_kind(session, only.get("kind", ""))
+        _check_object(session, only.get("object", ""))
+    except CommandFailed as mistake:
+        # One may follow the events of an object that is yet to be created.
+        if strict and not (follow and mistake.report.code == "object-not-found"):
+            raise
+        if follow:
+            session.print_warning(f"Warning: {mistake}")
+        else:
+            session.note(str(mistake))
+        return
+    if not follow and (remark := _remark(session, only) or ("No event matches." if strict else "")):
+        session.note(remark)
+
+
+def _check_period(only: Mapping[str, Any]) -> None:
+    if only.get("since_ms", 0) > only.get("until_ms", float("inf")):
+        message = "The period ends before it begins; swap /since and /until. An age such as 2h counts back from now."
+        raise CommandFailed(87, message, "bad-argument")
+
+
+def _check_kind(session: Session, kind: str) -> None:
+    if not kind or kind.casefold() in (*KINDS, *EVENTS) or _newest(session, kind=kind):
+        return
+    if near := closest_name(kind, (*KINDS, *EVENTS)):
+        raise CommandFailed(87, f"There is no kind of event {kind!r}; did you mean {near!r}?", "bad-argument")
+    if "." not in kind or "*" in kind:  # Any other name may be that of a rare event.
+        remedy = f"use {', '.join(KINDS)}, or the name of an event such as group.moved"
+        raise CommandFailed(87, f"There is no kind of event {kind!r}; {remedy}.", "bad-argument")
+
+
+def _check_object(session: Session, name: str) -> None:
+    if not name or _newest(session, object=name):
+        return
+    names = [each for served in _SERVED for each in _names(session, served)]
+    if name.casefold() not in map(str.casefold, names):
+        near = _suggestion(name, [*names, *(each["object"] for each in _newest(session, EVENTS_SEARCHED))])
+        problem = f"Neither the configuration nor the event history has an object {name!r}"
+        raise CommandFailed(87, f"{problem}{near or '; check the name.'}", "object-not-found")
+
+
+def _remark(session: Session, only: Mapping[str, Any]) -> str:
+    """Describe a filter that is valid but doubtful."""
+    if (who := only.get("who")) and not _newest(session, who=who):
+        near = _suggestion(who, filter(None, (each.get("who") for each in _newest(session, EVENTS_SEARCHED))))
+        return f"The event history has no change by {who!r}{near or '.'}"
+    if (kind := only.get("kind")) and kind.casefold() not in (*KINDS, *EVENTS) and not _newest(session, kind=kind):
+        return f"The event history has no event named {kind!r}{_suggestion(kind, EVENTS) or '.'}"
+    if only.get("since_ms", 0) > time.time() * 1_000:
+        return "The period begins in the future. Times are in UTC."
+    return ""
+
+
+def _names(session: Session, served: str) -> list[str]:
+    try:
+        return [each["name"] for each in session.call(served, "status")]
+    except CommandRefused:
+        return []
+
+
+def _newest(session: Session, limit: int = 1, **only: str) -> list[Mapping[str, Any]]:
+    return list(session.call("EventStream", "newest", limit, **({"only": only} if only else {}))["events"])
+
+
+def _suggestion(typed: str, known: Iterable[str]) -> str:
+    spelled = {each.casefold(): each for each in known}
+    near = get_close_matches(typed.casefold()[:80], spelled, 1)
+    return f"; did you mean {spelled[near[0]]!r}?" if near else ""
