@@ -8,14 +8,15 @@ from typing import Final
 from clussvc.global_update.object_values import PRIVATE
 from clussvc.health.model import History, SuspectedChange, command
 from clussvc.insight.causes import likely_cause
-from clussvc.model.config import Config, Resource
+from clussvc.insight.operations import related_names
+from clussvc.model.config import Config, Group, Resource
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import HistoryEntry, Selection
 from clussvc.model.security.secrets import MASK
 from clussvc.model.service_log.lines import format_time
 
-QUERIES_MAX: Final = 20
-"""The history is queried at most this often for one assessment. Further problems are reported without its facts."""
+QUERIES_MAX: Final = 10
+"""The limit of queries for one assessment, since each may scan the whole history. Further problems lack its facts."""
 EVENTS_MAX: Final = 500
 VALUE_LENGTH_MAX: Final = 60
 _REQUESTS: Final = tuple(f"{kind}.wanted_{state}" for kind in ("group", "resource") for state in ("online", "offline"))
@@ -24,14 +25,19 @@ _REQUESTS: Final = tuple(f"{kind}.wanted_{state}" for kind in ("group", "resourc
 class RecordedHistory(History):
     """The facts that this node's event history has. Use one object for one assessment."""
 
-    def __init__(self, config: Config, query: Callable[[Selection, int], Sequence[HistoryEntry]]) -> None:
-        """Use ``query`` to read up to a number of matching events, oldest first."""
+    def __init__(
+        self, config: Config, query: Callable[[Selection, int], Sequence[HistoryEntry]], group: Group | None
+    ) -> None:
+        """Read events, oldest first, with ``query``. With a group, read only those that concern it."""
         self._config, self._query = config, query
+        self._names = None if group is None else frozenset(related_names(config, group))
         self._results: dict[Selection, Sequence[HistoryEntry]] = {}
 
     def _newest(
         self, objects: Sequence[str], names: tuple[str, ...] = (), limit: int = EVENTS_MAX
     ) -> Sequence[HistoryEntry]:
+        if self._names is not None and self._names.isdisjoint(objects):
+            return ()
         only = Selection(objects=tuple(dict.fromkeys(objects)), names=names, newest=True)
         if only not in self._results and len(self._results) < QUERIES_MAX:
             self._results[only] = self._query(only, limit)

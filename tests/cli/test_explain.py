@@ -9,7 +9,8 @@ from dataclasses import replace
 
 import pytest
 
-from clussvc.global_update.updates import ReportStates, ResourceFailure, SetResourceWarning
+from clussvc.global_update.updates import OnlineGroup, ReportStates, ResourceFailure, SetResourceWarning
+from clussvc.insight import recorded
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
 from clussvc.model.records import Selection
@@ -201,3 +202,11 @@ def test_status_shows_the_address_in_use_until_the_resource_restarts(cluster):
     assert (["10.0.0.200"], ["10.0.0.202"]) == (row["addresses"], row["pending_addresses"])
     assert "10.0.0.200, pending 10.0" in status(cluster)
     assert "it still uses 10.0.0.200 instead of 10.0.0.202" in cluster("explain WEB")
+
+
+def test_a_group_is_explained_in_full_however_many_others_have_failed(cluster, monkeypatch):
+    monkeypatch.setattr(recorded, "QUERIES_MAX", 1)
+    cluster("group WEB /offline /reason:night", "group BAD /create", f"res BROKEN /create /group:BAD {APPLICATION}")
+    cluster.access.failing = {"BROKEN"}
+    cluster.access.execute(OnlineGroup(group=cluster.group("BAD").id))
+    assert "(night)" in cluster("explain WEB")

@@ -53,7 +53,8 @@ class GroupHandler(Handler):
     @query()
     def health(self, name: str) -> Plain:
         """Return the group's desired state, observed state and health, with its ``resources`` and ``problems``."""
-        return group_report(assess_with_history(self.access, self.config), self.group(name))
+        group = self.group(name)
+        return group_report(assess_with_history(self.access, self.config, group), group)
 
     @query()
     def instance(self, name: str, node: str) -> str:

@@ -139,7 +139,7 @@ class InsightHandler(Handler):
         if about or at_ms:
             each_one = config.instances_of(group.id)[:SHOWN_MAX] or [group]
             return [part for each in each_one for part in evidence.explain_group(each, at_ms)]
-        found = assess_with_history(self.access, config)
+        found = assess_with_history(self.access, config, group)
         general = [] if found.is_current else [each for each in found.problems if each.kind == "cluster"]
         if suspended := suspension_sentence(config, group, found.view):
             resumes = "It resumes when this node is a member again, unless it has run elsewhere by then."

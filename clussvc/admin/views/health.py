@@ -12,7 +12,7 @@ from clussvc.health.model import Health, Problem
 from clussvc.health.report import problem_rows
 from clussvc.health.tolerance import tolerance_obstacle
 from clussvc.insight.recorded import RecordedHistory
-from clussvc.model.config import Config
+from clussvc.model.config import Config, Group
 from clussvc.model.view import LiveView
 from clussvc.ports import ClusterAccess
 
@@ -24,9 +24,9 @@ def assess(config: Config, view: LiveView) -> Assessment:
     return Assessment(config, view, time.time_ns() // 1_000_000)
 
 
-def assess_with_history(access: ClusterAccess, config: Config) -> Assessment:
-    """Assess the cluster now, and complete the first problems with facts from the event history."""
-    history = RecordedHistory(config, lambda only, limit: access.history(after=0, limit=limit, only=only))
+def assess_with_history(access: ClusterAccess, config: Config, group: Group | None = None) -> Assessment:
+    """Assess the cluster now, with facts from the event history for the first problems or for one group."""
+    history = RecordedHistory(config, lambda only, limit: access.history(after=0, limit=limit, only=only), group)
     return Assessment(config, access.view(), time.time_ns() // 1_000_000, history)
 
 
