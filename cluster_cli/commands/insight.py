@@ -193,7 +193,7 @@ def _events(invocation: Invocation, session: Session) -> Screen:
         if len(answer["events"]) == requested:
             remedy = f"Raise /limit (at most {EVENTS_MAX}), or read from the oldest with /after:0."
             session.note(f"The list shows only the newest events, up to the limit of {limit}. {remedy}")
-    if not events and only:
+    if not events and (only or invocation.has("after")):
         from cluster_cli.event_filters import explain_no_match
 
         explain_no_match(session, only, follow=invocation.has("follow"))

@@ -106,6 +106,7 @@ def test_a_mistyped_event_filter_is_an_error_and_a_note_in_the_cluster_exe_synta
         ("--by nobody-here", 0, "no change by 'nobody-here'"),
         ("--kind rare.event", 0, "no event named 'rare.event'"),
         ("--kind fence --object web", 0, "No event matches"),
+        ("--after 99999999", 0, "No event matches"),
     ):
         done = web(f"events list {filters}")
         assert (code, "", True) == (done.exit_code, done.stdout, advice in done.stderr), done.output
