@@ -342,7 +342,7 @@ def stop_node(config: Config, update: StopNode) -> Result:
         return Accepted(config=config)
     leaving = [_leaving(group, node) for group in config.groups_owned_by(node.id) if group.move is None]
     stopping = with_groups(with_node(config, replace(node, stopping=True)), leaving)
-    message = f"Node {node.name} is stopping and handing over its groups."
+    message = f"Node {node.name} is stopping; its groups move if another node stays up."
     return Accepted(
         config=stopping, records=event_records("node.stopping", message, kind="node", subject=node.name, node=node.name)
     )
