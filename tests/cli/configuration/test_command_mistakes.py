@@ -1,7 +1,10 @@
 """Mistakes on the command line get one line with a remedy, and cluster.exe lines keep their exit codes."""
 
+from dataclasses import replace
+
 import pytest
 
+from clussvc.model.states import NodePhase
 from cluster_cli import impact
 from cluster_cli.commands.lifecycle import whole_cluster
 from cluster_cli.session import WaitState
@@ -23,11 +26,11 @@ def test_a_mistyped_command_gets_one_line_with_the_command_meant(web):
         ("node list", 178, "'cluster node list --all'"),
         ("resource list --group WEB", 143, "add --all"),
         ("group stop", 149, "'cluster group stop --help'"),
-        ("stauts", 217, "'cluster status'"),
+        ("statsu", 217, "'cluster status'"),
         ("stop", 217, "'cluster stop --all'"),
         ("group WEB stop", 2, "'cluster group stop WEB'"),
         ("res APP set Password=hunter2", 2, "'cluster resource set APP ...'"),
-        ("group strat WEB", 2, "'cluster group start'"),
+        ("group satrt WEB", 2, "'cluster group start'"),
         ("grup list", 2, "'cluster group list'"),
         ("list groups", 217, "'cluster group list'"),
         ("node standby NODE2", 2, "'cluster node drain NODE'"),
@@ -98,7 +101,7 @@ def test_a_notification_may_name_the_events_of_suspension(run):
 def test_a_mistyped_event_filter_is_an_error_and_a_note_in_the_cluster_exe_syntax(web):
     for filters, code, advice in (
         ("--object WBE", 4, "did you mean 'WEB'"),
-        ("--kind gruop", 2, "did you mean 'group'"),
+        ("--kind rgoup", 2, "did you mean 'group'"),
         ("--kind group.move", 2, "did you mean 'group.moved'"),
         ("--kind error", 2, "use cluster, node, group"),
         ("--since 1h --until 2h", 2, "swap --since and --until"),
@@ -131,3 +134,9 @@ def test_a_shutdown_speaks_of_no_remaining_nodes_and_advises_the_same_syntax(web
     assert "remaining" not in web("stop --all --dry-run").output
     monkeypatch.setattr(whole_cluster, "_still_answers", lambda session: (WaitState.DONE, ""))
     assert web("stop --all --force").output.endswith("run on any node: cluster start --all\n")
+
+
+def test_a_stopping_node_does_not_give_its_state_as_the_reason(run, access, monkeypatch):
+    view = replace(access.view(), phase=NodePhase.STOPPING, note="it is stopping")
+    monkeypatch.setattr(access, "view", lambda: view)
+    assert "Note: Node NODE1 is stopping.\n" == run("node list --all").stderr
