@@ -59,6 +59,8 @@ def _head(health: Data, paint: Paint, columns: int | None) -> list[str]:
     name = shortened(cell(health["cluster"]), None if columns is None else max(columns - 50, 10))
     answered = shortened(f" (reported by {cell(health['answered_by'])})", None if columns is None else 32)
     held = f"held ({votes}){tolerance}" if quorum["held"] else f"NOT HELD ({votes})"
+    if any(each["code"] == "quorum-expires" for each in health["problems"]):
+        held = f"EXPIRING ({quorum['type']}; votes needed: {quorum['needed']})"
     return [
         f"Cluster {paint(name, 'heading')}: {paint(level, level)}{answered}",
         *_wrapped(cell(health["headline"]), columns, 3),

@@ -255,7 +255,7 @@ def test_networks_are_shown_edited_and_ordered(console, page):
     open_page(page, "Networks")
     first = card(page, "Cluster Network 1")
     expect(first.locator("tr", has_text="NODE2")).to_contain_text(re.compile("Failed.*no carrier.*10.0.0.2.*eth0"))
-    expect(card(page, "If a network fails")).to_contain_text("the failure of Cluster Network 2.")
+    expect(card(page, "If a network fails")).to_contain_text("Cluster Network 2, but the cluster would lose NODE2.")
     choose(page, "Cluster Network 2", "Rename")
     page.get_by_label("New name").fill("Back <b>end")
     confirm(page, "Rename")

@@ -134,7 +134,9 @@ def test_explain_links_a_failure_to_a_configuration_change(cluster):
         wait_until(
             lambda: "there is no program 'sleeep'" in cluster.command("explain", "BILLING"), "explain reports the cause"
         )
-        assert "cluster group BILLING /online" in cluster.command("explain", app)
+        wait_until(
+            lambda: "cluster group BILLING /online" in cluster.command("explain", app), "explain gives the next step"
+        )
         assert "likely cause: root changed CommandLine of BILLING App" in cluster.command("explain", "BILLING", "/last")
         # Ignore the exit code, which also reflects what other tests did to this cluster.
         diagnose = partial(run_cli, cluster.lab[1].socket, ["diagnose"])
