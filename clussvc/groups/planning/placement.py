@@ -44,6 +44,10 @@ from clussvc.resources.replicas.sync_set import out_of_sync_reason
 
 NO_CANDIDATE = "no node can take it: "
 """How the reason begins if every node is rejected."""
+RELATED_FAILURES_MS = 300_000
+"""Failures this close to the latest one count as the same incident, even if the resource was online in between. A
+resource may start on every node and fail its health check only later.
+"""
 _FAILED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 _ORDERED = (*_FAILED, MoveCause.NODE_DOWN, MoveCause.NODE_STOPPING)
 
@@ -252,8 +256,10 @@ def choose_target(
 
 
 def _failed_nodes(resources: Iterable[Resource]) -> set[NodeId]:
-    """Return the nodes on which one of the resources has failed since it was last online."""
-    return {failure.node for each in resources for failure in each.failures if not failure.recovered}
+    """Return the nodes on which one of the resources has failed since it was last online, or shortly before that."""
+    failures = [failure for each in resources for failure in each.failures]
+    since_ms = max((each.last_ms for each in failures), default=0) - RELATED_FAILURES_MS
+    return {each.node for each in failures if not each.recovered or each.last_ms >= since_ms}
 
 
 def _with_anti_affinity(

@@ -115,14 +115,20 @@ def test_group_has_no_anti_affinity_with_itself() -> None:
 
 
 @pytest.mark.parametrize(
-    ("failed", "recovered", "expected"),
-    [((N2,), False, N3), ((N2, N3), True, N3), ((N2, N3), False, N1), ((N1, N2, N3), False, N3)],
-    ids=["an untried node is free", "earlier failures", "all free nodes have failed", "all nodes have failed"],
+    ("failed", "recovered", "age_ms", "expected", "ignored"),
+    [
+        pytest.param((), False, 0, N3, False, id="an untried node is free"),
+        pytest.param((N3,), True, 3_600_000, N3, False, id="an earlier incident"),
+        pytest.param((N3,), True, 35_000, N1, True, id="it starts everywhere and then fails"),
+        pytest.param((N3,), False, 3_600_000, N1, True, id="all free nodes have failed"),
+        pytest.param((N1, N3), False, 0, N3, True, id="all nodes have failed"),
+    ],
 )
 def test_anti_affinity_yields_to_repeated_failures(
-    failed: tuple[NodeId, ...], recovered: bool, expected: NodeId
+    failed: tuple[NodeId, ...], recovered: bool, age_ms: int, expected: NodeId, ignored: bool
 ) -> None:
-    failures = tuple(NodeFailure(node=each, detail="x", first_ms=1, last_ms=1, recovered=recovered) for each in failed)
+    earlier = (NodeFailure(node=each, detail="x", first_ms=1, last_ms=1, recovered=recovered) for each in failed)
+    failures = (*earlier, NodeFailure(node=N2, detail="x", first_ms=1, last_ms=1 + age_ms))
     config = cluster(
         *(node(number) for number in (1, 2, 3)),
         group("SQL", 1, anti_affinity=("db",)),
@@ -133,7 +139,7 @@ def test_anti_affinity_yields_to_repeated_failures(
     choice = choose(config, WEB, MoveCause.RESOURCE_FAILURE, N2)
 
     assert expected == choice.node
-    assert (N3 in failed and not recovered) == ("anti-affinity is ignored" in choice.because)
+    assert ignored == ("anti-affinity is ignored" in choice.because)
 
 
 def test_hosting_uses_the_latest_target_of_a_group() -> None:
