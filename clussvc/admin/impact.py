@@ -7,15 +7,24 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from clussvc.admin.checks.addresses import foreign_address_warning
+from clussvc.admin.checks.restarts import restart_cautions
 from clussvc.admin.checks.targets import check_others, check_targets, nodes_to_avoid
 from clussvc.admin.views.dto import Plain
 from clussvc.codec import to_plain
 from clussvc.global_update.updates import Update
 from clussvc.groups.impact.assessment import Comparison, assess
-from clussvc.groups.impact.values import Caution, Impact
+from clussvc.groups.impact.values import Caution
 from clussvc.groups.planning.drain import drain
 from clussvc.groups.reporting.status import is_unused_default_group
-from clussvc.groups.reporting.what_if import Changed, Hypothesis, WhatIf, new_owners, project, readiness_warnings
+from clussvc.groups.reporting.what_if import (
+    Changed,
+    GroupMoved,
+    Hypothesis,
+    WhatIf,
+    new_owners,
+    project,
+    readiness_warnings,
+)
 from clussvc.model.config import Config, Node
 from clussvc.model.ids import NodeId
 from clussvc.ports import ClusterAccess
@@ -39,22 +48,27 @@ def consequences(
     compared = replace(compared, projection=replace(compared.projection, config=checked.config))
     more = [Caution(code="target-not-checked", text=each) for each in checked.unchecked]
     more += [each for node in drained for each in _staying(access, before, node)]
+    more += restart_cautions(access, before, after)
     more += [*_foreign_addresses(before, after), *_groups_named_like_nodes(before, after)]
     what_if = compared.projection.what_if
     if what_if.holds:
         what_if = replace(what_if, doubts=tuple(readiness_warnings(before, checked.config)))
     impact = assess(compared, of_document=of_document, more=more)
-    if after.nodes != before.nodes and after.default_group and is_unused_default_group(after, after.default_group):
+    if after.nodes != before.nodes and (hidden := _unused_default_group(after)):
         # The group only follows a node that is drained, stopped or resumed. A move that was asked for is shown.
-        what_if, impact = _without_moves_of(after.groups[after.default_group].name, what_if, impact)
+        what_if = _without_group(hidden, what_if)
+        impact = replace(impact, moves=tuple(one for one in impact.moves if one.group != hidden))
     return {"what_if": to_plain(what_if), "impact": to_plain(impact)}
 
 
 def checked_simulation(access: ClusterAccess, config: Config, hypothesis: Hypothesis, now_ms: int) -> WhatIf:
     """Simulate an event with what the planner knows, and then ask the chosen nodes whether they are ready now."""
     projection = project(config, hypothesis, now_ms=now_ms)
-    if not projection.what_if.holds:
-        return projection.what_if
+    what_if, hidden = projection.what_if, _unused_default_group(config)
+    if hidden and not isinstance(hypothesis, GroupMoved):
+        what_if = _without_group(hidden, what_if)
+    if not what_if.holds:
+        return what_if
     after = projection.config
     arrivals = {
         group: node
@@ -64,7 +78,7 @@ def checked_simulation(access: ClusterAccess, config: Config, hypothesis: Hypoth
     checked = check_targets(
         access, after, arrivals.keys(), {each for each in arrivals.values() if config.nodes[each].up}
     )
-    return replace(projection.what_if, doubts=tuple(readiness_warnings(config, checked.config)))
+    return replace(what_if, doubts=tuple(readiness_warnings(config, checked.config)))
 
 
 def _causes_quorum_loss(config: Config, change: Changed) -> bool:
@@ -77,11 +91,21 @@ def _causes_quorum_loss(config: Config, change: Changed) -> bool:
     return any(holds((), each) and not holds(change.updates, each) for each in {change.unreachable, frozenset()})
 
 
-def _without_moves_of(group: str, what_if: WhatIf, impact: Impact) -> tuple[WhatIf, Impact]:
-    """Return both without the group's moves."""
-    steps = tuple(each for each in what_if.steps if not each.startswith(f"Group {group} would move from "))
-    return replace(what_if, steps=steps), replace(
-        impact, moves=tuple(one for one in impact.moves if one.group != group)
+def _unused_default_group(config: Config) -> str:
+    """Return the name of the built-in group if it has no resources, and otherwise an empty string."""
+    group = config.default_group
+    return config.groups[group].name if group and is_unused_default_group(config, group) else ""
+
+
+def _without_group(group: str, what_if: WhatIf) -> WhatIf:
+    """Return the result without any mention of the group."""
+    changes = tuple(each for each in what_if.changes if each.group != group)
+    return replace(
+        what_if,
+        steps=tuple(each for each in what_if.steps if not each.startswith(f"Group {group} would ")),
+        changes=changes,
+        unchanged=max(0, what_if.unchanged - (changes == what_if.changes)),
+        blocked=tuple(each for each in what_if.blocked if not each.startswith(f"{group}: ")),
     )
 
 

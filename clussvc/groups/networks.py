@@ -23,6 +23,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.states import InterfaceState
 
 _ADDRESS_TYPES = ("ip address", "ipv6 address")
+_BALANCING = "Network Load Balancing"
 
 
 def network_of(config: Config, resource: Resource) -> Network | None:
@@ -30,7 +31,17 @@ def network_of(config: Config, resource: Resource) -> Network | None:
     if resource.type.casefold() not in _ADDRESS_TYPES:
         return None
     values = {name.casefold(): value for name, value in resource.private.items()}
-    named, address = str(values.get("network", "")), str(values.get("address", ""))
+    return _find_network(config, str(values.get("network", "")), str(values.get("address", "")))
+
+
+def client_network_of(config: Config, resource: Resource) -> Network | None:
+    """Like :func:`network_of`, but also for a load-balanced cluster, which does not move when its network fails."""
+    if resource.type != _BALANCING:
+        return network_of(config, resource)
+    return _find_network(config, "", str(resource.private.get("ClusterIPAddress", "")).strip())
+
+
+def _find_network(config: Config, named: str, address: str) -> Network | None:
     clients = [network for network in config.all_networks if network.client]
     for network in clients:
         if named and named.casefold() in (network.name.casefold(), network.id):

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
-from clussvc.model.resources.failures import failed_operation, root_cause
+from clussvc.model.resources.failures import failed_operation, naming_node, root_cause
 
 
 def unready_nodes(config: Config, resources: Iterable[Resource]) -> dict[NodeId, str]:
@@ -23,7 +23,8 @@ def unready_nodes(config: Config, resources: Iterable[Resource]) -> dict[NodeId,
         for resource in needed:
             reason = node.unready.get(resource.id)
             if reason is not None:
-                found[node.id] = f"{node.name} is not ready for {resource.name}: {reason.rstrip('.')}"
+                reason = naming_node(reason, node.name).rstrip(".")
+                found[node.id] = f"{node.name} is not ready for {resource.name}: {reason}"
                 break
     return found
 
@@ -37,10 +38,14 @@ def unresolved_failures(
     these nodes.
     """
     return {
-        failure.node: f"{each.name} has failed on {config.node_name(failure.node)} ({root_cause(failure.detail)})"
+        failure.node: _describe_failure(each.name, config.node_name(failure.node), failure.detail)
         for each in resources
         for failure in each.failures
         if not failure.ran_again and failure.node in config.nodes
         if not failure.recovered or now_ms - failure.last_ms < each.restart_period_ms
         if not starts_only or failed_operation(failure.detail) == "start"
     }
+
+
+def _describe_failure(resource: str, node: str, detail: str) -> str:
+    return f"{resource} has failed on {node} ({naming_node(root_cause(detail), node)})"

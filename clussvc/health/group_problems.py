@@ -8,6 +8,7 @@ from functools import partial
 
 from clussvc.groups.planning.failover_delay import describe_wait
 from clussvc.groups.planning.placement import rejection
+from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.suspended import describe_suspension
 from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, command
 from clussvc.health.observed import has_ignored_failure, is_current, silent_since_ms
@@ -15,7 +16,7 @@ from clussvc.health.replication import stale_replicas
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
-from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure, failed_operation, root_cause
+from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure, failed_operation, naming_node, root_cause
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.nlb.config.properties import TYPE_NAME as NLB
 from clussvc.nlb.host_warnings import is_host_warning
@@ -91,7 +92,7 @@ def _failures(situation: Situation, group: Group, resource: Resource) -> Iterato
             step = f"Stop it by hand on {node}, or reboot {node}. The group cannot move until then."
         else:
             step = f"Fix the cause on {node}, then run: {retry}"
-        cause = root_cause(record.detail)
+        cause = naming_node(root_cause(record.detail), node)
         if suspect is not None and record is records[-1] and operation != "stop":
             cause += f". It has not started successfully since {suspect.clause}"
             step = f"Fix the cause on {node}, or undo that change: {suspect.undo}" if suspect.undo else step
@@ -283,8 +284,16 @@ def restart_problems(situation: Situation) -> Iterator[Problem]:
                 node=config.node_name(group.owned),
                 summary=f"{resource.name} has a restart pending",
                 cause=resource.restart_pending + _pending_address(situation, resource),
-                next_step=command("res", config.resources[resource.instance_of or resource.id].name, "/restart"),
+                next_step=_restart_step(config, resource),
             )
+
+
+def _restart_step(config: Config, resource: Resource) -> str:
+    """Advise a restart, unless other nodes report that the resource cannot start with its new properties."""
+    name = config.resources[resource.instance_of or resource.id].name
+    if doubt := next(iter(unready_nodes(config, [resource]).values()), ""):
+        return f"A restart may fail, because {doubt}. Check first: {command('res', name, '/restart', '/whatif')}"
+    return command("res", name, "/restart")
 
 
 def _pending_address(situation: Situation, resource: Resource) -> str:
@@ -314,6 +323,6 @@ def readiness_problems(situation: Situation) -> Iterator[Problem]:
                 group=listed_name(config, group),
                 node=node.name,
                 summary=f"{node.name} is not ready for {resource.name}",
-                cause=reason.rstrip("."),
+                cause=naming_node(reason, node.name).rstrip("."),
                 next_step=f"Fix that on {node.name}, then check with: {command('validate', group.name)}",
             )

@@ -10,6 +10,7 @@ from clussvc.groups.reporting.resilience import sites, tolerates_failure
 from clussvc.membership.connectivity import interface_states
 from clussvc.model.config import Config
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.resources.failures import naming_node
 from clussvc.model.service_log.lines import format_duration, stamp
 from clussvc.model.settings import Timing
 from clussvc.model.states import InterfaceState
@@ -44,7 +45,8 @@ def group_findings(answers: Answers) -> Iterator[Finding]:
             continue
         for name, problems in answer["problems"].items():
             remedy = f'Fix that, or remove the node from the possible owners: cluster res "{name}" /removeowner:{node}'
-            yield Finding(FAIL, "groups", f"{name} cannot run on {node}: {'; '.join(problems).rstrip('.')}.", remedy)
+            reason = naming_node("; ".join(problems), node).rstrip(".")
+            yield Finding(FAIL, "groups", f"{name} cannot run on {node}: {reason}.", remedy)
         if late := answer.get("unchecked"):
             text = f"{node} ran out of time for the configuration checkers of {', '.join(late[:10])}."
             yield Finding(WARNING, "groups", text, "Validate their groups one at a time.")
@@ -124,8 +126,10 @@ def node_findings(config: Config, answers: Answers) -> Iterator[Finding]:
         )
 
 
-def configuration_findings(config: Config, certificates: Mapping[str, str], now_ms: int) -> Iterator[Finding]:
-    """Report what the configuration alone shows, without querying nodes."""
+def configuration_findings(
+    config: Config, certificates: Mapping[str, str], now_ms: int, checked: Config | None = None
+) -> Iterator[Finding]:
+    """Report what the configuration shows. ``checked`` has the results of readiness checks made just now."""
     for network in (each for each in config.all_networks if each.role):
         states = interface_states(config, network)
         if bad := [
@@ -142,10 +146,12 @@ def configuration_findings(config: Config, certificates: Mapping[str, str], now_
         "site": "Spread the voters evenly, with a witness at a third site.",
     }
     for kind in ("node", "network", *(["site"] if sites(config) else [])):
-        outlook = tolerates_failure(config, kind, now_ms=now_ms)
+        outlook = tolerates_failure(config, kind, now_ms=now_ms, checked=checked)
         if outlook.safe:
             yield Finding(PASS, "configuration", f"The cluster tolerates the failure of any one {kind}.")
-        yield from (Finding(WARNING, "configuration", each, remedies[kind]) for each in outlook.because[:10])
+        for each in outlook.because[:10]:
+            remedy = "Fix that on the target node." if " would move to " in each else remedies[kind]
+            yield Finding(WARNING, "configuration", each, remedy)
     for holder, end in certificates.items():
         soon = end < stamp(now_ms + CERTIFICATE_MS_MIN)
         remedy = "Automatic renewal has failed; see the service log of that node." if soon else ""

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
 from clussvc.global_update.instances import resource_instances
 from clussvc.groups.impact.assessment import Comparison, assess
@@ -15,16 +14,18 @@ from clussvc.groups.planning.placement import Hosting, rejection
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.resilience import problems_after, second_failure_problems
-from clussvc.groups.reporting.what_if import NodesDie, failure_warnings, project, readiness_warnings
+from clussvc.groups.reporting.what_if import NodesDie, failure_warnings, project
 from clussvc.health.assessment import Assessment
 from clussvc.health.model import Problem, command
 from clussvc.health.replication import stale_replicas
 from clussvc.model.config import Config, Group, Node, Resource
-from clussvc.model.service_log.lines import format_time
+from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.states import ResourceState
 from clussvc.resources.dependency import is_blocked_by
 
 _LACKS_REPLICAS = ("no-owner", "no-sync-replica", "replication-degraded")
+_TIMED_MAX = 5
+"""The number of groups whose history is searched for the duration of a move."""
 
 
 def describe_problems(problems: Iterable[Problem]) -> Iterator[str]:
@@ -146,37 +147,42 @@ def unsafe_shutdown(node: Node) -> str:
     return f"{node.name} cannot be shut down safely."
 
 
-def describe_shutdown(config: Config, node: Node, now_ms: int, stored: Config | None = None) -> Iterator[str]:
+def describe_shutdown(
+    config: Config, node: Node, now_ms: int, stored: Config, last_move_ms: Callable[[str], int | None]
+) -> Iterator[str]:
     """Explain whether a node that is up can be shut down safely.
 
     ``config`` has the results of readiness checks made just now, which a drain uses. ``stored`` has the last reported
-    ones, which a failover uses.
+    ones, which a failover uses. ``last_move_ms`` returns the downtime of a group's last planned move.
     """
     loss = NodesDie(nodes=(node.id,), what=node.name)
+    projection = project(config, loss, now_ms=now_ms)
     if reasons := list(problems_after(config, loss, now_ms)):
         yield from (unsafe_shutdown(node), *reasons)
-        return
-    projection = project(config, loss, now_ms=now_ms)
-    if failures := failure_warnings(config, projection.config, now_ms, starts_only=True):
-        yield unsafe_shutdown(node)
-        for name, sentence in failures.items():
-            yield sentence
-            yield f"  Move it elsewhere first, or fix the cause and run: {command('group', name, '/clearfailures')}"
+        for name in failure_warnings(config, projection.config, now_ms, starts_only=True):
+            yield f"Move {name} elsewhere first, or fix the cause and run: {command('group', name, '/clearfailures')}"
         return
     impact = assess(Comparison.of(config, projection))
-    if impact.risky:
-        yield from (unsafe_shutdown(node), *(each.text for each in impact.warnings if each.risky))
-        return
-    moves = listed(f"{one.group} to {one.target}" for one in impact.moves if one.running)
-    yield f"{node.name} can be shut down safely. Running groups that would move: {moves or 'none'}."
+    running = [one for one in impact.moves if one.running]
+    moves = listed(f"{one.group} to {one.target}" for one in running)
+    undrained = list(problems_after(stored, loss, now_ms, config)) if stored.nodes != config.nodes else []
+    only = ", but only after a drain" if undrained else ""
+    yield f"{node.name} can be shut down safely{only}. Running groups that would move: {moves or 'none'}."
+    yield from _describe_interruptions([one.group for one in running], last_move_ms)
     yield from projection.what_if.failed_before
-    if stored is not None and stored.nodes != config.nodes:
-        undrained = replace(project(stored, loss, now_ms=now_ms).config, nodes=config.nodes)
-        for doubt in readiness_warnings(stored, undrained):
-            yield f"Without a drain, a node that is not ready would be tried first for {doubt}"
+    yield from (f"A failure of {node.name} is not tolerated now. {each}" for each in undrained)
     if impact.stops:
         yield f"These instances would stop until it is back: {listed(one.group for one in impact.stops)}."
     if needed := next(second_failure_problems(config, node, now_ms), ""):
         yield f"While it is down, a second node failure can cause an outage. {needed}"
     if moves or (impact.stops and not node.paused):
         yield f"Drain it first: cluster node {shlex.quote(node.name)} /pause /drain /wait"
+
+
+def _describe_interruptions(groups: Sequence[str], last_move_ms: Callable[[str], int | None]) -> Iterator[str]:
+    """Estimate the downtime of the groups that would move, from their last planned moves."""
+    times = {name: last_move_ms(name) for name in groups[:_TIMED_MAX]}
+    if known := [f"{name} about {format_duration(ms)}" for name, ms in times.items() if ms is not None]:
+        yield f"Expected interruption, judging by the last planned move: {', '.join(known)}."
+    if unknown := [name for name, ms in times.items() if ms is None]:
+        yield f"The event history has no planned move of {listed(unknown)} from which to estimate the interruption."

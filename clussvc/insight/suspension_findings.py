@@ -13,7 +13,7 @@ TOPIC: Final = "suspension"
 """The node query; see :mod:`clussvc.service.queries.suspension`."""
 LEVEL_MIN: Final = 2
 NAMED_MAX: Final = 3
-_EFFECT: Final = "A lost lease restarts it; see the reference of resource types."
+_EFFECT: Final = "If its node loses contact with the cluster even briefly, the group is restarted instead of paused."
 
 
 def suspension_findings(config: Config, wanted: Collection[GroupId], answers: Answers) -> Iterator[Finding]:

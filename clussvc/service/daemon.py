@@ -477,6 +477,7 @@ class ClusterService(Runtime):
                 "nlb": self._balancers.answer,
                 "samples": self._sampler.answer,
             },
+            self._readiness.check_now,
         )
         redact_with(lambda: self.secrets.redactor)
         self._audit = AuditTrail(self._backend, self._clock, record_to_log)

@@ -100,7 +100,7 @@ def _any(session: Session, kind: str) -> Screen:
     data = session.call("Cluster", "any_may_fail", kind)
     if data["safe"]:
         text = f"The cluster tolerates the failure of any one {kind}: everything would be online again on the others."
-        return Screen(text=text, data=data)
+        return Screen(text="\n".join([text, *data.get("unchecked", ())]), data=data)
     return Screen(
         text=paragraphs([f"The cluster does not tolerate every {kind} failure:"], [("", data["because"])]), data=data
     )

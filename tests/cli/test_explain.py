@@ -189,7 +189,8 @@ def test_predictions_follow_the_planner_if_a_node_has_not_yet_reported_that_it_i
     cluster.access.replies["NODE2"] = {"problems": {"APP": ["the program is missing"]}}
     simulated, explained = cluster("simulate node NODE1 down"), cluster("explain NODE1")
     assert "WEB: NODE1 -> NODE2" in simulated and "NODE2 is not ready for APP: the program is missing" in simulated
-    assert "WEB to NODE3" in explained and re.search("Without a drain, .* WEB: NODE2 is not ready", explained)
+    assert "WEB to NODE3" in explained and re.search("not tolerated now. .* WEB: NODE2 is not ready", explained)
+    assert explained.startswith("NODE1 can be shut down safely, but only after a drain.")
 
 
 def test_status_shows_the_address_in_use_until_the_resource_restarts(cluster):

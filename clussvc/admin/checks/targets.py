@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
+from typing import Any
 
 from clussvc.groups.readiness import unready_nodes
 from clussvc.model.config import Config, Group, Node
@@ -28,6 +29,35 @@ def check_targets(
     asked = {each.name: each for each in config.nodes.values() if each.id in nodes and each.up}
     if not groups or not asked:
         return Checked(config=config)
+    parents = sorted({config.groups[each].instance_of or each for each in groups})
+    return with_answers(access, config, groups, access.inquire({"topic": "ready", "groups": parents}, list(asked)))
+
+
+def check_all(access: ClusterAccess, config: Config) -> Checked:
+    """Ask all nodes that are up whether they could run the groups that are wanted online."""
+    wanted = {each.group for each in config.resources.values() if each.persistent_state}
+    return check_targets(access, config, wanted, config.nodes)
+
+
+def recheck_unready(access: ClusterAccess, config: Config, group: Group) -> Config:
+    """Return the configuration after asking the nodes that last reported that they are not ready for the group."""
+    return check_targets(access, config, [group.id], unready_nodes(config, config.resources_of(group.id))).config
+
+
+def without_resolved(stored: Config, checked: Config) -> Config:
+    """Return the stored configuration without the readiness problems that the check did not confirm."""
+    nodes = {
+        key: replace(node, unready={one: why for one, why in node.unready.items() if one in checked.nodes[key].unready})
+        for key, node in stored.nodes.items()
+    }
+    return replace(stored, nodes=nodes)
+
+
+def with_answers(
+    access: ClusterAccess, config: Config, groups: Collection[GroupId], answers: Mapping[str, Mapping[str, Any]]
+) -> Checked:
+    """Replace the stored readiness for these groups with the nodes' answers to the query ``ready``."""
+    asked = {each.name: each for each in config.nodes.values() if each.up}
     stored = access.config().resources
     members = (each for group in groups for each in config.resources_of(group))
     names = {
@@ -35,9 +65,8 @@ def check_targets(
         for each in members
         if each.id in stored and each.private == stored[each.id].private
     }
-    parents = sorted({config.groups[each].instance_of or each for each in groups})
     updated, unchecked = dict(config.nodes), []
-    for name, answer in access.inquire({"topic": "ready", "groups": parents}, list(asked)).items():
+    for name, answer in (each for each in answers.items() if each[0] in asked):
         if "silent" in answer:
             unchecked.append(f"{name} was not checked: {answer['silent']}.")
             continue

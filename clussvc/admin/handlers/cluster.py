@@ -10,6 +10,7 @@ from typing import Any
 from clussvc import __version__
 from clussvc.admin.checks import quorum_checks
 from clussvc.admin.checks.names import resolve_name
+from clussvc.admin.checks.targets import check_all
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.handlers.properties import private_changes_of, private_rows
 from clussvc.admin.handlers.waiting import wait_for_operation
@@ -354,10 +355,13 @@ class ClusterHandler(Handler):
         return self._tolerance(kind)
 
     def _tolerance(self, kind: str) -> Resilience:
-        return tolerance(
-            assess(self.config, self.access.view()),
-            lambda: tolerates_failure(quorum_checks.config_with_access(self.access), kind, now_ms=self._wall_ms()),
-        )
+        def analyze() -> Resilience:
+            config = quorum_checks.config_with_access(self.access)
+            checked = check_all(self.access, config)
+            found = tolerates_failure(config, kind, now_ms=self._wall_ms(), checked=checked.config)
+            return replace(found, unchecked=checked.unchecked)
+
+        return tolerance(assess(self.config, self.access.view()), analyze)
 
     @query()
     def next_page(self, index: int, holds_quorum: bool, matching: str = "") -> Plain:

@@ -11,6 +11,7 @@ from typing import Any
 
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
+from clussvc.admin.checks.targets import recheck_unready
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.handlers.properties import common_rows, private_changes_of, private_rows, without_instances
 from clussvc.admin.roles import Role
@@ -84,7 +85,8 @@ class GroupHandler(Handler):
     def explain(self, name: str) -> Any:
         """Explain why the group is on its node, and which other nodes could run it."""
         group, view = self.group(name), self.access.view()
-        found = explain_group(self.config, group.id, now_ms=time.time_ns() // 1_000_000, uptimes=view.trials)
+        config = recheck_unready(self.access, self.config, group) if is_current(view) else self.config
+        found = explain_group(config, group.id, now_ms=time.time_ns() // 1_000_000, uptimes=view.trials)
         suspended = suspension_sentence(self.config, group, view)
         if not is_current(view):
             here = self.config.node_name(view.node)

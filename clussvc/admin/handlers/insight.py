@@ -11,7 +11,7 @@ from typing import Final
 
 from clussvc.admin.checks import quorum_checks
 from clussvc.admin.checks.probes import with_probes
-from clussvc.admin.checks.targets import check_others
+from clussvc.admin.checks.targets import check_others, recheck_unready, with_answers, without_resolved
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import Handler, Refused, query
 from clussvc.admin.handlers.evidence import EvidenceCollector, Sections
@@ -88,6 +88,9 @@ class InsightHandler(Handler):
             parts = self._cluster(at_ms)
         elif isinstance(target, Group | Resource):
             parts = self._explain_service(target, about, at_ms, node)
+        elif isinstance(target, Node) and not (about or at_ms) and self._is_known_to_be_up(target):
+            history = self._evidence.explain_node(target.name, 0)
+            parts = [("", self._shutdown_sentences(target)), ("History:", history)]
         else:
             parts = [("", list(self._explain_node_or_network(target, about, at_ms)))]
         result = {"kind": tag_of(type(target)).lower() if target else "cluster", "parts": parts}
@@ -113,6 +116,17 @@ class InsightHandler(Handler):
         sentences = self._shutdown_sentences(node) if node.up else [f"{node.name} is already down."]
         return {"safe": present.unsafe_shutdown(node) not in sentences, "sentences": sentences}
 
+    def _is_known_to_be_up(self, node: Node) -> bool:
+        return node.up and is_current(self.access.view()) and not self._evidence.describe_contact(node)
+
+    def _last_move_ms(self, name: str) -> int | None:
+        """Return the downtime of the group's last move that was planned and went well, if the history has one."""
+        for outage in reversed(self._evidence.group_history(self.group(name))[1].outages):
+            moved = any(each.record.name == "group.moved" for each in outage.steps)
+            if moved and outage.planned and outage.ended_ms is not None:
+                return outage.ended_ms - outage.began_ms
+        return None
+
     def _shutdown_sentences(self, node: Node) -> list[str]:
         # The simulation would count on the vote and the capacity of a node that is unreachable but not yet down.
         if others := sorted(unreachable_nodes(self.config, self.access.view()) - {node.id}):
@@ -123,7 +137,8 @@ class InsightHandler(Handler):
             return [present.unsafe_shutdown(node), *reasons]
         stored = quorum_checks.config_with_access(self.access)
         checked = check_others(self.access, stored, node)
-        return [*present.describe_shutdown(checked.config, node, _now_ms(), stored), *checked.unchecked]
+        sentences = present.describe_shutdown(checked.config, node, _now_ms(), stored, self._last_move_ms)
+        return [*sentences, *checked.unchecked]
 
     def _find_object(self, name: str, kind: str) -> Group | Resource | Node | Network:
         for word in KINDS:
@@ -139,6 +154,7 @@ class InsightHandler(Handler):
         if about or at_ms:
             each_one = config.instances_of(group.id)[:SHOWN_MAX] or [group]
             return [part for each in each_one for part in evidence.explain_group(each, at_ms)]
+        config = recheck_unready(self.access, config, group) if is_current(self.access.view()) else config
         found = assess_with_history(self.access, config, group)
         general = [] if found.is_current else [each for each in found.problems if each.kind == "cluster"]
         if suspended := suspension_sentence(config, group, found.view):
@@ -161,11 +177,8 @@ class InsightHandler(Handler):
 
     def _explain_node_or_network(self, target: Node | Network, about: str, at_ms: int) -> Iterator[str]:
         if isinstance(target, Node):
-            doubt = [] if at_ms else self._evidence.describe_contact(target)
-            yield from doubt
+            yield from [] if at_ms else self._evidence.describe_contact(target)
             yield from self._evidence.explain_node(target.name, at_ms)
-            if target.up and not (about or at_ms or doubt) and is_current(self.access.view()):
-                yield from self._shutdown_sentences(target)
         elif about or at_ms:
             yield from self._last(Selection(objects=(target.name,), until_ms=at_ms))
         else:
@@ -174,8 +187,10 @@ class InsightHandler(Handler):
     def _cluster(self, at_ms: int) -> Sections:
         if at_ms:
             return [("Last events up to that time:", self._last(Selection(until_ms=at_ms)))]
-        checked = self._findings([])
-        return list(describe_cluster(assess_with_history(self.access, self.config), checked))
+        ready = self.access.inquire({"topic": "ready", "groups": []})
+        checked, config = self._findings([], ready), self.config
+        config = without_resolved(config, with_answers(self.access, config, config.groups, ready).config)
+        return list(describe_cluster(assess_with_history(self.access, config), checked))
 
     def _last(self, only: Selection) -> list[str]:
         found = self._evidence.newest(only, 1)[-SHOWN_MAX:]
@@ -239,9 +254,10 @@ class InsightHandler(Handler):
             [path for each in replies.values() for path in each.get("ways", ())], self.config.timing.lease_ms
         )
 
-    def _findings(self, groups: list[str]) -> list[Finding]:
+    def _findings(self, groups: list[str], ready: findings.Answers | None = None) -> list[Finding]:
         wanted = [self.group(each).id for each in groups]
-        found = list(findings.group_findings(self.access.inquire({"topic": "ready", "groups": wanted})))
+        ready = ready or self.access.inquire({"topic": "ready", "groups": wanted})
+        found = list(findings.group_findings(ready))
         found = with_probes(self.access, wanted, found)
         found += property_findings(self.config, wanted)
         found += suspension_findings(
@@ -253,7 +269,8 @@ class InsightHandler(Handler):
             found += [*findings.node_findings(self.config, machines), *timing_findings(self.config, machines)]
             found += quorum_checks.device_findings(self.access, may_write=self.caller.role is Role.ADMINISTRATOR)
             config = quorum_checks.config_with_access(self.access)
-            found += findings.configuration_findings(config, self.access.certificate_ends(), _now_ms())
+            checked = with_answers(self.access, config, config.groups, ready).config
+            found += findings.configuration_findings(config, self.access.certificate_ends(), _now_ms(), checked)
         names = [self.group(each).name for each in groups]
         return findings.worst_first(with_problems(assess(self.config, self.access.view()), found, names))
 

@@ -19,7 +19,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity, stale
-from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure, root_cause
+from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure, naming_node, root_cause
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.resources.group_state import group_state
 
@@ -130,7 +130,7 @@ def _failure_record(config: Config, failure: ResourceFailure, node: str) -> tupl
     late = f"reported {failure.ago_ms / 1000:.0f} s later" if failure.ago_ms >= LATE_MS else ""
     return event_records(
         "resource.failed",
-        f"Resource {resource.name} {often} on {node}: {last}{root_cause(detail)}.",
+        f"Resource {resource.name} {often} on {node}: {last}{naming_node(root_cause(detail), node)}.",
         kind="resource",
         subject=resource.name,
         because="; ".join(part for part in (detail, failure.because, late) if part),

@@ -27,7 +27,7 @@ from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource, failovers_in_period
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
-from clussvc.model.states import MoveCause
+from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime
 
 
@@ -96,7 +96,9 @@ def _because(group: Group) -> str:
     if moved and " " not in who:  # The name of an account must keep its case.
         reason = f"it was moved by {who}{rest}"
     reason = reason.replace("an administrator brings it online", "an administrator brought it online")
-    return f"{reason[:1].upper()}{reason[1:]}." if reason else ""
+    if not reason:
+        return ""
+    return f"Reason at the time of its {'release' if group.released else 'placement'}: {reason}."
 
 
 def _candidates(
@@ -108,7 +110,10 @@ def _candidates(
         name = config.node_name(node)
         preference = _preference(group, node)
         if node == group.owned:
-            lost = f"; {avoided[node]}" if node in avoided else ""
+            # A readiness report from before the resource came online here is out of date.
+            idle = (each for each in resources if each.state is not ResourceState.ONLINE)
+            doubt = {**unready_nodes(config, idle), **failed_network_nodes(config, resources)}.get(node)
+            lost = f"; {doubt}" if doubt else ""
             yield Candidate(node=name, able=True, words=f"{name} owns it{preference}{lost}")
             continue
         reason = obstacle(config, group, node, resources=resources, hosting=hosting)

@@ -6,10 +6,11 @@ The node label ``Site`` assigns a node to a failure domain (fault domain), such 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from clussvc.groups.networks import network_of
-from clussvc.groups.reporting.what_if import NodesDie, simulate
+from clussvc.groups.impact.assessment import Comparison, assess
+from clussvc.groups.networks import client_network_of
+from clussvc.groups.reporting.what_if import NodesDie, Projection, failure_warnings, project, readiness_warnings
 from clussvc.membership.connectivity import interface_states
 from clussvc.model.config import Config, Group, Network, Node
 from clussvc.model.ids import NodeId
@@ -35,6 +36,8 @@ class Resilience:
 
     safe: bool
     because: tuple[str, ...] = ()
+    unchecked: tuple[str, ...] = ()
+    """One sentence for each node that did not answer the readiness check, so that its last report was used."""
 
 
 def tolerates_node_failure(config: Config, *, now_ms: int) -> Resilience:
@@ -44,10 +47,12 @@ def tolerates_node_failure(config: Config, *, now_ms: int) -> Resilience:
     return _combine(node_failure_problems(config, now_ms=now_ms))
 
 
-def node_failure_problems(config: Config, *, now_ms: int) -> Mapping[NodeId, tuple[str, ...]]:
+def node_failure_problems(
+    config: Config, *, now_ms: int, checked: Config | None = None
+) -> Mapping[NodeId, tuple[str, ...]]:
     """Return the problems that the failure of each running node would cause. An empty tuple means none."""
     up = (NodesDie(nodes=(node.id,), what=node.name) for node in config.nodes.values() if node.up)
-    return {loss.nodes[0]: tuple(problems_after(config, loss, now_ms)) for loss in up}
+    return {loss.nodes[0]: tuple(problems_after(config, loss, now_ms, checked)) for loss in up}
 
 
 def _combine(against: Mapping[NodeId, tuple[str, ...]]) -> Resilience:
@@ -83,15 +88,17 @@ class ResilienceCache:
         return _combine(self.node_failure_problems(config, now_ms=now_ms))
 
 
-def tolerates_failure(config: Config, kind: str, *, now_ms: int) -> Resilience:
-    """Return whether the cluster tolerates the failure of any one ``node``, ``network`` or ``site``."""
+def tolerates_failure(config: Config, kind: str, *, now_ms: int, checked: Config | None = None) -> Resilience:
+    """Return whether the cluster tolerates the failure of any one ``node``, ``network`` or ``site``.
+
+    For ``checked``, see :func:`problems_after`.
+    """
     if kind == "node":
-        return tolerates_node_failure(config, now_ms=now_ms)
+        return _combine(node_failure_problems(config, now_ms=now_ms, checked=checked))
     networks = (loss_of_network(config, each) for each in config.all_networks if each.role)
     each_one = list(networks if kind == "network" else sites(config).values())
-    because = (
-        tuple(found for loss in each_one for found in problems_after(config, loss, now_ms)) if each_one else (NO_SITES,)
-    )
+    problems = (found for loss in each_one for found in problems_after(config, loss, now_ms, checked))
+    because = tuple(problems) if each_one else (NO_SITES,)
     return Resilience(safe=not because, because=because)
 
 
@@ -117,9 +124,11 @@ def loss_of_network(config: Config, lost: Network) -> NodesDie:
     others = (interface_states(config, each) for each in config.all_networks if each.internal and each.id != lost.id)
     joined = ([node for node, state in states.items() if state is InterfaceState.UP] for states in others)
     left = max([*joined, up[:1]], key=len) if lost.internal else up
-    there = (each for each in config.resources.values() if each.persistent_state and network_of(config, each) == lost)
-    groups = tuple(dict.fromkeys(config.groups[each.group].name for each in there))
-    return NodesDie(nodes=tuple(node for node in up if node not in left), what=lost.name, unreached=groups)
+    wanted = (each for each in config.resources.values() if each.persistent_state)
+    there = (config.groups[each.group] for each in wanted if client_network_of(config, each) == lost)
+    groups = tuple(dict.fromkeys(config.groups[each.instance_of or each.id].name for each in there))
+    cut_off = tuple(node for node in up if node not in left)
+    return NodesDie(nodes=cut_off, what=lost.name, unreached=groups, is_network=True)
 
 
 def second_failure_problems(config: Config, node: Node, now_ms: int) -> Iterator[str]:
@@ -129,24 +138,45 @@ def second_failure_problems(config: Config, node: Node, now_ms: int) -> Iterator
             yield from problems_after(config, NodesDie(nodes=(node.id, other.id), what=f"{other.name} as well"), now_ms)
 
 
-def problems_after(config: Config, loss: NodesDie, now_ms: int) -> Iterator[str]:
-    """Yield the problems that the loss would cause. There are none if everything would come online again."""
+def problems_after(config: Config, loss: NodesDie, now_ms: int, checked: Config | None = None) -> Iterator[str]:
+    """Yield the problems that the loss would cause. There are none if everything would come online again.
+
+    ``checked`` has the results of readiness checks made just now. They decide whether a target is ready, but not which
+    target is chosen, because a failover knows only the stored results.
+    """
     if loss.unreached:
         yield f"Without {loss.what}, clients would not reach {', '.join(loss.unreached[:10])}."
-    outcome = simulate(config, loss, now_ms=now_ms)
-    if not outcome.holds:
-        yield f"Without {loss.what}, {outcome.quorum}"
+    projection = project(config, loss, now_ms=now_ms)
+    if not projection.what_if.holds:
+        yield f"Without {loss.what}, {projection.what_if.quorum}"
         return
+    if checked is not None:
+        nodes = {
+            key: replace(each, unready=checked.nodes[key].unready) for key, each in projection.config.nodes.items()
+        }
+        projection = replace(projection, config=replace(projection.config, nodes=nodes))
+    problems = list(_placement_problems(config, projection)) or list(
+        failure_warnings(config, projection.config, now_ms, starts_only=True).values()
+    )
+    yield from (f"Without {loss.what}, {each}" for each in problems)
+    if not problems:
+        warnings = assess(Comparison.of(config, projection)).warnings
+        yield from (f"Without {loss.what}: {each.text}" for each in warnings if each.risky)
+
+
+def _placement_problems(config: Config, projection: Projection) -> Iterator[str]:
+    """Yield the groups that would get no node, or one that is not ready for them."""
+    outcome = projection.what_if
     # Ignore groups that have no owner even now.
     ownerless = {change.group for change in outcome.changes if change.after is None and change.before is not None}
     for group in config.groups.values():
         if group.name in ownerless and _serves(config, group):
             reason = next((each for each in outcome.blocked if each.startswith(f"{group.name}: ")), f"{group.name}.")
-            yield f"Without {loss.what}, no node could take {reason}"
-    for doubt in outcome.doubts:
+            yield f"no node could take {reason}"
+    for doubt in readiness_warnings(config, projection.config):
         moved = (each for each in config.groups.values() if doubt.startswith(f"{each.name}: "))
         if any(one.persistent_state for each in moved for one in config.resources_of(each.id)):
-            yield f"Without {loss.what}, a group would move to a node that is not ready for it: {doubt}"
+            yield f"a group would move to a node that is not ready for it: {doubt}"
 
 
 def _serves(config: Config, group: Group) -> bool:

@@ -68,6 +68,7 @@ class NodesDie:
     what: str
     unreached: tuple[str, ...] = ()
     """Groups that clients can no longer reach, whichever node runs them."""
+    is_network: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -263,7 +264,9 @@ def _event_text(config: Config, hypothesis: Hypothesis) -> str:
         case NodesDie():
             nodes, groups = ", ".join(map(config.node_name, hypothesis.nodes)), ", ".join(hypothesis.unreached)
             clients = f" Clients cannot reach {groups} on any node." if groups else ""
-            return f"{hypothesis.what} fails, and with it {nodes or 'no node'}.{clients}"
+            if hypothesis.is_network:
+                return f"{hypothesis.what} fails{f', which cuts off {nodes}' if nodes else ''}.{clients}"
+            return f"Site {hypothesis.what} fails, including {nodes}."
         case NodePaused():
             return f"Node {config.node_name(hypothesis.node)} is paused."
         case NodeResumed():
@@ -289,8 +292,9 @@ def _apply_event(simulation: _Simulation, hypothesis: Hypothesis) -> str | None:
         case NodeDies():
             return _fail_node(simulation, config.nodes[hypothesis.node])
         case NodesDie():
+            because = "it would be cut off from the other nodes" if hypothesis.is_network else "its site has failed"
             for each in hypothesis.nodes:
-                _fail_node(simulation, config.nodes[each])
+                _fail_node(simulation, config.nodes[each], because)
             return None
         case NodePaused():
             node = config.nodes[hypothesis.node]
@@ -352,7 +356,7 @@ def _finish_stops(simulation: _Simulation, unreachable: frozenset[NodeId]) -> No
         simulation.config = replace(config, nodes=nodes) if any(each.up for each in nodes.values()) else config
 
 
-def _fail_node(simulation: _Simulation, node: Node, because: str = "it was switched off") -> str | None:
+def _fail_node(simulation: _Simulation, node: Node, because: str = "it has crashed or lost power") -> str | None:
     if not node.up:
         return f"{node.name} is already {node.state.value.lower()}."
     return _refused(

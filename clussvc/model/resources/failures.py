@@ -56,3 +56,8 @@ def root_cause(detail: str) -> str:
     while (wrapper := _WRAPPER.match(detail)) and detail[wrapper.end() :]:
         detail = detail[wrapper.end() :]
     return _POLICY.sub("", detail).rstrip(".") or "no reason was given"
+
+
+def naming_node(message: str, node: str) -> str:
+    """Replace "on this node" in a node's message with its name, for a reader who may be on another node."""
+    return message.replace("on this node", f"on {node}")

@@ -13,7 +13,8 @@
   nlb        the ``verdict`` or ``status`` of the NLB host; see :mod:`clussvc.nlb.host.claim_relay`
   listen     the ``ports`` on which the node echoes, for a while, datagrams that begin with ``word``
   ways       test results for the network paths (``ways``) to the nodes that are ``listening``
-  ready      why the node cannot run the resources of ``groups`` (all if empty), and their fingerprints
+  ready      why the node cannot run the resources of ``groups`` (all if empty), and their fingerprints; a resource
+             that runs on the node is checked only if it is listed in ``restarting``
   check ...  see :mod:`clussvc.service.queries.config_checks`
   paths      which of the ``paths`` exist, and why they cannot be checkpointed
   probe      see :mod:`clussvc.service.queries.probes`
@@ -86,9 +87,11 @@ class NodeQueries:
         file: NodeConfig,
         inspector: TypeInspector,
         more: Mapping[str, Callable[[Payload], Payload]],
+        readiness_changed: Callable[[], None] = lambda: None,
     ) -> None:
+        """``readiness_changed`` is called if a query finds that this node's stored readiness report is out of date."""
         self._access, self._node_config, self._inspector = access, file, inspector
-        self._more = more
+        self._more, self._readiness_changed = more, readiness_changed
         self._slots = threading.Semaphore(CONCURRENT_MAX)
 
     def inquire(self, question: Payload, nodes: Collection[str] = ()) -> dict[str, Payload]:
@@ -229,6 +232,7 @@ class NodeQueries:
         config, me = self._access.config(), self._access.node_id()
         here = (each for each in config.resources.values() if config.groups[each.group].owned == me)
         runs = {each.instance_of or each.id for each in here if _is_running(each)}
+        runs -= set(question.get("restarting", ()))
         asked = [
             each
             for each in config.resources.values()
@@ -240,6 +244,12 @@ class NodeQueries:
             [(each.type, properties_on_node(config, each, me), each.id in runs) for each in asked]
         )
         named = list(zip((each.name for each in asked), found, strict=True))
+        reported = {
+            config.resources[key].instance_of or key for key in config.nodes[me].unready if key in config.resources
+        }
+        failing = {each.id for each, (problems, _) in zip(asked, found, strict=True) if problems}
+        if "restarting" not in question and failing != reported & {each.id for each in asked}:
+            self._readiness_changed()
         sound = (each for each, (problems, _) in zip(asked, found, strict=True) if not problems)
         rejected, unchecked = config_checks.check_stored(self._inspector, config, sound, me)
         wrong = {name: problems for name, (problems, _) in named if problems} | rejected

@@ -15,11 +15,12 @@ import structlog
 
 from clussvc.global_update.updates import ReportUnready, Update
 from clussvc.groups.networks import properties_on_node
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report
+from clussvc.model.resources.failures import naming_node
 from clussvc.model.states import ResourceState
 
 ROUND_S: Final = 300.0
@@ -37,6 +38,10 @@ REASON_LENGTH_MAX: Final = 300
 ReadinessQuery = tuple[str, Mapping[str, PropertyValue]]
 
 log = structlog.get_logger()
+
+
+def _link_faults(node: Node) -> tuple[str, ...]:
+    return tuple(each.trouble for each in node.interfaces)
 
 
 class ReadinessChecker:
@@ -61,7 +66,10 @@ class ReadinessChecker:
         self._checked: object = None
         self._checked_s = 0.0
         self._round_s = ROUND_S
+        self._link_faults: tuple[str, ...] = ()
         self._changed = threading.Event()
+        self._outdated = threading.Event()
+        self._wake = threading.Event()
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._run, name="rehearsal", daemon=True)
 
@@ -72,13 +80,23 @@ class ReadinessChecker:
     def stop(self) -> None:
         """Stop soon, without waiting for a check in progress."""
         self._stopping.set()
+        self._wake.set()
         self._changed.set()
 
     def update_config(self, config: Config) -> None:
-        """Schedule a check if the resources have changed. Does not block."""
+        """Schedule a check if the resources have changed, or a link of a node that is not ready. Does not block."""
+        own = config.nodes.get(self._node)
+        if own is not None and own.unready and _link_faults(own) != self._link_faults:
+            self.check_now()
         if config.types and config.resources is not self._resources:
             self._resources = config.resources
             self._changed.set()
+
+    def check_now(self) -> None:
+        """Check without the usual delay, because the stored report seems to be out of date. Does not block."""
+        self._outdated.set()
+        self._changed.set()
+        self._wake.set()
 
     def _run(self) -> None:
         while True:
@@ -94,15 +112,24 @@ class ReadinessChecker:
         """Wait before a check, and longer while groups keep moving. Return False if the service stops."""
         for _ in range(PAUSES_MAX):
             self._changed.clear()
-            if self._stopping.wait(self._pause_s):
+            if not self._stopping.is_set() and not self._outdated.is_set():
+                self._wake.wait(self._pause_s)
+            self._wake.clear()
+            if self._stopping.is_set():
                 return False
+            if self._outdated.is_set():
+                break
             if not self._changed.is_set() or all(each.move is None for each in self._config().groups.values()):
                 break
         self._changed.clear()
-        return True
+        if self._outdated.is_set():
+            self._outdated.clear()
+            self._checked = None
+        return not self._stopping.is_set()
 
     def _round(self, config: Config) -> None:
         own = config.nodes.get(self._node)
+        self._link_faults = () if own is None else _link_faults(own)
         if own is None or not own.up or not config.types:
             return
         unresolved = self._unresolved(config)
@@ -116,7 +143,7 @@ class ReadinessChecker:
             return
         answers = self._ready(questions)
         unready = kept | {
-            each.id: "; ".join(problems)[:REASON_LENGTH_MAX]
+            each.id: naming_node("; ".join(problems), own.name)[:REASON_LENGTH_MAX]
             for each, problems in zip(concerned, answers, strict=True)
             if problems
         }

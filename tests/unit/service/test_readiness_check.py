@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.global_update.updates import AssignGroup, CreateGroup, CreateResource, ReportUnready, SetResourceProperties
+from clussvc.model.config import Interface
 from clussvc.model.states import ResourceState
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.service.resource_types.readiness_check import ReadinessChecker
@@ -90,3 +91,31 @@ def test_a_node_does_not_become_ready_merely_by_receiving_the_group(world, state
     )
     checker._round(world.config)
     assert world.node(N1).unready == ({APP: "no program"} if unready else {})
+
+
+def test_a_reconnected_link_is_checked_without_the_usual_delay(world):
+    def set_link(trouble):
+        node = replace(world.node(N1), interfaces=(Interface(position=0, address="10.0.0.1", trouble=trouble),))
+        world.config = replace(world.config, nodes={**world.config.nodes, N1: node})
+
+    def execute(update):
+        refusal = world.send(update).refusal
+        said.put(update)
+        return refusal
+
+    def ready(questions):
+        trouble = world.node(N1).interfaces[0].trouble
+        return [(trouble,) if trouble else () for _ in questions]
+
+    said = queue.Queue()
+    checker = ReadinessChecker(N1, ready=ready, config=lambda: world.config, execute=execute, pause_s=600)
+    set_link("eth0 is down")
+    checker.start()
+    try:
+        checker.check_now()
+        assert said.get(timeout=20).resources == {APP: "eth0 is down"}
+        set_link("")
+        checker.update_config(world.config)
+        assert said.get(timeout=20).resources == {}
+    finally:
+        checker.stop()

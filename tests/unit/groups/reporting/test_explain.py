@@ -35,7 +35,7 @@ def test_owned_group_shows_owner_candidates_next_owner_and_policies() -> None:
     answer = explained(config)
 
     assert answer.owner == "NODE3 owns SQL."
-    assert answer.because == "It was put there."
+    assert answer.because == "Reason at the time of its placement: it was put there."
     assert [(each.node, each.able, each.words) for each in answer.candidates] == [
         ("NODE3", True, "NODE3 owns it (preferred owner 1 of 2)"),
         ("NODE4", False, "NODE4 is paused (preferred owner 2 of 2)"),
@@ -61,7 +61,7 @@ def test_blocked_group_shows_the_planners_reason() -> None:
     answer = explained(config)
 
     assert answer.owner == "SQL has no owner; its last owner was NODE1."
-    assert answer.because == "NODE1 went down: it is silent."
+    assert answer.because == "Reason at the time of its release: NODE1 went down: it is silent."
     assert answer.next == "It is blocked, because no node can take it: NODE1 is down."
 
 

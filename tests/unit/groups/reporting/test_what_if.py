@@ -43,7 +43,7 @@ def test_node_failure_moves_only_its_groups() -> None:
     assert answer.event == "Node NODE1 fails."
     assert answer.quorum == "2 of 3 voters would be up, 2 are needed: the cluster keeps quorum."
     assert answer.steps == (
-        "Node NODE1 would go down: it was switched off.",
+        "Node NODE1 would go down: it has crashed or lost power.",
         "Group SQL would move from NODE1 to NODE3: NODE1 went down; "
         "NODE3 is the next preferred owner that can take it.",
     )

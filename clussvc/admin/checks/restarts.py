@@ -1,0 +1,47 @@
+"""Restart check: whether a running resource could start again with the properties that it has not applied yet."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from clussvc.groups.impact.values import Caution
+from clussvc.model.config import Config
+from clussvc.model.resources.failures import naming_node
+from clussvc.ports import ClusterAccess
+
+_HELD: Final = re.compile(r"\bis taken\b|\bin use\b|\balready\b")
+"""Problems that a running resource causes itself, by holding its port or its disk."""
+
+
+def restart_cautions(access: ClusterAccess, before: Config, after: Config) -> Iterator[Caution]:
+    """Warn about the resources that the change restarts although they fail the readiness check on their owner.
+
+    The check is meant for a node on which the resource does not run. A problem therefore makes the restart risky only
+    if another node reports it too.
+    """
+    restarted = [
+        each
+        for each in before.resources.values()
+        if each.id in after.resources and after.resources[each.id].restarting and not each.restarting
+        if each.private == after.resources[each.id].private and before.groups[each.group].owned is not None
+    ]
+    if not restarted:
+        return
+    declared = {each.id: before.resources[each.instance_of or each.id] for each in restarted}
+    question = {
+        "topic": "ready",
+        "groups": sorted({each.group for each in declared.values()}),
+        "restarting": sorted({each.id for each in declared.values()}),
+    }
+    answers = access.inquire(question, [each.name for each in before.nodes.values() if each.up])
+    for each in restarted:
+        owner = before.node_name(before.groups[each.group].owned)
+        found = {node: answer.get("problems", {}).get(declared[each.id].name, ()) for node, answer in answers.items()}
+        if problems := [one for one in found.pop(owner, ()) if not _HELD.search(one)]:
+            is_confirmed = any(one in others for others in found.values() for one in problems)
+            outlook = "would probably not" if is_confirmed else "may not"
+            reason = naming_node("; ".join(problems), owner).rstrip(".")
+            text = f"{each.name} {outlook} start again on {owner}: {reason}."
+            yield Caution(code="restart-not-ready", text=text, risky=is_confirmed)
