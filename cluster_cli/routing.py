@@ -9,11 +9,15 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Sequence
+from typing import Final
 
 from clussvc.model.reports import Report
 from clussvc.model.security.secrets import masked_text
 from cluster_cli import execution, impact, streams
 from cluster_cli.grammar.syntax import SyntaxProblem, parse
+
+_WITH_ONE_LINE_ERRORS: Final = ("explain", "simulate")
+"""Commands that cluster.exe lacks, and that both syntaxes share if the line has no option with a slash."""
 
 
 def is_linux_style(args: Sequence[str]) -> bool:
@@ -51,8 +55,15 @@ def _is_accepted(words: Sequence[str]) -> bool:
 
 def run_linux_style(args: Sequence[str]) -> int:
     """Run a Linux-style command, and return its exit code."""
-    from cluster_cli.verbs import program
+    from cluster_cli.verbs import errors, program
 
+    line = program.split(args)
+    if line.rest and not line.is_complete:
+        from cluster_cli.verbs import mistakes
+
+        if message := mistakes.of_missing_verb(line):
+            errors.print_failure(masked_text(message))
+            return errors.ExitCode.USAGE
     return program.run(args)
 
 
@@ -83,7 +94,10 @@ def _answer_mistake(words: Sequence[str], report: Report, socket_path: str | Non
     accepted = _is_accepted(words)
     message = mistakes.of_failed_line(words, report.code) if accepted else mistakes.of_refused_line(words)
     if not message:
-        return None
+        if as_data or not words or words[0] not in _WITH_ONE_LINE_ERRORS:
+            return None
+        errors.print_failure(report.message)
+        return execution.exit_code(report.status)
     if as_data:
         streams.print_error(f"Note: {masked_text(message)}")
         return None

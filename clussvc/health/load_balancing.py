@@ -13,8 +13,8 @@ from clussvc.resources.farm_state import Farm, FarmProblem, farms
 
 _REPORTED_AS_GROUP_PROBLEMS: Final = ("nlb-host-failed", "nlb-host-pending", "nlb-host-down")
 _SUMMARIES: Final = {
-    "nlb-serves-nobody": "{farm} serves nobody",
-    "nlb-rule-unserved": "a port rule of {farm} serves nobody",
+    "nlb-serves-nobody": "{farm} accepts no new clients",
+    "nlb-rule-unserved": "a port rule of {farm} accepts no new clients",
     "nlb-probe-failed": "a probe of {farm} fails on {node}",
     "nlb-not-converged": "{farm} does not converge on {node}",
     "nlb-rule-stopped": "a port rule of {farm} takes no clients on {node}",
@@ -24,7 +24,7 @@ CAUSES_MAX: Final = 3
 
 
 def farm_problems(situation: Situation) -> Iterator[Problem]:
-    """Report each farm that serves nobody, and each host that takes no clients."""
+    """Report each farm that accepts no new clients, and each host that takes no clients."""
     config = situation.config
     for farm in farms(config) if is_current(situation.view) else ():
         resources = {each.node: each.resource for each in farm.hosts if each.resource is not None}

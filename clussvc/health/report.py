@@ -105,7 +105,14 @@ def group_row(found: Assessment, group: Group) -> Plain:
         "places": [SUSPENDED if suspended and node == view.node else cell for node, cell in cells],
         "replica_group": next((each.group.name for each in found.replications if each.primary.group == group.id), ""),
         "instances": [_instance_row(found, each) for each in config.instances_of(group.id)],
+        "nodes_without_replica": _nodes_without_replica(found, group),
     }
+
+
+def _nodes_without_replica(found: Assessment, group: Group) -> list[str]:
+    """Return the nodes that should have an instance of this group of replicas, and have none."""
+    replicas = (one for each in found.replications if each.group.id == group.id for one in each.replicas)
+    return [each.node.name for each in replicas if found.is_current and each.resource is None]
 
 
 def _instance_row(found: Assessment, instance: Group) -> Plain:

@@ -121,7 +121,7 @@ class Farm:
         if not self.wanted:
             return f"{name} is set to offline."
         if not serving:
-            return f"{name} serves nobody: no host accepts new clients."
+            return f"{name} accepts no new clients on any host."
         hosts = sum(each.condition is not HostCondition.SPARE for each in self.hosts)
         return f"{name} serves on {serving} of {hosts} host{'s' if hosts > 1 else ''}."
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import shlex
 from collections.abc import Iterable, Sequence
 from difflib import get_close_matches
 from typing import Final
@@ -45,6 +47,8 @@ def of_refused_line(words: Sequence[str]) -> str:
     if not line.path:
         meant = _first_word_meant(words)
         return f"There is no command {words[0]!r}; did you mean 'cluster {meant}'?" if meant else ""
+    if line.rest and line.rest[0].startswith("-") and (missing := of_missing_verb(line)):
+        return missing
     if not isinstance(line.command, click.Group) or not line.rest[1:]:
         return ""
     subject, verbs, (first, second) = line.command.name or "", line.command.commands, line.rest[:2]
@@ -56,6 +60,25 @@ def of_refused_line(words: Sequence[str]) -> str:
     near = _closest(first, verbs)
     meant = _OTHER_VERBS.get((subject, first)) or (near and f"{subject} {near}")
     return f"'cluster {subject}' has no command {first!r}; did you mean 'cluster {meant}'?" if meant else ""
+
+
+def of_missing_verb(line: program.Line) -> str:
+    """Return the error for a query that lacks only its ``list`` or ``show``, or an empty string."""
+    verb = _omitted_verb(line)
+    meant = shlex.join(("cluster", *line.path, verb, *line.rest))
+    return f"'cluster {line.path[0]}' needs a command; did you mean '{meant}'?" if verb else ""
+
+
+def _omitted_verb(line: program.Line) -> str:
+    """Return the query that would accept the rest of the line, unless the line has a mistyped command instead."""
+    verbs = line.command.commands if line.path and isinstance(line.command, click.Group) else {}
+    if {"-h", "--help"} & {*line.rest} or (line.rest and (line.rest[0] == "help" or _closest(line.rest[0], verbs))):
+        return ""
+    for verb in (each for each in ("list", "show") if each in verbs):
+        with contextlib.suppress(click.ClickException):
+            program.parameters((*line.path, verb, *line.rest))
+            return verb
+    return ""
 
 
 def of_failed_line(words: Sequence[str], code: str) -> str:
@@ -71,6 +94,8 @@ def of_failed_line(words: Sequence[str], code: str) -> str:
     if code == "unknown-cluster" and line.path[0] not in OBJECT_KEYWORDS:
         if line.path == ("status",) and len(line.rest) == 1:
             remedy = f"For the status of the group {line.rest[0]!r}, use 'cluster group show {line.rest[0]}'."
+        elif verb := _omitted_verb(line):
+            remedy = f"For the command, use '{shlex.join(('cluster', *line.path, verb, *line.rest))}'."
         else:
             remedy = f"For the command, use '{typed} {'--all' if _takes_all(line) else '--help'}'."
         return f"This line names a cluster {line.path[0]!r}, which is unknown. {remedy}"

@@ -1,7 +1,7 @@
 """The screens of ``cluster status`` and ``cluster group show``, formatted from the health that the service reports.
 
 The overview fits a given number of lines and columns. Each section gets a share of the lines, shows its worst entries
-first, and counts those that it leaves out.
+first, and counts those that it leaves out. A cause or a next step is shown whole or not at all.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from clussvc.model.user_input.text import width
 from cluster_cli.verbs import spelling, tables, terminal, units
 from cluster_cli.verbs.terminal import Paint, cell, shortened
 
@@ -19,31 +20,40 @@ Data = Mapping[str, Any]
 LINES_MIN: Final = 20
 NODE_ROWS_MAX: Final = 5
 """With more nodes, a screen that is too short for everything has a summary of them instead of a table."""
+GROUP_LINES_MIN: Final = 3
+"""The heading, the worst group, and the count of the others."""
 _UNLIMITED: Final = 10**9
 
 
 def overview(health: Data, paint: Paint, size: tuple[int, int] | None) -> list[str]:
     """Format the health of the cluster for a screen of that many columns and lines, or in full for None.
 
-    One line is left for the shell's prompt.
+    One line is left for the shell's prompt. The worst problem is shown whole, even if it needs more lines than that.
     """
     columns, lines = (size[0], max(size[1], LINES_MIN) - 1) if size else (None, _UNLIMITED)
     head = _head(health, paint, columns)
     nodes = _node_table(health["nodes"], paint, columns)
     wanted = [section(health, paint, columns, _UNLIMITED) for section in (_groups, _replication, _problems)]
     if len(head) + sum(len(part) + 1 for part in (nodes, *wanted) if part) > lines:
-        if len(health["nodes"]) > NODE_ROWS_MAX:
+        least = [
+            min(len(wanted[0]), GROUP_LINES_MIN),
+            min(len(wanted[1]), 1),
+            len(_problems(health, paint, columns, 0)),
+        ]
+        room = lines - len(head) - 1 - sum(map(bool, wanted))
+        if len(health["nodes"]) > NODE_ROWS_MAX or len(nodes) + sum(least) > room:
             nodes = [_node_summary(health["nodes"], columns)]
-        room = lines - len(head) - len(nodes) - 1 - sum(map(bool, wanted))
-        shares = _shares([len(part) for part in wanted], room)
+        if 0 < len(nodes) + sum(least) - room < least[0]:
+            least[0] = 1  # Counting the groups instead of listing one makes it fit.
+        shares = _shares(least, [len(part) for part in wanted], room - len(nodes))
         sections = zip((_groups, _replication, _problems), shares, strict=True)
         wanted = [section(health, paint, columns, share) if share else [] for section, share in sections]
     return [*head, *(line for part in (nodes, *wanted) if part for line in ("", *part))]
 
 
-def _shares(wanted: Sequence[int], room: int) -> list[int]:
-    """Hand out lines to the groups, replication and problems in turns, in which replication gets the fewest."""
-    shares = [0, 0, 0]
+def _shares(least: Sequence[int], wanted: Sequence[int], room: int) -> list[int]:
+    """Hand out the remaining lines to the groups, replication and problems in turns; replication gets the fewest."""
+    shares = [*least]
     for at in (0, 2, 1, 0, 2, 0, 2) * room:
         if sum(shares) < room and shares[at] < wanted[at]:
             shares[at] += 1
@@ -65,7 +75,7 @@ def _head(health: Data, paint: Paint, columns: int | None) -> list[str]:
         f"Cluster {paint(name, 'heading')}: {paint(level, level)}{answered}",
         *_wrapped(cell(health["headline"]), columns, 3),
         paint(shortened(f"Quorum: {held}", columns), "" if quorum["held"] else "failed"),
-        *(_wrapped(cell(f"At risk: {risk}"), columns, 2) if risk else ()),
+        *(_wrapped(cell(f"At risk: {risk}"), columns) if risk else ()),
     ]
 
 
@@ -128,55 +138,64 @@ def replication_of(group: Data) -> str:
         if one.get("role") == "primary":
             return f"{one['node']} primary"
         if not one.get("role"):
-            return f"{one['node'] or 'one replica'} not running"
+            return f"{one['node']} not running" if one["node"] else "a replica has no node"
         lag = f" (lag {units.rounded(one['lag_bytes'], 'B')})" if one.get("lag_bytes") else ""
         return f"{one['node']} {'in sync' if one['in_sync'] else 'out of sync'}{lag}"
 
-    members = [*group["instances"]] if any(each.get("role") for each in group["instances"]) else []
+    members = [*group["instances"]]
+    if not any(each.get("role") for each in members):
+        return ""
+    if lacking := group.get("nodes_without_replica"):
+        members = [*(each for each in members if each["node"]), *({"node": node} for node in lacking)]
     members.sort(key=lambda each: (each.get("role") != "primary", bool(each.get("role") and each["in_sync"])))
     return cell(", ".join(map(described, members)))
 
 
 def _problems(health: Data, paint: Paint, columns: int | None, lines: int) -> list[str]:
-    """List the problems with their next steps if there is room, and otherwise with fewer lines each."""
+    """List the worst problem with its cause and next step, and as many others as fit, if necessary without those."""
     problems, total = health["problems"], health["problem_count"]
     if not total:
         return []
     whole = [problem_lines(each, health["at_ms"], paint, columns) for each in problems]
-    if len(whole) == total and sum(map(len, whole)) < lines:
+    if len(whole) == total and (total == 1 or sum(map(len, whole)) < lines):
         return [paint("Problems:", "heading"), *(line for each in whole for line in each)]
-    # The worst problem gets its details first. Then more problems are listed, and then they get their details too.
-    brief = [problem_lines(each, health["at_ms"], paint, columns, 1) for each in problems]
-    shorter = problem_lines(problems[0], health["at_ms"], paint, columns, 2)
-    body = [next((each for each in (whole[0], shorter) if len(each) < lines), brief[0])]
-    body += brief[1 : lines - len(body[0])]
+    # More problems are listed before any of them gets its details.
+    body = [whole[0]]
+    for each in problems[1 : max(lines - len(whole[0]), 0)]:
+        body.append([paint("*", each["health"]) + shortened(cell(f"* {_title(each, health['at_ms'])}."), columns)[1:]])
     for at in range(1, len(body)):
         if sum(map(len, body)) + len(whole[at]) - 1 < lines:
             body[at] = whole[at]
-    heading = f"Problems ({len(body)} of {total}; --full shows the details):"
+    remedy = "'cluster status GROUP' shows those of a group" if columns is None else "--full shows the details"
+    heading = f"Problems ({len(body)} of {total}; {remedy}):"
     return [paint(shortened(heading, columns), "heading"), *(line for each in body for line in each)]
 
 
-def problem_lines(
-    problem: Data, now_ms: int, paint: Paint, columns: int | None, lines_max: int = _UNLIMITED
-) -> list[str]:
-    """Format a problem: its object, node, age and cause, and unless ``lines_max`` is 1, the next step."""
-    age = f" ({_age(problem, now_ms)} ago)" if problem["since_ms"] else ""
-    cause = f": {problem['cause']}" if problem["cause"] else ""
-    first, *rest = _wrapped(cell(f"* {problem['summary']}{age}{cause}."), columns, lines_max)
-    step = problem["next_step"] if lines_max > 1 else ""
-    steps = _wrapped(f"  Next: {spelling.with_commands(cell(step))}", columns, lines_max) if step else []
+def problem_lines(problem: Data, now_ms: int, paint: Paint, columns: int | None) -> list[str]:
+    """Format a problem: its object, node, age, cause and next step."""
+    cause, step = f": {problem['cause']}" if problem["cause"] else "", problem["next_step"]
+    first, *rest = _wrapped(cell(f"* {_title(problem, now_ms)}{cause}."), columns)
+    steps = _wrapped(f"  Next: {spelling.with_commands(cell(step))}", columns) if step else []
     return [paint(first[:1], problem["health"]) + first[1:], *rest, *steps]
+
+
+def _title(problem: Data, now_ms: int) -> str:
+    return str(problem["summary"]) + (f" ({_age(problem, now_ms)} ago)" if problem["since_ms"] else "")
 
 
 def _age(one: Data, now_ms: int) -> str:
     return units.rounded(max(now_ms - one["since_ms"], 0) // 1_000, "s")
 
 
-def _wrapped(text: str, columns: int | None, lines_max: int) -> list[str]:
-    if columns is None or lines_max == 1:
-        return [shortened(text, columns)]
-    lines = textwrap.wrap(text, columns, subsequent_indent="  ", break_on_hyphens=False)
+def _wrapped(text: str, columns: int | None, lines_max: int = _UNLIMITED) -> list[str]:
+    if columns is None:
+        return [text]
+    lines = [text]
+    # textwrap counts characters, of which some take two columns.
+    for room in range(columns, 2, -1):
+        lines = textwrap.wrap(text, room, subsequent_indent="  ", break_on_hyphens=False)
+        if all(width(line) <= columns for line in lines):
+            break
     if lines[lines_max:]:
         lines[lines_max - 1 :] = [f"{lines[lines_max - 1]} {' '.join(each.strip() for each in lines[lines_max:])}"]
     return [shortened(line, columns) for line in lines]

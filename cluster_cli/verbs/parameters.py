@@ -109,6 +109,18 @@ def option(name: str, type_: Word, help_: str, *more_names: str, **rules: Any) -
     return click.option(name, *more_names, type=type_, help=help_, **rules)
 
 
+def explain_options(function: _Function) -> _Function:
+    """Declare the options that all ``explain`` commands have."""
+    for declare in (
+        flag("--refusals", "Show the changes that were refused within 24 hours, and why."),
+        flag("--changes", "Show who changed its properties."),
+        option("--at", TIME, "Explain its state at that time."),
+        flag("--last", "Explain its last outage."),
+    ):
+        function = declare(function)
+    return function
+
+
 _OF_QUERIES: Final = (
     click.Option(
         ["--output", "-o"], type=click.Choice(["text", "json", "yaml"]), default="text", help="The output format."

@@ -21,6 +21,8 @@ _COLOURS: Final = {
     **dict.fromkeys(("failed", "down", "unreachable", "no quorum"), "1;31"),
     "heading": "1",
 }
+_STATE_COLUMNS: Final = ("STATE", "HEALTH")
+"""The columns that get colours and are never cut."""
 
 PROGRESS_AFTER_S: Final = 0.5
 PROGRESS_INTERVAL_S: Final = 0.25
@@ -73,16 +75,20 @@ def shortened(text: str, columns: int | None) -> str:
 def table(
     header: Sequence[str], rows: Sequence[Sequence[object]], paint: Paint, columns: int | None = None
 ) -> list[str]:
-    """Format a table. If it is wider than ``columns``, its widest columns are cut. States and health get colours."""
+    """Format a table. If it is wider than ``columns``, its widest columns are cut, except those of state and health."""
     cells = [[cell(each) or "-" for each in row] for row in (header, *rows)]
     widths = [max(width(row[at]) for row in cells) for at in range(len(header))]
-    while columns is not None and sum(widths) + 2 * (len(widths) - 1) > columns and max(widths) > 4:
-        widths[widths.index(max(widths))] -= 1
+    cuttable = [at for at, title in enumerate(header) if title not in _STATE_COLUMNS]
+    while columns is not None and sum(widths) + 2 * (len(widths) - 1) > columns:
+        widest = max(cuttable, key=widths.__getitem__)
+        if widths[widest] <= 4:
+            break
+        widths[widest] -= 1
     lines = []
     for row in cells:
         parts = []
         for title, text, room in zip(header, row, widths, strict=True):
-            tone = "heading" if row is cells[0] else text if title in ("STATE", "HEALTH") else ""
+            tone = "heading" if row is cells[0] else text if title in _STATE_COLUMNS else ""
             short = shortened(text, None if columns is None else room)
             parts.append(paint(short, tone) + " " * (room - width(short)))
         lines.append("  ".join(parts).rstrip())

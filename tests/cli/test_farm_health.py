@@ -54,7 +54,7 @@ def test_the_history_warns_only_when_a_farm_becomes_worse(run, access):
 
     stopped, failed, partly, recovered = events(access)
     assert stopped == (Severity.WARNING, "FARM serves on 1 of 2 hosts. The host NODE1 of FARM is stopped (root).")
-    assert failed[0] is Severity.ERROR and failed[1].startswith("FARM serves nobody")
+    assert failed[0] is Severity.ERROR and failed[1].startswith("FARM accepts no new clients")
     assert partly[0] is Severity.INFORMATION
     assert recovered == (Severity.INFORMATION, "FARM serves on 2 of 2 hosts (root).")
 
@@ -73,10 +73,10 @@ def test_a_probe_that_fails_on_the_last_host_is_an_error(run, access):
 def test_only_the_last_host_of_a_farm_or_rule_causes_a_warning(run):
     assert "Warning" not in run("nlb stop FARM:NODE1")[1]
     assert "Warning: No host of FARM would accept new clients for port rule" in run("nlb drain 443 FARM:NODE2")[1]
-    assert "FARM would serve nobody" in run("cluster group FARM /offline /node:NODE2 /whatif")[1]
-    assert "serve nobody" not in run("cluster group FARM /offline /whatif")[1]
+    assert "FARM would accept no new clients" in run("cluster group FARM /offline /node:NODE2 /whatif")[1]
+    assert "accept no new clients" not in run("cluster group FARM /offline /whatif")[1]
     code, text = run("nlb drainstop FARM:NODE2")
-    assert code == 0 and "Warning: FARM would serve nobody" in text
+    assert code == 0 and "Warning: FARM would accept no new clients" in text
 
 
 def test_hosts_of_an_offline_farm_cause_no_event(run, access):

@@ -387,15 +387,25 @@ class Handler:
         """Return the group with that name."""
         found = resolve_name(name, self.config.group_named, self.config.groups.values())
         if found is None:
-            raise Refused(reports.group_not_found(name))
+            raise Refused(self._with_namesake(reports.group_not_found(name), "group", name))
         return found
 
     def resource(self, name: str) -> Resource:
         """Return the resource with that name."""
         found = resolve_name(name, self.config.resource_named, self.config.resources.values())
         if found is None:
-            raise Refused(reports.resource_not_found(name))
+            raise Refused(self._with_namesake(reports.resource_not_found(name), "resource", name))
         return found
+
+    def _with_namesake(self, missing: Report, kind: str, name: str) -> Report:
+        """Return the report on a missing object, and point to an object of another kind that has that name."""
+        config = self.config
+        lookups = {"group": config.group_named, "resource": config.resource_named, "node": config.node_named}
+        other = next((word for word, named in lookups.items() if word != kind and named(name) is not None), None)
+        if other is None:
+            return missing
+        message = f"There is no {kind} {name!r}, but there is a {other} with that name; see 'cluster {other} --help'."
+        return replace(missing, message=message)
 
     def network(self, name: str) -> Network:
         """Return the network with that name."""

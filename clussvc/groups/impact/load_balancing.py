@@ -17,7 +17,7 @@ def unserved_farms(before: Config, after: Config) -> Iterator[Caution]:
         if now is None or not then.wanted or any(each.condition is HostCondition.PENDING for each in then.hosts):
             continue
         if not then.serving():
-            text = f"{name} would serve nobody: no host would accept new clients at {then.properties.address}."
+            text = f"{name} would accept no new clients at {then.properties.address} on any host."
             yield Caution(code="nlb-serves-nobody", text=text, risky=True)
             continue
         for rule in then.rules:

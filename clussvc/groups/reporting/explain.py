@@ -280,10 +280,15 @@ def _failback_text(group: Group) -> str:
         return "Failback: never, because the group has no preferred owners."
     start, end = group.failback_window_start_h, group.failback_window_end_h
     always = start < 0 or end < 0 or start == end
-    at_once = f"after {group.failback_delay_s} s" if group.failback_delay_s else "immediately"
-    when = at_once if always else f"between {start:02}:00 and {end:02}:00"
+    when = "" if always else f"between {start:02}:00 and {end:02}:00, "
+    if group.failback_delay_s:
+        when += (
+            f"when a more preferred owner has been up for {group.failback_delay_s} s (longer after repeated failures)"
+        )
+    else:
+        when += "as soon as a more preferred owner comes up"
     manual = "; suspended, because an administrator moved the group" if _is_held_away(group) else ""
-    return f"Failback: {when}, when a more preferred owner comes up{manual}."
+    return f"Failback: {when}{manual}."
 
 
 # --- a parallel group as a whole ------------------------------------------------------------------------------------

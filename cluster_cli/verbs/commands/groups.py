@@ -12,7 +12,18 @@ from cluster_cli.grammar.syntax import Assignment, Option
 from cluster_cli.render import Screen, printable
 from cluster_cli.verbs import listing, properties, units
 from cluster_cli.verbs.call import Call, joined
-from cluster_cli.verbs.parameters import GROUP, NODE, SETTING, TEMPLATE, TEXT, Subject, argument, flag, option
+from cluster_cli.verbs.parameters import (
+    GROUP,
+    NODE,
+    SETTING,
+    TEMPLATE,
+    TEXT,
+    Subject,
+    argument,
+    explain_options,
+    flag,
+    option,
+)
 
 group: Final = Subject("group", "Create, start, stop, move and configure groups.")
 
@@ -175,6 +186,8 @@ def clear_failures(call: Call, group: str) -> Screen:
 
 @group.query("explain")
 @_NAME
-def explain(call: Call, group: str) -> Screen:
+@explain_options
+@option("--node", NODE, "Explain why it is not on that node.")
+def explain(call: Call, group: str, **options: str | bool | None) -> Screen:
     """Explain a group's state and why it is on its node."""
-    return call.run("explain", "group", group)
+    return call.run("explain", "group", group, **options)

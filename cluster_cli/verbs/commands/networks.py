@@ -8,7 +8,7 @@ from typing import Final
 from cluster_cli.render import Screen
 from cluster_cli.verbs import listing, properties, tables
 from cluster_cli.verbs.call import Call, joined
-from cluster_cli.verbs.parameters import NETWORK, TEXT, Subject, argument
+from cluster_cli.verbs.parameters import NETWORK, TEXT, Subject, argument, explain_options
 
 network: Final = Subject("network", "Show and configure the networks between the nodes.")
 
@@ -58,6 +58,7 @@ def set_priority(call: Call, network: Sequence[str]) -> Screen:
 
 @network.query("explain")
 @_NAME
-def explain(call: Call, network: str) -> Screen:
+@explain_options
+def explain(call: Call, network: str, **options: str | bool | None) -> Screen:
     """Explain a network's state, and what its failure would do."""
-    return call.run("explain", "network", network)
+    return call.run("explain", "network", network, **options)

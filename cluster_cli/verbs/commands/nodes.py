@@ -14,7 +14,7 @@ import click
 from cluster_cli.render import Screen
 from cluster_cli.verbs import listing, properties, tables
 from cluster_cli.verbs.call import Call, joined
-from cluster_cli.verbs.parameters import NODE, SECONDS, TEXT, Subject, argument, flag, option
+from cluster_cli.verbs.parameters import NODE, SECONDS, TEXT, Subject, argument, explain_options, flag, option
 
 node: Final = Subject("node", "Add, drain, stop, fence and remove nodes.")
 
@@ -161,6 +161,7 @@ def clear_quarantine(call: Call, node: str) -> Screen:
 
 @node.query("explain")
 @_NAME
-def explain(call: Call, node: str) -> Screen:
+@explain_options
+def explain(call: Call, node: str, **options: str | bool | None) -> Screen:
     """Explain a node's state, and whether it can be shut down."""
-    return call.run("explain", "node", node)
+    return call.run("explain", "node", node, **options)

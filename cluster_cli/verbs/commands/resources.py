@@ -22,6 +22,7 @@ from cluster_cli.verbs.parameters import (
     TYPE,
     Subject,
     argument,
+    explain_options,
     flag,
     option,
 )
@@ -240,6 +241,8 @@ def promote(call: Call, resource: str, node: str) -> Screen:
 
 @resource.query("explain")
 @_NAME
-def explain(call: Call, resource: str) -> Screen:
+@explain_options
+@option("--node", NODE, "Explain why it is not on that node.")
+def explain(call: Call, resource: str, **options: str | bool | None) -> Screen:
     """Explain a resource's state."""
-    return call.run("explain", "resource", resource)
+    return call.run("explain", "resource", resource, **options)

@@ -27,7 +27,7 @@ def status(call: Call, group: str | None, full: bool, check: bool) -> Screen:
     """Show the health of the cluster or of one group.
 
     The overview has the quorum, the nodes, the groups with their addresses, replication, and the problems with their
-    next steps. It fits one screen, with the worst first.
+    next steps. The worst come first. On a terminal, it fits one screen.
     """
     screen = of_group(call, group) if group else _of_cluster(call, full=full)
     if check and screen.data["health"] != "ok":
@@ -36,7 +36,8 @@ def status(call: Call, group: str | None, full: bool, check: bool) -> Screen:
 
 
 def _of_cluster(call: Call, *, full: bool) -> Screen:
-    size = None if full or call.session.json else terminal.size(sys.stdout)
+    fits_screen = terminal.is_terminal(sys.stdout) and not full and not call.session.json
+    size = terminal.size(sys.stdout) if fits_screen else None
     notes = call.session.client.notes
     notes_of_connection = len(notes)
     found = health(call, "Insight", FULL_LINES_MAX if size is None else 2 * size[1])

@@ -140,3 +140,46 @@ def test_a_stopping_node_does_not_give_its_state_as_the_reason(run, access, monk
     view = replace(access.view(), phase=NodePhase.STOPPING, note="it is stopping")
     monkeypatch.setattr(access, "view", lambda: view)
     assert "Note: Node NODE1 is stopping.\n" == run("node list --all").stderr
+
+
+def test_status_shortens_nothing_in_a_pipe_and_names_the_node_of_a_missing_replica(run, access):
+    run("group create SQL --template postgresql-ha address=10.0.0.60/24")
+    run("group start --all")
+    for number in range(20):
+        run(f"group G{number} /create")
+    access.kill("NODE3")
+
+    shown = run("status").stdout
+
+    assert run("status --full").stdout == shown
+    assert "NODE3 not running" in shown
+
+
+def test_a_missing_command_or_a_name_of_another_kind_is_pointed_out(web):
+    for line, code, advice in (
+        ("availability", 217, "'cluster availability show'"),
+        ("availability WEB", 2, "'cluster availability show WEB'"),
+        ("availability --since 1h", 2, "'cluster availability show --since 1h'"),
+        ("availability shwo", 2, "Did you mean 'show'"),
+        ("events --since 5m -n 2", 2, "'cluster events list --since 5m -n 2'"),
+        ("explain WBE", 149, "There is no group"),
+        ("simulate NODE2 down", 87, "cluster simulate node NAME down"),
+        ("resource move WEB NODE2", 4, "there is a group with that name"),
+        ("resource move APP NODE2", 4, "there is a node with that name"),
+        ("status NODE1", 4, "there is a node with that name"),
+    ):
+        done = web(line)
+        assert (code, 1, True) == (done.exit_code, done.output.count("\n"), advice in done.stderr), done.output
+    assert "System error 5013" in web("explain WBE /last").stderr
+
+
+def test_explain_takes_the_same_options_in_both_syntaxes(web):
+    for name, new, old in (
+        ("group explain WEB", "--last", "/last"),
+        ("group explain WEB", "--node NODE2", "/node:NODE2"),
+        ("resource explain APP", "--changes", "/changes"),
+        ("node explain NODE1", "--refusals", "/refusals"),
+    ):
+        done = web(f"{name} {new} -o json")
+        assert (0, web(f"explain {name.split()[-1]} {old} --output json").stdout) == (done.exit_code, done.stdout)
+        assert done.stdout != web(f"{name} -o json").stdout

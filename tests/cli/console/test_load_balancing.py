@@ -55,8 +55,8 @@ def test_hosts_are_drained_stopped_and_started(page, console):
 
     control(page, "Drain", "NODE2", "nlb drainstop 10.0.0.200:NODE2")
     expect_text(page, "serves on 1 of 2 hosts")
-    control(page, "Stop", "NODE1", f"{FARM} would serve nobody")
-    expect_text(page, f"{FARM} serves nobody")
+    control(page, "Stop", "NODE1", f"{FARM} would accept no new clients")
+    expect_text(page, f"{FARM} accepts no new clients")
     assert desired(console) == ["stopped", "draining"]
     assert browser.accessibility_violations(page) == []
     page.set_viewport_size(browser.PHONE)

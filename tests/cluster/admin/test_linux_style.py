@@ -26,11 +26,11 @@ def run(cluster):
 
 
 def status_shows(run, pattern):
-    """Wait for a line in the status, which must fit 80 by 24 with the prompt, notes included."""
+    """Wait for a line in the status. No note may repeat what the status shows."""
 
     def shown():
         lines = run("status").splitlines()
-        assert len(lines) < 24 and max(map(len, lines)) <= 80, "\n".join(lines)
+        assert not any(line.startswith("Note:") for line in lines), "\n".join(lines)
         return any(re.match(pattern, line) for line in lines)
 
     eventually(shown, f"the status shows {pattern}")

@@ -159,18 +159,18 @@ def test_stopped_hosts_show_in_the_health_the_history_and_the_metrics(farm: Farm
     assert (1, 0) == (value("nlb_health", health="degraded"), value("nlb_host_serving", node="NODE2"))
     assert "FARM takes no clients on NODE2" in farm.cluster.command("/health", on=asked)
 
-    assert "Warning: FARM would serve nobody" in farm.run("stop", VIP, on=asked).stderr
+    assert "Warning: FARM would accept no new clients" in farm.run("stop", VIP, on=asked).stderr
     assert ("failed", 2) == itemgetter("health", "exit")(farm.health(asked))
     assert (1, 0) == (value("nlb_health", health="failed"), value("nlb_rule_serving_hosts"))
-    assert "FARM serves nobody" in farm.nlb_output("diagnose", FARM, on=asked)
+    assert "FARM accepts no new clients" in farm.nlb_output("diagnose", FARM, on=asked)
     report = asked.cluster("/health")
-    assert report.returncode == 13 and "FARM serves nobody" in report.stdout, report
+    assert report.returncode == 13 and "FARM accepts no new clients" in report.stdout, report
 
     farm.nlb("start", VIP, on=asked)
     farm.wait_converged(*HOSTS)
     assert "ok" == farm.health(asked)["health"]
     history = events("/kind:nlb.health")
-    assert re.search("(?s)WARN.*2 of 3 hosts.*ERR.*FARM serves nobody.*3 of 3 hosts", history), history
+    assert re.search("(?s)WARN.*2 of 3 hosts.*ERR.*FARM accepts no new clients.*3 of 3 hosts", history), history
 
 
 def test_going_offline_waits_for_open_connections(farm: Farm) -> None:

@@ -34,7 +34,9 @@ def health(nodes, groups, replicated, problems, name="G"):
         ],
         "group_count": groups,
         "counts": {"ok": max(groups - 48, 0), "degraded": 0, "failed": min(groups, 48), "unknown": 0},
-        "problems": [{**problem, "summary": f"{name}{at} failed"} for at in range(min(problems, 48))],
+        "problems": [
+            {**problem, "code": "resource-failed", "summary": f"{name}{at} failed"} for at in range(min(problems, 48))
+        ],
         "problem_count": problems,
     }
 
@@ -69,6 +71,21 @@ def test_a_long_cause_is_not_cut_if_the_screen_has_room():
     text = " ".join(overview.overview(health(3, 1, 0, 1), terminal.plain, (80, 24)))
 
     assert "..." not in text and 30 == text.count("cause")
+
+
+@pytest.mark.parametrize(
+    "cause", ["a long cause " * 30, "a long cause " * 300, "群群 cause " * 30], ids=["long", "huge", "wide"]
+)
+def test_a_crowded_screen_cuts_no_cause_next_step_or_state(cause):
+    found = health(3, 9, 1, 5)
+    found["problems"] = [{**each, "cause": cause} for each in found["problems"]]
+    found["groups"][0] |= {"observed": "Partially Online", "maintenance": True, "addresses": ["10.0.0.50"] * 9}
+
+    table, _, problems = "\n".join(overview.overview(found, terminal.plain, (80, 24))).partition("Problems")
+
+    assert "Partially Online (maintenance)" in table
+    assert "..." not in problems
+    assert (cause.count("cause"), 15) == (problems.count("cause"), problems.count("Fix"))
 
 
 def test_the_full_overview_cuts_nothing():

@@ -131,27 +131,29 @@ def test_pending_failover_request_is_shown() -> None:
     assert "A failover was requested: APP failed; it is delayed for 2 s." in explained(cluster(waits)).policies
 
 
+AFTER_DELAY = "when a more preferred owner has been up for 10 s (longer after repeated failures)"
+
+
 @pytest.mark.parametrize(
     ("fields", "words"),
     [
         ({}, "Failback: never, because the group has no preferred owners."),
-        ({"preferred_owners": (N3,)}, "Failback: after 10 s, when a more preferred owner comes up."),
+        ({"preferred_owners": (N3,)}, f"Failback: {AFTER_DELAY}."),
         (
             {"preferred_owners": (N3,), "failback_delay_s": 0},
-            "Failback: immediately, when a more preferred owner comes up.",
+            "Failback: as soon as a more preferred owner comes up.",
         ),
         (
             {"preferred_owners": (N3,), "failback_window_start_h": 22, "failback_window_end_h": 6},
-            "Failback: between 22:00 and 06:00, when a more preferred owner comes up.",
+            f"Failback: between 22:00 and 06:00, {AFTER_DELAY}.",
         ),
         (
             {"preferred_owners": (N1, N3), "moved_by_hand": True},
-            "Failback: after 10 s, when a more preferred owner comes up.",
+            f"Failback: {AFTER_DELAY}.",
         ),
         (
             {"preferred_owners": (N3,), "moved_by_hand": True},
-            "Failback: after 10 s, when a more preferred owner comes up; suspended, because an administrator moved "
-            "the group.",
+            f"Failback: {AFTER_DELAY}; suspended, because an administrator moved the group.",
         ),
     ],
     ids=["no list", "delay", "at once", "window", "by hand to the first owner", "by hand"],
