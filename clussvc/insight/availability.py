@@ -11,12 +11,13 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final
 
-from clussvc.insight.outages import REPLAYED, EventIndex, GroupHistory, client_networks
+from clussvc.insight.outages import FARM_HEALTH, REPLAYED, EventIndex, Outage, client_networks, farm_outages
 from clussvc.model.config import Config, Group
 from clussvc.model.records import GAP, HistoryEntry
 from clussvc.model.states import ResourceState
 
-EVENTS: Final = (*REPLAYED, GAP, "group.instance_added", "group.renamed", "resource.renamed", "network.renamed")
+_RENAMES: Final = ("group.renamed", "resource.renamed", "network.renamed")
+EVENTS: Final = (*REPLAYED, *_RENAMES, GAP, FARM_HEALTH, "group.instance_added")
 """The events that the calculation needs."""
 
 Span = tuple[int, int]
@@ -78,17 +79,28 @@ def availability(
 ) -> list[GroupAvailability]:
     """Return the figures of these groups. ``entries`` are all events named in EVENTS during the time ``known``.
 
-    A parallel group counts as online while any of its instances is. From ``isolated_ms`` on, the answering node has not
-    been a member, and every group counts as down.
+    A parallel group counts as online while any of its instances is, unless it is a farm in which no host accepts
+    clients. From ``isolated_ms`` on, the answering node has not been a member, and every group counts as down.
     """
     segments, found = list(_segments(entries, known)), []
     assumed = [] if isolated_ms is None else _merged([(isolated_ms, known[1])])
     for group in groups:
         parts = [_times(config, each, segments) for each in config.instances_of(group.id) or [group]]
+        unserved = list(_unserved(config, group, segments))
         for each in parts:
             each.unplanned += assumed
+            for outages, end_ms in unserved:
+                _add(each, outages, end_ms)
         found.append(_figures(group, parts, period, assumed))
     return found
+
+
+def _unserved(config: Config, group: Group, segments: Iterable[_Segment]) -> Iterator[tuple[list[Outage], int]]:
+    """Yield the outages of a farm as a whole, with the end of their segment."""
+    if instances := config.instances_of(group.id):
+        names = [one.name for each in (group, *instances) for one in config.resources_of(each.id)]
+        for each in segments:
+            yield farm_outages(each.index.events_of("resource", each.index.names("resource", names))), each.ended_ms
 
 
 def _segments(entries: Sequence[HistoryEntry], known: Span) -> Iterator[_Segment]:
@@ -109,7 +121,9 @@ def _times(config: Config, group: Group, segments: Iterable[_Segment]) -> _Times
         created = [each.at_ms for each in own if each.record.name in ("group.created", "group.instance_added")]
         if first := [*created, *history.switched_ms[:1]]:
             times.covered.append((min(first), end_ms))
-            _add(times, history, end_ms)
+            switched = [*history.switched_ms, end_ms]
+            times.in_service += zip(switched[::2], switched[1::2], strict=False)
+            _add(times, history.outages, end_ms)
         elif segment.is_last:
             # Nothing has happened since the group's last event, so it has been in its present state all along.
             span = max([segment.began_ms, *(each.at_ms for each in own)]), end_ms
@@ -119,15 +133,14 @@ def _times(config: Config, group: Group, segments: Iterable[_Segment]) -> _Times
     return times
 
 
-def _add(times: _Times, history: GroupHistory, end_ms: int) -> None:
-    switched = [*history.switched_ms, end_ms]
-    times.in_service += zip(switched[::2], switched[1::2], strict=False)
-    for outage in history.outages:
+def _add(times: _Times, outages: Iterable[Outage], end_ms: int) -> None:
+    for outage in outages:
         began_ms, ended_ms = outage.began_ms, outage.ended_ms or end_ms
         failed_ms = outage.failed_ms or (ended_ms if outage.planned else began_ms)
         times.planned.append((began_ms, failed_ms))
         times.unplanned.append((failed_ms, ended_ms))
         times.uncertain.append((began_ms, began_ms + outage.uncertainty_ms(end_ms)))
+        times.uncertain += [(from_ms, to_ms) for _, from_ms, to_ms in outage.unrecorded]
         times.at_least += [(began_ms, ended_ms)] if outage.onset.is_lower_bound else []
 
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from clussvc.global_update.instances import replicas_of, resource_instances
+from clussvc.insight.outages import Outage
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.records import HistoryEntry
-from clussvc.model.service_log.lines import format_time
+from clussvc.model.service_log.lines import format_duration, format_time
 
 _VERBS: Final = {
     "group.wanted_online": "started",
@@ -25,6 +27,8 @@ _VERBS: Final = {
     "node.stopping": "stopped",
 }
 EVENTS: Final = tuple(_VERBS)
+MAINTENANCE_EVENTS: Final = ("cluster.hold", "node.hold", "group.hold")
+_MAINTENANCE_ENDED: Final = " is no longer in maintenance mode."
 _PLACES: Final = re.compile(
     r" (?:is moving( (?:from \S+ )?to [^:]+):|was requested to come online( on [^\s.]+)(?! nodes)\b)"
 )
@@ -35,9 +39,44 @@ def describe_operation(entry: HistoryEntry) -> str:
     record = entry.record
     found = _PLACES.match(record.message.removeprefix(f"Group {record.object}"))
     where = found[1] or found[2] if found else ""
-    reason = f": {record.author.why.rstrip('.')}" if record.author.why else ", without giving a reason"
     what = f"{_VERBS[record.name]} {record.kind} {record.object}{where}"
-    return f"{record.author.who} {what} at {format_time(entry.at_ms)}{reason}."
+    return f"{record.author.who} {what} at {format_time(entry.at_ms)}{_reason(entry)}."
+
+
+def _reason(entry: HistoryEntry) -> str:
+    why = entry.record.author.why.rstrip(".")
+    return f": {why}" if why else ", without giving a reason"
+
+
+def describe_maintenance(group: str, outage: Outage, entries: Iterable[HistoryEntry]) -> Iterator[str]:
+    """Name each maintenance period that overlaps an unplanned outage, and who began and ended it.
+
+    ``entries`` are the ``MAINTENANCE_EVENTS`` of the cluster, of the group, and of its owners.
+    """
+    began_ms, ended_ms = outage.failed_ms or outage.began_ms, outage.ended_ms
+    for on, off in () if outage.planned else _maintenance_periods(entries):
+        if (off is not None and off.at_ms <= began_ms) or (ended_ms is not None and on.at_ms >= ended_ms):
+            continue
+        record = on.record
+        yield (
+            f"The {record.kind} {record.object} was in maintenance mode, in which {group} is not restarted or moved "
+            f"automatically. {record.author.who or 'An administrator'} turned it on at {format_time(on.at_ms)}"
+            f"{_reason(on)}."
+        )
+        if off is not None and (ended_ms is None or off.at_ms <= ended_ms):
+            how = f"{off.record.author.who} turned it off" if off.record.author.who else "It ended"
+            yield f"{how} at {format_time(off.at_ms)}, {format_duration(off.at_ms - outage.began_ms)} into the outage."
+
+
+def _maintenance_periods(entries: Iterable[HistoryEntry]) -> Iterator[tuple[HistoryEntry, HistoryEntry | None]]:
+    begun: dict[tuple[str, str], HistoryEntry] = {}
+    for entry in entries:
+        key = entry.record.kind, "" if entry.record.kind == "cluster" else entry.record.object
+        if not entry.record.message.endswith(_MAINTENANCE_ENDED):
+            begun.setdefault(key, entry)
+        elif key in begun:
+            yield begun.pop(key), entry
+    yield from ((each, None) for each in begun.values())
 
 
 def related_names(config: Config, target: Group | Resource) -> tuple[str, ...]:

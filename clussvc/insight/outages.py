@@ -20,6 +20,7 @@ from clussvc.global_update.undo_marks import undone_change
 from clussvc.groups.networks import network_of
 from clussvc.insight.losses import LOSSES, Onset, find_onsets
 from clussvc.model.config import Config, Resource
+from clussvc.model.missing_votes import QUORUM_LOST, silences_in
 from clussvc.model.network_outage import CUT_OFF, RECONNECTED, UNLOCATED, delay_of
 from clussvc.model.node_outage import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry, Record
@@ -40,8 +41,10 @@ _NOTICED_AT_ONCE: Final = re.compile(r"ended (with|by)|exited|killed|forced it t
 _NETWORK_FAILURE: Final = re.compile(r"^\S+ has lost ")
 _DELETION_MS: Final = 60_000
 """A resource that is deleted this shortly before its group counts as deleted with it."""
-_NETWORK: Final = "the connection to its clients"
-"""What an outage is missing, beside resources, while the owner is cut off from a client network."""
+_NETWORK: Final = ""
+"""What an outage is missing, beside resources, while clients cannot reach the group. No resource has this name."""
+FARM_HEALTH: Final = "nlb.health"
+_FARM_FAILED: Final = "the health of the farm is failed"
 
 
 @dataclass(slots=True)
@@ -53,8 +56,10 @@ class Outage:
     onset: Onset = field(default_factory=Onset)
     failed_ms: int | None = None
     """When a failure turned a planned outage into an unplanned one."""
-    failure: tuple[HistoryEntry, int] | None = None
-    """The event of that failure, and when it happened. A node may have failed before the outage began."""
+    setbacks: list[Outage] = field(default_factory=list)
+    """That failure, and each later loss of an owner, as outages of one step. A node may have failed earlier."""
+    unrecorded: list[tuple[str, int, int]] = field(default_factory=list)
+    """The node, start and end of each period in which the group may have come online without quorum to record it."""
     doubtful_ms: int | None = None
     """When the group stopped running, or 0 while it has not, if clients may have reached it until then."""
 
@@ -62,6 +67,11 @@ class Outage:
     def cause(self) -> Record:
         """The event that began the outage."""
         return self.steps[0].record
+
+    @property
+    def missing_resources(self) -> list[str]:
+        """The resources that are not online again. There are none if only the clients' network is missing."""
+        return sorted(self.missing - {_NETWORK})
 
     @property
     def summary(self) -> str:
@@ -120,6 +130,8 @@ class GroupHistory:
         self._plan: list[HistoryEntry] = []
         self._alive_ms = 0
         """When a resource last came online."""
+        self._recorded_ms = 0
+        """The time of the previous event, at which the cluster could still record a start."""
         self._networks = networks or {}
         self._cut_off: dict[tuple[str, str], HistoryEntry] = {}
         """The events of the nodes that are cut off now, by node and network."""
@@ -140,6 +152,7 @@ class GroupHistory:
                 self._apply(entry, record)
                 if bool(self.online or self.open) != len(self.switched_ms) % 2:
                     self.switched_ms.append(self.open.began_ms if self.open else entry.at_ms)
+            self._recorded_ms = entry.at_ms
 
     @property
     def open(self) -> Outage | None:
@@ -222,7 +235,8 @@ class GroupHistory:
             outage = Outage([cut] if cut is entry else [cut, entry], onset=onset, doubtful_ms=None if is_certain else 0)
             self.outages.append(outage)
         elif outage.planned:
-            outage.failed_ms, outage.failure = max(outage.began_ms, cut_ms), (cut, cut_ms)
+            outage.failed_ms = max(outage.began_ms, cut_ms)
+            outage.setbacks.append(Outage([cut], onset=Onset(earlier_ms=cut.at_ms - cut_ms)))
         outage.missing.add(_NETWORK)
 
     def _track_deletion(self, entry: HistoryEntry) -> None:
@@ -265,9 +279,26 @@ class GroupHistory:
         outage = self.outages[-1]
         outage.missing |= resources
         self.online -= resources
-        if outage.planned and onset is not None and not onset.planned and (onset.reports or not _is_return(entry)):
-            outage.failure = entry, entry.at_ms - onset.earlier_ms
-            outage.failed_ms = max(outage.began_ms, outage.failure[1])
+        if onset is None or onset.planned or (_is_return(entry) and not onset.reports):
+            return
+        setback = Outage([entry], onset=onset)
+        is_new_loss = entry.record.name in LOSSES and entry.cursor != outage.steps[0].cursor
+        if outage.planned or (is_new_loss and setback.began_ms > outage.began_ms):
+            outage.setbacks.append(setback)
+        if outage.planned:
+            outage.failed_ms = max(outage.began_ms, setback.began_ms)
+        if is_new_loss:
+            self._note_unrecorded_start(outage, setback)
+
+    def _note_unrecorded_start(self, outage: Outage, loss: Outage) -> None:
+        """An owner runs its groups until its lease ends, but can record nothing once the other voters are gone."""
+        own = (each.record for each in (loss.steps[0], *loss.onset.reports) if each.record.node == self.owner)
+        reason = next((each.because for each in own if QUORUM_LOST in each.because), None)
+        was_starting = outage.steps[-2].record.name in ("group.moved", "group.placed", "resource.online")
+        if reason is not None and was_starting:
+            silent_from_ms = [loss.began_ms - each for each in silences_in(reason).values()]
+            if (from_ms := max([self._recorded_ms, *silent_from_ms])) < loss.began_ms:
+                outage.unrecorded.append((self.owner, from_ms, loss.began_ms))
 
     def _begin(self, entry: HistoryEntry, onset: Onset | None) -> Outage:
         if self._plan and (onset is None or entry.at_ms - onset.earlier_ms >= self._plan[0].at_ms):
@@ -321,6 +352,23 @@ class EventIndex:
         own += self.events_of("network", addresses)
         own += [*self.events_of("node", {each.record.node for each in own}), *self.events_of("cluster", [""])]
         return GroupHistory(names, members, sorted(own, key=lambda each: each.cursor), self.onsets, addresses)
+
+
+def farm_outages(entries: Iterable[HistoryEntry]) -> list[Outage]:
+    """Return the periods in which no host of a farm accepted clients, from the events of its resource and instances.
+
+    A host that comes online serves until it reports otherwise, and its start causes no event of the farm's health.
+    """
+    outages: list[Outage] = []
+    for entry in sorted(entries, key=lambda each: each.cursor):
+        record, is_open = entry.record, bool(outages and outages[-1].missing)
+        if (record.name, record.because) == (FARM_HEALTH, _FARM_FAILED):
+            if not is_open:
+                outages.append(Outage([entry], {_NETWORK}, Onset(planned=bool(record.author.who))))
+        elif is_open and record.name in (FARM_HEALTH, "resource.online"):
+            outages[-1].steps.append(entry)
+            outages[-1].missing.clear()
+    return outages
 
 
 def client_networks(config: Config, resources: Iterable[Resource]) -> dict[str, list[str]]:

@@ -17,8 +17,9 @@ from clussvc.global_update.undo_marks import undone_change
 from clussvc.insight.causes import Suspect, likely_cause
 from clussvc.insight.losses import LOSSES, OWN_LOSS, SLACK_MS
 from clussvc.insight.outages import GroupHistory, Outage
+from clussvc.model.missing_votes import describe_missing_votes, joined
 from clussvc.model.network_outage import CUT_OFF, RECONNECTED, delay_of
-from clussvc.model.node_outage import NODE_OUTAGE, without_times
+from clussvc.model.node_outage import NODE_OUTAGE, UNCLEAN_STOPS, without_times
 from clussvc.model.properties import find_property
 from clussvc.model.records import HistoryEntry, Record, ValueChange
 from clussvc.model.security.secrets import MASK
@@ -30,9 +31,13 @@ LOOKBACK_MS: Final = 30_000
 CHANGES_LOOKBACK_MS: Final = 86_400_000
 CHANGES_MAX: Final = 3
 STEPS_MAX: Final = 40
+MOVES_MAX: Final = 4
 SUSPENSION_ENDS: Final = ("group.resumed", "group.terminated")
-_REFUSAL: Final = re.compile(r"(.*? requested \S+(?: '[^']*')*): (.*?)(?: \(|\. |$)")
+_REFUSAL: Final = re.compile(r"(.*? (?:requested|tried to) (?:[^:']|'[^']*')*): (.*?)(?: \(|\. |\.?$)")
 """A logged refusal: the request, and the problem without its details and remedies."""
+_UNDECIDED: Final = "It is unknown whether"
+_STALLED: Final = f"it was stalled, and {describe_missing_votes({}, {})}"
+"""A stalled node reports a loss of quorum, which is only the effect of the stall."""
 
 
 def with_corrected_times(outage: Outage, lines: Iterable[LogLine]) -> Outage:
@@ -59,14 +64,13 @@ def suspension_of(outage: Outage, later: Sequence[Outage], entries: Iterable[His
 
 def describe_outage(group: str, outage: Outage, now_ms: int, suspension: Record | None = None) -> Iterator[str]:
     """Describe the cause of an outage, where the group moved, and the downtime."""
-    yield f"{format_time(outage.began_ms)}: {outage.summary}"
+    yield f"{format_time(outage.began_ms)}: {_plain(outage.summary)}"
     yield from describe_detection(outage)
-    yield from (each for each in describe_reports(outage) if each != outage.summary)
+    yield from (each for each in describe_reports(outage) if each != _plain(outage.summary))
     if outage.cause.name == OWN_LOSS:
         node, duration = outage.cause.object, format_duration(now_ms - outage.began_ms)
         yield f"{group} has been down for {duration} so far, unless nodes that {node} cannot reach have taken it over."
         return
-    moves = [each.record for each in outage.steps if each.record.name == "group.moved"]
     if suspension is not None and suspension.name == "group.resumed":
         yield f"{group} was not restarted and has not moved."
     elif outage.cause.name == "group.deleted":
@@ -74,10 +78,21 @@ def describe_outage(group: str, outage: Outage, now_ms: int, suspension: Record 
     elif outage.cause.name == CUT_OFF and all(each.record.kind == "network" for each in outage.steps):
         yield f"{group} kept running on {outage.cause.node}, but its clients need {outage.cause.object}."
     else:
-        yield moves[-1].message if moves else f"{group} has not moved."
+        yield from _describe_moves(group, outage)
     yield from _describe_downtime(group, outage, now_ms)
     if suspension is not None:
         yield suspension.message
+
+
+def _plain(text: str) -> str:
+    return text.replace(_STALLED, "it was stalled (paused or overloaded) for so long that its lease expired")
+
+
+def _describe_moves(group: str, outage: Outage) -> list[str]:
+    moves = [each.record.message for each in outage.steps if each.record.name == "group.moved"]
+    if len(moves) > MOVES_MAX:
+        return [*moves[:2], f"{group} then moved {len(moves) - 3} more times before its last move.", moves[-1]]
+    return moves or [f"{group} has not moved."]
 
 
 def describe_detection(outage: Outage) -> Iterator[str]:
@@ -97,18 +112,21 @@ def describe_reports(outage: Outage) -> Iterator[str]:
     is_measured = outage.cause.name == "node.down" and not outage.onset.uncertainty_ms
     for report in (each.record for each in outage.onset.reports):
         if is_measured and report.name == NODE_OUTAGE and report.message != outage.summary:
-            yield f"After its return, {report.object} reported the cause: {without_times(report.because)}."
+            yield f"After its return, {report.object} reported the cause: {_plain(without_times(report.because))}."
         else:
-            yield report.message
+            yield _plain(report.message)
 
 
 def _describe_downtime(group: str, outage: Outage, now_ms: int) -> Iterator[str]:
     onset, last, doubt_ms = outage.onset, outage.steps[-1].record, outage.uncertainty_ms(now_ms)
+    doubt_ms += sum(to_ms - from_ms for _, from_ms, to_ms in outage.unrecorded)
     duration_ms = (outage.ended_ms or now_ms) - outage.began_ms
     duration, shortest = format_duration(duration_ms), format_duration(duration_ms - doubt_ms)
     if outage.ended_ms is None:
-        down = "Possibly down" if outage.doubtful_ms == 0 else "Down"
-        yield f"{down} for {'at least ' * onset.is_lower_bound}{duration} so far: {', '.join(sorted(outage.missing))}."
+        verb, waiting = "may have" if outage.doubtful_ms == 0 else "has", outage.missing_resources
+        bound = "up to " if outage.unrecorded else "at least " * onset.is_lower_bound
+        state = f"{joined(waiting)} {'are' if waiting[1:] else 'is'} not online" if waiting else ""
+        yield f"{group} {verb} been down for {bound}{duration} so far; {state or 'its owner is still cut off'}."
     elif not last.name.endswith(("online", RECONNECTED)):
         yield f"The outage ended without recovery after {duration}: {last.message}"
     elif outage.doubtful_ms == 0:
@@ -126,11 +144,26 @@ def _describe_downtime(group: str, outage: Outage, now_ms: int) -> Iterator[str]
         yield f"That does not include the time that {outage.cause.object} took to stop its resources and announce it."
     elif onset.at_least and outage.cause.name == CUT_OFF:
         yield "That counts from the report of the network failure. Clients may have noticed it earlier."
-    if outage.failure is not None:
-        entry, at_ms = outage.failure
-        earlier = ", before it began" if at_ms < outage.began_ms else ""
-        when = f"{format_time(at_ms)}{earlier}"
-        yield f"The outage was planned, but was prolonged by a failure at {when}: {entry.record.message}"
+    yield from _describe_setbacks(group, outage)
+
+
+def _describe_setbacks(group: str, outage: Outage) -> Iterator[str]:
+    for at, each in enumerate(outage.setbacks[:MOVES_MAX]):
+        was = "was planned, but was" if outage.onset.planned and not at else "was"
+        when = format_time(each.began_ms) + (", before it began" if each.began_ms < outage.began_ms else "")
+        yield f"The outage {was} prolonged by a failure at {when}: {_plain(each.summary)}"
+    for node, from_ms, to_ms in outage.unrecorded[:MOVES_MAX]:
+        yield (
+            f"{group} may have been online on {node} for up to {format_duration(to_ms - from_ms)} before "
+            f"{format_time(to_ms)}. It was starting there, and too few nodes were left to record the result."
+        )
+
+
+def describe_farm_outage(farm: str, outage: Outage, now_ms: int) -> list[str]:
+    """Describe a period in which the hosts of a farm ran, but none of them accepted clients."""
+    duration = format_duration((outage.ended_ms or now_ms) - outage.began_ms)
+    lasted = f"has accepted no clients for {duration} so far" if outage.missing else f"was down for about {duration}"
+    return [f"{format_time(outage.began_ms)}: {outage.summary}", f"{farm} as a whole {lasted}."]
 
 
 def outage_steps(outage: Outage, others: Iterable[HistoryEntry], lines: Iterable[LogLine]) -> list[str]:
@@ -154,14 +187,19 @@ def _step_text(line: LogLine) -> str:
     if line.event == "service.started":
         return "The cluster service started."
     if line.event == "admin.refused" and (found := _REFUSAL.match(line.message)):
+        if found[2].startswith(_UNDECIDED):
+            return f"{found[1]}, and the cluster did not confirm it."
         return f"{found[1]}, which was refused: {found[2]}."
-    return f"{line.message}."
+    return f"{' '.join(line.message.split()).removesuffix('.')}."
 
 
-def describe_node_loss(node: str, lost_ms: int, log: Sequence[LogLine] | None, began_ms: int | None = None) -> str:
+def describe_node_loss(
+    node: str, lost_ms: int, log: Sequence[LogLine] | None, began_ms: int | None = None, reported: str = ""
+) -> str:
     """Explain what happened to a lost node, from its service log around that time. None: the log is unavailable.
 
     ``lost_ms`` is when the loss was recorded, and ``began_ms`` when it began, if that is known to be earlier.
+    ``reported`` is the cause that the node gave after its return.
     """
     began_ms = lost_ms if began_ms is None else began_ms
     if log is None:
@@ -175,11 +213,28 @@ def describe_node_loss(node: str, lost_ms: int, log: Sequence[LogLine] | None, b
     if (line := first.get("service.dies")) is not None:
         return f"The service on {node} aborted at {format_time(line.at_ms)}: {line.message}."
     if (line := first.get("node.releasing")) is not None and "service.started" not in first:
-        how = "was stalled" if line.at_ms > lost_ms else "lost quorum, or could not act"
+        how = "was stalled" if line.at_ms > lost_ms else "kept running and took itself out of service"
         return f"{node} did not crash; it {how}. At {format_time(line.at_ms)} it logged: {line.message}."
     if (line := first.get("service.started")) is None or "machine_up_ms" not in line.fields:
         return NO_ENTRIES.format(node)
-    if line.at_ms - int(line.fields["machine_up_ms"]) > (log[begins - 1].at_ms if begins else began_ms - LOOKBACK_MS):
+    booted_ms = line.at_ms - int(line.fields["machine_up_ms"])
+    rebooted = booted_ms > (log[begins - 1].at_ms if begins else began_ms - LOOKBACK_MS)
+    was_out = reported not in UNCLEAN_STOPS if reported else "node.releasing" in first
+    return _describe_restart(node, booted_ms if rebooted else None, reported, was_out=was_out)
+
+
+def _describe_restart(node: str, booted_ms: int | None, reported: str, *, was_out: bool) -> str:
+    """Explain a service log that ends without a shutdown. ``was_out``: the node had stopped serving before that."""
+    if booted_ms is not None and ("watchdog" in reported or "self-fenced" in reported):
+        return f"After that, the machine rebooted at {format_time(booted_ms)}."
+    if was_out and booted_ms is not None:
+        return (
+            f"Later, when {node} was already out of service, it lost power or was reset, and the machine rebooted at "
+            f"{format_time(booted_ms)}. That did not cause the outage, and the service log has no self-fence."
+        )
+    if was_out:
+        return f"Later, when {node} was already out of service, its service exited. The machine {node} kept running."
+    if booted_ms is not None:
         return f"The service log of {node} ends without a shutdown, and the machine rebooted: a power loss or a reset."
     return f"The machine {node} kept running; its service exited without logging a reason, as when it is killed."
 
@@ -241,7 +296,7 @@ def _is_whole_object(change: ValueChange) -> bool:
     return change.name in ("Name", "NodeName") and None in (change.old, change.new)
 
 
-def describe_change(entry: HistoryEntry, change: ValueChange, undone_by: int = 0) -> str:
+def describe_change(entry: HistoryEntry, change: ValueChange, undone_by: int = 0, *, with_undo: bool = True) -> str:
     """Describe who changed what, when and why, with the command that undoes it or the event that has undone it."""
     author, name = entry.record.author, change.name.removeprefix(PRIVATE)
     unset = "all nodes" if change.name == POSSIBLE_OWNERS else "nothing"
@@ -258,7 +313,7 @@ def describe_change(entry: HistoryEntry, change: ValueChange, undone_by: int = 0
     sentence = f"{author.who} {what} at {format_time(entry.at_ms)}{reason}."
     if undone_by:
         return f"{sentence} Event {undone_by} has undone this."
-    return f"{sentence} Undo: cluster /undo:{entry.cursor}" if undoable else sentence
+    return f"{sentence} Undo: cluster /undo:{entry.cursor}" if undoable and with_undo else sentence
 
 
 def describe_suspect(suspect: Suspect) -> str:
@@ -279,17 +334,28 @@ def by_relevance(
 
 
 def preceding_changes(group: str, outage: Outage, entries: Sequence[HistoryEntry]) -> Iterator[str]:
-    """List recent changes that may have caused a failure. ``entries`` are those of the group and its resources."""
+    """List recent changes that may have caused a failure. ``entries`` are those of the group and its resources.
+
+    Only a likely cause comes with its undo. The group's setup is left out, and so is everything but the failing
+    resources if the outage began with the loss of a node.
+    """
     failures = [each for each in outage.steps if each.record.name == "resource.failed"]
     failed = {each.record.object: each.cursor for each in failures}
     suspects = [found for name, cursor in failed.items() if (found := likely_cause(name, entries, cursor))]
     yield from map(describe_suspect, suspects[:CHANGES_MAX])
     first = failures[0]
-    recent = (e for e in entries if e.cursor < first.cursor and e.at_ms > first.at_ms - CHANGES_LOOKBACK_MS)
-    others = by_relevance(settings_changed(recent), failed, suspects[:CHANGES_MAX])
+    before = [each for each in entries if each.cursor < first.cursor]
+    created = max((each.cursor for each in before if each.record.name == "group.created"), default=math.inf)
+    set_up = next((each for each in before if each.record.name == "group.online" and each.cursor > created), None)
+    recent = [each for each in before if each.at_ms > first.at_ms - CHANGES_LOOKBACK_MS]
+    changes = settings_changed(each for each in recent if set_up is None or each.cursor > set_up.cursor)
+    is_node_loss = outage.cause.name in LOSSES
+    changes = [each for each in changes if not is_node_loss or each[1].object in failed]
+    others = by_relevance(changes, failed, suspects[:CHANGES_MAX])
     if not others:
-        yield from () if suspects else [f"{group} was not changed in the preceding 24 hours."]
+        period = "after it first came online" if set_up in recent else "in the preceding 24 hours"
+        yield from () if suspects or is_node_loss else [f"{group} was not changed {period}."]
         return
     shown = f" ({CHANGES_MAX} of {len(others)})" if others[CHANGES_MAX:] else ""
-    yield f"{'Other changes' if suspects else 'Changes'} in the preceding 24 hours{shown}:"
-    yield from (describe_change(*each) for each in others[:CHANGES_MAX])
+    yield f"{'Other changes' if suspects else 'Changes'} in the preceding 24 hours{shown}, which may be unrelated:"
+    yield from (describe_change(*each, with_undo=False) for each in others[:CHANGES_MAX])

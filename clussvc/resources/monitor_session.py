@@ -19,6 +19,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
+from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Resource
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import ResourceId
@@ -391,7 +392,7 @@ def log_record_of(report: ResourceLogged, config: Config | None, node: str) -> R
     known = {LogLevel.INFORMATION: Severity.INFORMATION, LogLevel.WARNING: Severity.WARNING}
     return Record(
         name="resource.log",
-        message=f"{resource.type} <{resource.name}>: {report.text}",
+        message=f"{display_name(resource.type)} <{resource.name}>: {report.text}",
         kind="resource",
         object=resource.name,
         severity=known.get(report.level, Severity.ERROR),

@@ -8,14 +8,14 @@ from typing import Any, Final
 
 from clussvc.admin.wire import POLL_EVENTS_MAX
 from clussvc.health.observed import is_current, unreachable_nodes
-from clussvc.insight import absences, availability, past
+from clussvc.insight import absences, availability, operations, past
 from clussvc.insight.causes import Suspect, likely_cause
 from clussvc.insight.losses import LOSSES, OWN_LOSS, find_onsets
-from clussvc.insight.outages import GroupHistory, Outage, client_networks, with_former_names
+from clussvc.insight.outages import FARM_HEALTH, GroupHistory, Outage, client_networks, farm_outages, with_former_names
 from clussvc.insight.timeline import TimelineRow, timeline_rows
 from clussvc.model.config import Group, Node
 from clussvc.model.missing_votes import QUORUM_LOST
-from clussvc.model.node_outage import NODE_OUTAGE
+from clussvc.model.node_outage import NODE_OUTAGE, without_times
 from clussvc.model.records import GAP, HistoryEntry, Record, Selection
 from clussvc.model.reports import Severity
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time, parse_log_lines
@@ -100,9 +100,31 @@ class EvidenceCollector:
         return known + self._own_outage()
 
     def _missing_nodes(self, outage: Outage) -> list[str]:
-        if outage.cause.name != OWN_LOSS and not outage.onset.reports:
-            return []
-        return absences.describe_missing_nodes(outage, self._node_events(outage.steps[0].at_ms))
+        """Return the root cause of the loss of quorum that began or prolonged the outage, if there was one."""
+        losses = (each for each in (outage, *outage.setbacks) if each.cause.name == OWN_LOSS or each.onset.reports)
+        found = (absences.describe_missing_nodes(each, self._node_events(each.steps[0].at_ms)) for each in losses)
+        return next(filter(None, found), [])
+
+    def _maintenance(self, group: Group, outage: Outage) -> list[HistoryEntry]:
+        """Return the events of maintenance mode for the cluster, the group, and the nodes on which it was down."""
+        parent = self._access.config().groups[group.instance_of or group.id]
+        down = (each.record for each in outage.steps if each.record.name in (*LOSSES, "resource.failed"))
+        names = {
+            "group": self.names("group", [group.name, parent.name]),
+            "node": (outage.cause.node, *(each.node for each in down)),
+        }
+        found = self.newest(Selection(names=operations.MAINTENANCE_EVENTS, until_ms=outage.ended_ms or 0), 1)
+        return [e for e in found if e.record.kind == "cluster" or e.record.object in names[e.record.kind]]
+
+    def _explain_farm(self, group: Group, at_ms: int) -> list[str]:
+        """Explain the last time that no host of a farm accepted clients, or such a period around that time."""
+        config = self._access.config()
+        parts = (group, *config.instances_of(group.id))
+        names = self.names("resource", (one.name for each in parts for one in config.resources_of(each.id)))
+        outages = farm_outages(self.newest(Selection(objects=names, names=(FARM_HEALTH, "resource.online"))))
+        if at_ms:
+            outages = [e for e in outages if e.began_ms < at_ms + NEAR_MS and (e.ended_ms or at_ms) >= at_ms][:1]
+        return past.describe_farm_outage(group.name, outages[-1], self._now_ms) if outages else []
 
     def _explain_isolation(self, group: Group, history: GroupHistory, at_ms: int) -> list[str]:
         """Explain this node's current outage for a group that ran elsewhere, and may or may not be affected."""
@@ -117,7 +139,16 @@ class EvidenceCollector:
         ]
 
     def explain_group(self, group: Group, at_ms: int) -> Sections:
-        """Explain the outage around that time, or the group's state then. 0 selects the last outage."""
+        """Explain the outage around that time, or the group's state then. 0 selects the last outage.
+
+        The explanation of a farm's first instance begins with the outage of the farm as a whole, if it had one.
+        """
+        config, parent = self._access.config(), group.instance_of
+        is_first = parent is not None and config.instances_of(parent)[0].id == group.id
+        farm = self._explain_farm(config.groups[parent], at_ms) if parent is not None and is_first else []
+        return [*([("", farm)] if farm else []), *self._explain_instance(group, at_ms)]
+
+    def _explain_instance(self, group: Group, at_ms: int) -> Sections:
         then, later, own = self.group_history(group, at_ms)
         if isolation := self._explain_isolation(group, later, at_ms):
             return [("", isolation)]
@@ -134,24 +165,25 @@ class EvidenceCollector:
             result += [] if at_ms else [f"The event history has no outage of {group.name}."]
             return [("", result + self._gaps(then.placed.cursor if then.placed else 0))]
         sentences, steps = self._explain_outage(
-            group.name, outages[0], own, past.suspension_of(outages[0], later.outages, own)
+            group, outages[0], own, past.suspension_of(outages[0], later.outages, own)
         )
         return [("", result + sentences + self._gaps(outages[0].steps[0].cursor)), ("Timeline:", steps)]
 
     def _explain_outage(
-        self, group: str, outage: Outage, own: Sequence[HistoryEntry], suspension: Record | None
+        self, group: Group, outage: Outage, own: Sequence[HistoryEntry], suspension: Record | None
     ) -> tuple[list[str], list[str]]:
         logs = self._logs_around(outage)
         lines = [line for log in logs.values() for line in log]
         nets = Selection(kind="network", since_ms=outage.began_ms - past.LOOKBACK_MS, until_ms=outage.steps[-1].at_ms)
         missing, outage = self._missing_nodes(outage), past.with_corrected_times(outage, lines)
-        sentences = list(past.describe_outage(group, outage, self._now_ms, suspension))
+        sentences = list(past.describe_outage(group.name, outage, self._now_ms, suspension))
         if outage.cause.name == "node.down" or (outage.cause.name == "node.up" and suspension is None):
             sentences += self._from_own_log(outage, logs)
-        sentences += missing
+        maintenance = self._maintenance(group, outage)
+        sentences += [*missing, *operations.describe_maintenance(group.name, outage, maintenance)]
         if any(each.record.name == "resource.failed" for each in outage.steps):
-            sentences += past.preceding_changes(group, outage, own)
-        return sentences, past.outage_steps(outage, self.newest(nets, 1), lines)
+            sentences += past.preceding_changes(group.name, outage, own)
+        return sentences, past.outage_steps(outage, [*self.newest(nets, 1), *maintenance], lines)
 
     def _logs_around(self, outage: Outage) -> dict[str, list[LogLine]]:
         unknown = outage.onset.at_least and outage.cause.name in LOSSES
@@ -164,8 +196,10 @@ class EvidenceCollector:
         node = outage.cause.object
         if node not in logs and outage.onset.announced:
             return []  # The node has said what happened.
-        found = past.describe_node_loss(node, outage.steps[0].at_ms, logs.get(node), outage.began_ms)
-        reported = any(each.record.name == NODE_OUTAGE for each in outage.onset.reports)
+        reported = next(
+            (without_times(e.record.because) for e in outage.onset.reports if e.record.name == NODE_OUTAGE), ""
+        )
+        found = past.describe_node_loss(node, outage.steps[0].at_ms, logs.get(node), outage.began_ms, reported)
         return [] if reported and (node not in logs or found == past.NO_ENTRIES.format(node)) else [found]
 
     def explain_node(self, name: str, at_ms: int) -> list[str]:
@@ -255,8 +289,8 @@ class EvidenceCollector:
             notes.append("Some outages may have begun before they were noticed, so their downtime is a lower bound.")
         if most_ms := max((each.uncertainty_ms for each in rows), default=0):
             notes.append(
-                "Some outages are known only roughly, as after a power loss or a network fault between two nodes. A "
-                f"group may have been down for up to {format_duration(most_ms)} less."
+                "Some outages are known only roughly, as after a loss of power or quorum, or a network fault between "
+                f"two nodes. The downtime shown for a group may be up to {format_duration(most_ms)} too long."
             )
         return {"since_ms": since_ms, "until_ms": until_ms, "at_ms": self._now_ms, "groups": rows, "notes": notes}
 

@@ -38,6 +38,7 @@ from clussvc.global_update.updates import (
     OnlineResource,
     SetResourceProperties,
 )
+from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import common_changes, private_changes
@@ -98,7 +99,7 @@ def create_resource(config: Config, update: CreateResource) -> Result:
     bad = _check_online(config, group, [resource]) if resource.persistent_state else None
     if bad is not None:
         return bad
-    message = f"Resource {resource.name} of type {info.name} was created in group {group.name}."
+    message = f"Resource {resource.name} of type {display_name(info.name)} was created in group {group.name}."
     return Accepted(
         config=with_resources(config, as_unproven(config, [resource])),
         records=event_records("resource.created", message, kind="resource", subject=resource.name),

@@ -43,7 +43,7 @@ def poll_until_true(
             if isinstance(error, ClusterError) and error.code in PERMANENT_ERRORS:
                 raise
             text = error.message if isinstance(error, ClusterError) else f"{type(error).__name__}: {error}"
-            last = f"the last error was {text}"
+            last = f"the last error was: {text}"
         now_ms = monotonic_ms()
         if now_ms - started_ms + every_ms > limit_ms:
             name = getattr(condition, "__name__", "<lambda>")

@@ -33,7 +33,7 @@ def outages(*events):
     [
         ([CUT, BACK], "WEB was down for about 21.0 s."),
         ([CUT, *MOVE, BACK], "WEB was down for about 8.0 s."),
-        ([CUT], "Down for 100.0 s so far: the connection to its clients."),
+        ([CUT], "WEB has been down for 100.0 s so far; its owner is still cut off."),
         ([(106, CUT_OFF, "LAN", "no ping target replies"), BACK], "WEB was down for at least 15.0 s."),
         ([(106, CUT_OFF, "LAN", with_delay(ONE_PEER, 6_000)), BACK], "WEB may have been down for up to 21.0 s."),
         ([CUT, (110, "node.up", "A"), (111, "resource.online", "App")], "WEB was down for about 11.0 s."),

@@ -99,7 +99,7 @@ def test_waiting_outlives_the_pending_timeout(driver: Driver, tmp_path: Path) ->
 
 @pytest.mark.parametrize(
     ("question", "last"),
-    [("return 0", "the last result was 0"), ("raise OSError('refused')", "the last error was OSError: refused")],
+    [("return 0", "the last result was 0"), ("raise OSError('refused')", "the last error was: OSError: refused")],
 )
 def test_a_wait_that_times_out_reports_the_last_result(
     driver: Driver, tmp_path: Path, question: str, last: str

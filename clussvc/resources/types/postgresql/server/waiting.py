@@ -19,7 +19,7 @@ def wait_for(
     try:
         return resource.wait_until(question, limit_ms=limit_ms, every_ms=every_ms)
     except ClusterError as error:
-        found = re.search(r" was not true (within [^;]*)(; the last error was .*)?", error.message, re.DOTALL)
+        found = re.search(r" was not true (within [^;]*)(?:; the last error was: (.*))?", error.message, re.DOTALL)
         if error.code != "not-in-time" or found is None:
             raise
-        raise ClusterError(error.code, f"{problem} {found[1]}{found[2] or ''}") from error
+        raise ClusterError(error.code, f"{problem} {found[1]}{f': {found[2]}' if found[2] else ''}") from error

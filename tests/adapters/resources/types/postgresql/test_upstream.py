@@ -154,5 +154,5 @@ def test_a_timeout_describes_the_problem_without_a_function_name() -> None:
     ask = partial(poll_until_true, pause=print, still_busy=print, busy_every_ms=1_000)
     with pytest.raises(ClusterError) as raised:
         wait_for(SimpleNamespace(wait_until=ask), internal_name, "the server did not answer", limit_ms=0)
-    expected = "the server did not answer within 0 s; the last error was the database system is starting up"
+    expected = "the server did not answer within 0 s: the database system is starting up"
     assert expected == raised.value.message
