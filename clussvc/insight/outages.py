@@ -17,7 +17,7 @@ from itertools import islice
 from typing import Final
 
 from clussvc.global_update.undo_marks import undone_change
-from clussvc.groups.networks import network_of
+from clussvc.groups.networks import client_network_of
 from clussvc.insight.losses import LOSSES, Onset, find_onsets
 from clussvc.model.config import Config, Resource
 from clussvc.model.missing_votes import QUORUM_LOST, silences_in
@@ -375,7 +375,7 @@ def client_networks(config: Config, resources: Iterable[Resource]) -> dict[str, 
     """Return the names of the address resources among these, by the name of their client network."""
     found: dict[str, list[str]] = {}
     for resource in resources:
-        if (network := network_of(config, resource)) is not None:
+        if (network := client_network_of(config, resource)) is not None:
             found.setdefault(network.name, []).append(resource.name)
     return found
 
