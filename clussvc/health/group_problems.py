@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
+from clussvc.groups.planning.drain import waits_for_resume
 from clussvc.groups.planning.failover_delay import describe_wait
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.readiness import unready_nodes
@@ -182,7 +183,8 @@ def _why_no_owner(situation: Situation, group: Group, resources: list[Resource])
         return cause, f"To start it on another node: {command('group', group.name, '/online')}"
     taken = {each.owned for each in config.instances_of(group.instance_of)} if group.instance_of is not None else ()
     free = [node for node in config.nodes if node not in taken]
-    reasons = [rejection(config, resources, node, allow_paused=node == group.owner) for node in free]
+    may_return_to = None if waits_for_resume(config, group, resources) else group.owner
+    reasons = [rejection(config, resources, node, allow_paused=node == may_return_to) for node in free]
     if all(reasons):
         stale = stale_replicas(situation, group)
         causes = [stale[node][0] if node in stale else reason for node, reason in zip(free, reasons, strict=True)]
@@ -248,7 +250,7 @@ def warning_problems(situation: Situation) -> Iterator[Problem]:
         of_host = [text for key, text in resource.warnings.items() if resource.type == NLB and is_host_warning(key)]
         for text in (each for each in resource.active_warnings if each not in of_host):  # See farm_problems.
             step = f"The warning ends when its cause is fixed. For details: {command('events', f'/object:{name}')}"
-            summary = f"{name} warns on {owner}"
+            summary = f"{name} has a warning on {owner}"
             code = "disk-space" if text == resource.warnings.get("disk-space") else "resource-warning"
             yield problem(code=code, summary=summary, cause=text.rstrip("."), next_step=step)
         if (failure := resource.reload_failure) is not None:

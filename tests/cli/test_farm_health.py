@@ -111,3 +111,12 @@ def test_delete_is_refused_until_the_hosts_have_stopped(run, access):
     run("nlb stop FARM")
     assert "The group FARM was deleted" in run("nlb delete FARM")[1]
     assert access.config().group_named("FARM") is None
+
+
+def test_a_drained_instance_waits_for_its_node_to_be_resumed(run):
+    run("cluster node NODE2 /pause /drain")
+
+    text = run("cluster explain FARM")[1]
+
+    assert "is moving" not in text
+    assert "FARM#2 has no node to run on" in text and "cluster node NODE2 /resume" in text

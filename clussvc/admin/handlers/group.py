@@ -21,6 +21,7 @@ from clussvc.admin.views.dto import Plain
 from clussvc.admin.views.health import assess, assess_with_history, health_keys
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
+from clussvc.groups.impact.failback import failback_despite_request
 from clussvc.groups.planning.rolling_restart import restart_steps
 from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.suspended import suspension_sentence
@@ -117,6 +118,9 @@ class GroupHandler(Handler):
         target = self.node(to).id if to else None
         if target is not None and (refusal := target_refusal(self.config, group, target)) is not None:
             raise Refused(refusal)
+        if target is not None and target == group.owned and group.move is None:
+            self.notes.append(f"{group.name} is already on {self.config.node_name(target)}, so nothing was changed.")
+            self.notes += failback_despite_request(self.config, group)
         for resource in self.config.resources_of(group.id):
             self.notes += [f"{resource.name}: {text}." for text in unsaved_warnings(resource).values()]
         because = f"{self.caller.who} moved it{f' ({self.reason})' if self.reason else ''}"
@@ -137,6 +141,8 @@ class GroupHandler(Handler):
             )
         if (refusal := target_refusal(self.config, group, node.id, online=True)) is not None:
             raise Refused(refusal)
+        if node.id == group.owned and group.move is None:
+            self.notes += failback_despite_request(self.config, group)
         return updates.OnlineGroup(group=group.id, to=node.id)
 
     @change(Role.OPERATOR)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import difflib
 import secrets
 import time
 from collections.abc import Iterator
@@ -146,7 +147,14 @@ class InsightHandler(Handler):
                 if kind in ("", word):
                     found: Group | Resource | Node | Network = getattr(self, word)(name)
                     return found
-        raise Refused(reports.group_not_found(name))
+        config = self.config
+        named: list[Group | Resource | Node | Network] = [*config.networks.values(), *config.nodes.values()]
+        named += (*config.resources.values(), *config.groups.values())
+        known = {each.name.casefold(): each.name for each in named}
+        near = difflib.get_close_matches(name.casefold()[:80], known, 1)
+        remedy = f"did you mean {known[near[0]]!r}?" if near else "'cluster status' shows the nodes and groups."
+        message = f"There is no group, resource, node or network {name!r}; {remedy}"
+        raise Refused(replace(reports.group_not_found(name), message=message))
 
     def _explain_service(self, target: Group | Resource, about: str, at_ms: int, node: str) -> Sections:
         config, evidence = self.config, self._evidence

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 
 from clussvc.groups.impact.values import Caution
@@ -22,7 +23,19 @@ def failback_cautions(before: Config, after: Config) -> Iterator[Caution]:
                 because = group.placed_because.removeprefix(FAILBACK_PREFIX)
                 yield Caution(code="failback", text=f"Group {group.name} would fail back to {node}: {because}.")
         elif is_new_policy and (outlook := _outlook(after, group)):
+            if group.preferred_owners and not group.moved_by_hand and not group.homecoming:
+                outlook += " To move it sooner, move it manually."
             yield Caution(code="failback", text=f"Group {group.name} would stay on {node} for now. {outlook}")
+
+
+def failback_despite_request(config: Config, group: Group) -> list[str]:
+    """Return a note for a request that names the group's owner, if failback can still take the group from there."""
+    if not group.auto_failback or group.moved_by_hand or not better_owners(group):
+        return []
+    return [
+        f"This does not keep {group.name} on {config.node_name(group.owned)}. {_outlook(config, group)} To prevent "
+        f"that, turn failback off: {shlex.join(('cluster', 'group', group.name, '/prop', 'AutoFailbackType=0'))}"
+    ]
 
 
 def _outlook(config: Config, group: Group) -> str:
@@ -38,4 +51,4 @@ def _outlook(config: Config, group: Group) -> str:
     window = f", between {start:02}:00 and {end:02}:00" if min(start, end) >= 0 and start != end else ""
     if group.homecoming:
         return f"Its failback is pending: it will move when {better} can take it{window}."
-    return f"It will fail back after {better} next joins or is resumed{window}. To move it sooner, move it manually."
+    return f"It will fail back after {better} next joins or is resumed{window}."

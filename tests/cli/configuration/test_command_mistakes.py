@@ -162,7 +162,7 @@ def test_a_missing_command_or_a_name_of_another_kind_is_pointed_out(web):
         ("availability --since 1h", 2, "'cluster availability show --since 1h'"),
         ("availability shwo", 2, "Did you mean 'show'"),
         ("events --since 5m -n 2", 2, "'cluster events list --since 5m -n 2'"),
-        ("explain WBE", 149, "There is no group"),
+        ("explain WBE", 149, "did you mean 'WEB'"),
         ("simulate NODE2 down", 87, "cluster simulate node NAME down"),
         ("resource move WEB NODE2", 4, "there is a group with that name"),
         ("resource move APP NODE2", 4, "there is a node with that name"),
@@ -183,3 +183,24 @@ def test_explain_takes_the_same_options_in_both_syntaxes(web):
         done = web(f"{name} {new} -o json")
         assert (0, web(f"explain {name.split()[-1]} {old} --output json").stdout) == (done.exit_code, done.stdout)
         assert done.stdout != web(f"{name} -o json").stdout
+
+
+def test_a_move_to_the_owner_reports_that_it_does_not_stop_a_failback(web, access):
+    assert "Note: WEB is already on NODE1, so nothing was changed.\n" == web("group move WEB NODE1").stderr
+    web("group set WEB AutoFailbackType=1 FailbackWindowStart=22 FailbackWindowEnd=23")
+    web("group set-owners WEB NODE2 NODE1")
+    assert "It will fail back after NODE2 next joins" in web("group start WEB --on NODE1").stderr
+    web("node pause NODE2")
+    web("node resume NODE2")
+    before = access.config().group_named("WEB")
+
+    for line, remedy in (
+        ("group move WEB NODE1", "cluster group set WEB AutoFailbackType=0"),
+        ("group move WEB NODE1 --dry-run", "cluster group set WEB AutoFailbackType=0"),
+        ("group WEB /moveto:NODE1", "cluster group WEB /prop AutoFailbackType=0"),
+    ):
+        done = web(line)
+        assert (0, True, True) == (done.exit_code, "failback is pending" in done.stderr, remedy in done.stderr), line
+    assert before == access.config().group_named("WEB")
+    assert not web("group move WEB NODE3").stderr
+    assert "failback" not in web("group move WEB NODE3").stderr

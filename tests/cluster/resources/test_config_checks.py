@@ -92,7 +92,7 @@ def test_a_failed_reload_keeps_the_last_good_values_through_a_move(cluster, serv
     assert "the server is slow" in cluster.command("validate", "CHECKED")
     assert "the server is slow" in run(cluster, "group").stderr
     assert "the server is slow" in cluster.command("explain", "CHECKED")
-    assert "SRV warns on" in cluster.command("explain")
+    assert "SRV has a warning on" in cluster.command("explain")
     cluster.command("res", "SRV", "/priv", "Mode=good")
     eventually(lambda: "the server is slow" not in run(cluster, "res", "SRV").stderr, "the warning is cleared")
 
