@@ -8,6 +8,7 @@ from typing import Final
 from clussvc.insight.findings import WARNING, Answers, Finding
 from clussvc.model.config import Config
 from clussvc.model.ids import GroupId
+from clussvc.model.resources.failures import naming_node
 
 TOPIC: Final = "suspension"
 """The node query; see :mod:`clussvc.service.queries.suspension`."""
@@ -32,7 +33,7 @@ def suspension_findings(config: Config, wanted: Collection[GroupId], answers: An
             yield Finding(WARNING, TOPIC, text, "Run the service as root, with cgroup v2 and Linux 5.2 or later.")
     reasons: dict[GroupId, list[str]] = {each.group: [] for each in resources}
     for resource in resources:
-        found = (answer.get("obstacles", {}).get(resource.id) for answer in answers.values())
+        found = (naming_node(one.get("obstacles", {}).get(resource.id) or "", node) for node, one in answers.items())
         if obstacle := next(filter(None, found), ""):
             reasons[resource.group].append(f"{resource.name}: {obstacle.rstrip('.')}")
     for group, because in ((groups[each], because) for each, because in reasons.items()):

@@ -10,7 +10,7 @@ from typing import Any
 from clussvc import __version__
 from clussvc.admin.checks import quorum_checks
 from clussvc.admin.checks.names import resolve_name
-from clussvc.admin.checks.targets import check_all
+from clussvc.admin.checks.targets import Checked, check_all
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.handlers.properties import private_changes_of, private_rows
 from clussvc.admin.handlers.waiting import wait_for_operation
@@ -348,16 +348,19 @@ class ClusterHandler(Handler):
         return self._tolerance("node")
 
     @query()
-    def any_may_fail(self, kind: str) -> Any:
-        """Return whether the cluster tolerates the failure of any one ``node``, ``network`` or ``site``."""
+    def any_may_fail(self, kind: str, check_now: bool = True) -> Any:
+        """Return whether the cluster tolerates the failure of any one ``node``, ``network`` or ``site``.
+
+        A caller that polls should turn off ``check_now``, so that the nodes' last readiness reports are used.
+        """
         if kind not in ("node", "network", "site"):
             raise Refused(reports.bad_argument("Use 'any node', 'any network' or 'any site'."))
-        return self._tolerance(kind)
+        return self._tolerance(kind, check_now=check_now)
 
-    def _tolerance(self, kind: str) -> Resilience:
+    def _tolerance(self, kind: str, *, check_now: bool = True) -> Resilience:
         def analyze() -> Resilience:
             config = quorum_checks.config_with_access(self.access)
-            checked = check_all(self.access, config)
+            checked = check_all(self.access, config) if check_now else Checked(config=config)
             found = tolerates_failure(config, kind, now_ms=self._wall_ms(), checked=checked.config)
             return replace(found, unchecked=checked.unchecked)
 

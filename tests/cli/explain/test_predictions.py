@@ -71,9 +71,9 @@ def test_the_loss_of_a_network_names_load_balanced_groups_and_the_nodes_that_it_
         cluster.access.report_interfaces(node, "")
     cluster(
         "group FARM /create",
-        "group FARM /prop Parallel=1",
+        "group FARM /prop GroupType=parallel",
         "res LB /create /group:FARM '/type:Network Load Balancing' /priv ClusterIPAddress=10.0.0.200 "
-        "ClusterNetworkMask=255.255.255.0 HostPriorities=NODE1=1,NODE2=2,NODE3=3",
+        "'HostParameters=NODE1 priority=1'",
         "group FARM /online",
     )
     assert "clients would not reach FARM." in cluster("explain 'Cluster Network 1'")

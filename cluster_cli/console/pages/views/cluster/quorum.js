@@ -101,7 +101,7 @@ async function toleranceCard({ cluster }) {
   if (!cluster.holds_quorum) return unknownCard(title, cluster);
   const hasSites = (await query("Node", "private")).some((each) => each.name.toLowerCase() === "site");
   const verdict = async (kind) => {
-    const { safe, because } = await query("Cluster", "any_may_fail", kind);
+    const { safe, because } = await query("Cluster", "any_may_fail", kind, false);
     const text = safe ? `Any one ${kind} can fail.` : `The failure of a ${kind} is not tolerated.`;
     return notice(safe ? "good" : "warn", h("strong", text), reasons(because));
   };
