@@ -21,7 +21,14 @@ STATUS_RESOURCE_FAILED = 5038
 STATUS_CANCELLED = 1223
 
 _DESTRUCTIVE: Final = frozenset({("Node", "stop"), ("Node", "stop_avoiding"), ("Resource", "delete")})
-_ASSESSED: Final = _DESTRUCTIVE | {("Group", "move"), ("Group", "offline"), ("Resource", "offline"), ("Nlb", "control")}
+_ASSESSED: Final = _DESTRUCTIVE | {
+    ("Group", "move"),
+    ("Group", "offline"),
+    ("Resource", "offline"),
+    ("Nlb", "control"),
+    ("Group", "restart"),
+    ("Resource", "restart"),
+}
 """The changes that can be risky, and whose impact is therefore queried before they are made."""
 
 CHANGES_AT_ONCE = 500

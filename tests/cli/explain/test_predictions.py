@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import re
 
+import pytest
+
 from clussvc.global_update.updates import ReportUnready, SetResourceWarning
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from cluster_cli.session import CommandFailed
 from tests.cli.configuration.test_restore import cluster
 from tests.cli.test_confirmations import run, running
 
@@ -56,6 +59,9 @@ def test_a_restart_is_checked_on_the_owner(running):
     assert warnings() == [("APP may not start again on NODE1: there is no program serve on NODE1.", False)]
     running.access.replies["NODE2"] = MISSING
     assert warnings() == [("APP would probably not start again on NODE1: there is no program serve on NODE1.", True)]
+    for line in ("res APP /restart", "group WEB /restart"):
+        with pytest.raises(CommandFailed, match="would probably not start again"):
+            run(running, line, on_risk="refuse")
 
 
 def test_status_does_not_advise_a_restart_that_other_nodes_know_to_fail(running):
