@@ -160,7 +160,7 @@ def test_a_missing_command_or_a_name_of_another_kind_is_pointed_out(web):
         ("availability", 217, "'cluster availability show'"),
         ("availability WEB", 2, "'cluster availability show WEB'"),
         ("availability --since 1h", 2, "'cluster availability show --since 1h'"),
-        ("availability shwo", 2, "Did you mean 'show'"),
+        ("availability shoow", 2, "Did you mean 'show'"),
         ("events --since 5m -n 2", 2, "'cluster events list --since 5m -n 2'"),
         ("explain WBE", 149, "did you mean 'WEB'"),
         ("simulate NODE2 down", 87, "cluster simulate node NAME down"),
