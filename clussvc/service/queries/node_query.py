@@ -144,6 +144,7 @@ class NodeQueries:
             at
             for at in shared
             if node.id not in reported_interface(me, at).silent and not reported_interface(me, at).trouble
+            if not reported_interface(node, at).trouble
         )
         return node.addresses[next(works, 0)]
 

@@ -9,6 +9,7 @@ import pytest
 from clussvc.global_update.updates import ReportUnready, SetResourceWarning
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX
+from clussvc.service.queries.node_query import NodeQueries
 from cluster_cli.session import CommandFailed
 from tests.cli.configuration.test_restore import cluster
 from tests.cli.test_confirmations import run, running
@@ -86,3 +87,10 @@ def test_the_loss_of_a_network_names_load_balanced_groups_and_the_nodes_that_it_
     simulated = cluster("simulate network 'Cluster Network 1' down")
     assert "fails, which cuts off NODE2, NODE3. Clients cannot reach FARM on any node." in simulated
     assert "Cluster Group" not in simulated
+
+
+def test_a_node_is_not_queried_over_a_link_that_it_reports_as_down(cluster):
+    cluster.access.add_network()
+    cluster.access.report_interfaces("NODE2", "the link eth0 is down")
+    node = cluster.access.config().node_named("NODE2")
+    assert NodeQueries(cluster.access, None, None, {})._address(node) == node.addresses[1]
