@@ -28,7 +28,7 @@ _VERBS: Final = {
 }
 EVENTS: Final = tuple(_VERBS)
 MAINTENANCE_EVENTS: Final = ("cluster.hold", "node.hold", "group.hold")
-_MAINTENANCE_ENDED: Final = " is no longer in maintenance mode."
+_MAINTENANCE_ENDED: Final = " is no longer in maintenance mode"
 _PLACES: Final = re.compile(
     r" (?:is moving( (?:from \S+ )?to [^:]+):|was requested to come online( on [^\s.]+)(?! nodes)\b)"
 )
@@ -72,7 +72,7 @@ def _maintenance_periods(entries: Iterable[HistoryEntry]) -> Iterator[tuple[Hist
     begun: dict[tuple[str, str], HistoryEntry] = {}
     for entry in entries:
         key = entry.record.kind, "" if entry.record.kind == "cluster" else entry.record.object
-        if not entry.record.message.endswith(_MAINTENANCE_ENDED):
+        if _MAINTENANCE_ENDED not in entry.record.message:
             begun.setdefault(key, entry)
         elif key in begun:
             yield begun.pop(key), entry

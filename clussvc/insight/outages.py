@@ -27,6 +27,7 @@ from clussvc.model.records import HistoryEntry, Record
 
 _PLANS: Final = ("group.moving", "group.restarting", "resource.restarting", "node.stopping")
 _REMOVALS: Final = ("resource.wanted_offline", "resource.deleted", "group.wanted_offline", "group.instance_removed")
+_STARTING: Final = ("group.moved", "group.placed", "resource.online")
 REPLAYED: Final = (
     *(*LOSSES, *_PLANS, *_REMOVALS, NODE_OUTAGE, CLUSTER_OUTAGE),
     *(CUT_OFF, RECONNECTED),
@@ -130,8 +131,7 @@ class GroupHistory:
         self._plan: list[HistoryEntry] = []
         self._alive_ms = 0
         """When a resource last came online."""
-        self._recorded_ms = 0
-        """The time of the previous event, at which the cluster could still record a start."""
+        self._entries = entries
         self._networks = networks or {}
         self._cut_off: dict[tuple[str, str], HistoryEntry] = {}
         """The events of the nodes that are cut off now, by node and network."""
@@ -152,7 +152,6 @@ class GroupHistory:
                 self._apply(entry, record)
                 if bool(self.online or self.open) != len(self.switched_ms) % 2:
                     self.switched_ms.append(self.open.began_ms if self.open else entry.at_ms)
-            self._recorded_ms = entry.at_ms
 
     @property
     def open(self) -> Outage | None:
@@ -294,10 +293,11 @@ class GroupHistory:
         """An owner runs its groups until its lease ends, but can record nothing once the other voters are gone."""
         own = (each.record for each in (loss.steps[0], *loss.onset.reports) if each.record.node == self.owner)
         reason = next((each.because for each in own if QUORUM_LOST in each.because), None)
-        was_starting = outage.steps[-2].record.name in ("group.moved", "group.placed", "resource.online")
-        if reason is not None and was_starting:
+        states = [each for each in outage.steps if each.record.name in REPLAYED and each.at_ms < loss.began_ms]
+        if reason is not None and states and states[-1].record.name in _STARTING:
+            recorded_ms = max(each.at_ms for each in self._entries if each.at_ms < loss.began_ms)
             silent_from_ms = [loss.began_ms - each for each in silences_in(reason).values()]
-            if (from_ms := max([self._recorded_ms, *silent_from_ms])) < loss.began_ms:
+            if (from_ms := max([recorded_ms, *silent_from_ms])) < loss.began_ms:
                 outage.unrecorded.append((self.owner, from_ms, loss.began_ms))
 
     def _begin(self, entry: HistoryEntry, onset: Onset | None) -> Outage:

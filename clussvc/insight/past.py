@@ -36,6 +36,8 @@ SUSPENSION_ENDS: Final = ("group.resumed", "group.terminated")
 _REFUSAL: Final = re.compile(r"(.*? (?:requested|tried to) (?:[^:']|'[^']*')*): (.*?)(?: \(|\. |\.?$)")
 """A logged refusal: the request, and the problem without its details and remedies."""
 _UNDECIDED: Final = "It is unknown whether"
+_OWN_REFUSAL: Final = re.compile(rf"{_UNDECIDED}|Node \S+ has no quorum \(")
+"""The answer to a change that the service itself proposed. Its advice is not meant for the reader of a timeline."""
 _STALLED: Final = f"it was stalled, and {describe_missing_votes({}, {})}"
 """A stalled node reports a loss of quorum, which is only the effect of the stall."""
 
@@ -172,6 +174,7 @@ def outage_steps(outage: Outage, others: Iterable[HistoryEntry], lines: Iterable
     decided = {each.cursor: each for each in (*others, *outage.steps)}.values()
     steps = [(each.at_ms, each.cursor, each.record.author.who or "cluster", each.record.message) for each in decided]
     lines = [each for each in lines if each.event != OWN_LOSS or outage.cause.name != OWN_LOSS]
+    lines = [each for each in lines if not _OWN_REFUSAL.match(each.message)]
     steps += [(each.at_ms, 0, each.node, _step_text(each)) for each in lines if "cursor" not in each.fields]
     near = sorted(each for each in steps if began_ms - 1_000 <= each[0] <= last_ms)
     sentences = [f"{(at_ms - began_ms) / 1000:+z7.2f} s  {who}: {text}" for at_ms, _, who, text in near]

@@ -39,6 +39,7 @@ def test_a_handover_that_ends_in_a_loss_of_quorum():
         (100, "resource.offline", "App"),
         (100, "group.moved", "WEB", "", "B"),
         (101, "node.stopped", "A"),
+        (125, "node.trouble", "B"),
         (126, "node.up", "B", "Node B is up."),
         (126, "node.outage", "B", lost),
         (126, "cluster.outage", "C", lost, "B"),
@@ -65,7 +66,7 @@ def test_every_move_and_every_lost_owner_is_named():
 def test_maintenance_mode_is_named_if_it_overlaps_the_outage(on_s, off_s, count):
     holds = [
         (on_s, "cluster.hold", "C"),
-        (off_s, "cluster.hold", "C", "The cluster C is no longer in maintenance mode."),
+        (off_s, "cluster.hold", "C", "The cluster C is no longer in maintenance mode (bob)."),
     ]
     entries = by_bob(history(CRASH, *BACK, *holds), "cluster.hold")
     found = list(describe_maintenance("WEB", only_outage(entries), [e for e in entries if e.record.object == "C"]))
@@ -99,6 +100,8 @@ def test_the_timeline_does_not_advise_its_reader_on_the_request_of_another_user(
     rest = f"message=\"bob tried to stop node 'B': {outcome_unknown('no answer came in time').message}\""
     steps = outage_steps(only_outage(history(CRASH, *BACK)), [], [line(110, "admin.refused", rest)])
     assert steps[1].endswith("A: bob tried to stop node 'B', and the cluster did not confirm it.")
+    own = line(110, "proposal.refused", f'message="{outcome_unknown("no answer in time").message}"')
+    assert "unknown" not in "".join(outage_steps(only_outage(history(CRASH, *BACK)), [], [own]))
 
 
 @pytest.mark.parametrize("end", [("nlb.health", "Farm", "the health of the farm is ok"), ("resource.online", "App")])
