@@ -154,9 +154,12 @@ class Cluster:
         self.wait_all_up()
         # An automatic failback may be in progress, and a second move is refused until it has finished.
         preferred = ("group", GROUP, f"/moveto:{first.name}", "/wait:60")
-        self._wait(
-            lambda: run_cli(first.socket, preferred).stderr, "", "the error output of the move back is", STEP_TIMEOUT_S
-        )
+
+        def move_error() -> str:
+            result = run_cli(first.socket, preferred)
+            return f"exit code {result.returncode}: {result.stderr}" if result.returncode else ""
+
+        self._wait(move_error, "", "the error of the move back is", STEP_TIMEOUT_S)
         self.command("group", GROUP, "/clearfailures")
         for node in self.lab.nodes:
             self.wait_group(first.name, on=node)
