@@ -148,7 +148,7 @@ def unsafe_shutdown(node: Node) -> str:
 
 
 def describe_shutdown(
-    config: Config, node: Node, now_ms: int, stored: Config, last_move_ms: Callable[[str], int | None]
+    config: Config, node: Node, now_ms: int, stored: Config, last_move_ms: Callable[[str], int | None] | None = None
 ) -> Iterator[str]:
     """Explain whether a node that is up can be shut down safely.
 
@@ -168,7 +168,8 @@ def describe_shutdown(
     undrained = list(problems_after(stored, loss, now_ms, config)) if stored.nodes != config.nodes else []
     only = ", but only after a drain" if undrained else ""
     yield f"{node.name} can be shut down safely{only}. Running groups that would move: {moves or 'none'}."
-    yield from _describe_interruptions([one.group for one in running], last_move_ms)
+    if last_move_ms is not None:
+        yield from _describe_interruptions([one.group for one in running], last_move_ms)
     yield from projection.what_if.failed_before
     yield from (f"A failure of {node.name} is not tolerated now. {each}" for each in undrained)
     if impact.stops:

@@ -29,9 +29,7 @@ def next_steps(config: Config, answers: Answers, now_ms: int) -> list[str]:
     stays = dict(drain(config, node).stay)
     moves = [each for each in config.groups_owned_by(node.id) if each.id not in stays and each.instance_of is None]
     if not node.paused or moves:
-        answer = (
-            each for each in describe_shutdown(config, node, now_ms, config, lambda _: None) if "/drain" not in each
-        )
+        answer = (each for each in describe_shutdown(config, node, now_ms, config) if "/drain" not in each)
         return [*answer, f"cluster node {node.name} /pause /drain /wait"]
     install = [f"On {node.name}: install {newest}"] if answers[node.name].get("installed") != newest else []
     return [*install, f"On {node.name}: systemctl restart clussvc"]
