@@ -40,10 +40,17 @@ _UNSPECIFIED: Final = IPv6Address("::")
 _ICMP_FILTER: Final = 1
 
 
-def find_duplicate(link: Link, own: Collection[bytes], address: IPv6Address, duration_s: float = CHECK_S) -> str:
+def find_duplicate(
+    link: Link,
+    own: Collection[bytes],
+    address: IPv6Address,
+    duration_s: float = CHECK_S,
+    *,
+    cancelled: threading.Event | None = None,
+) -> str:
     """Return the MAC address, or else the source address, of a host that has ``address``; empty if there is none.
 
-    ``own`` holds the MAC addresses of this machine. Raises OSError.
+    ``own`` holds the MAC addresses of this machine. No probe is sent once ``cancelled`` is set. Raises OSError.
     """
     solicited = IPv6Address(_SOLICITED_NODE_PREFIX | int(address) & 0xFFFFFF)
     with socket.socket(socket.AF_INET6, socket.SOCK_RAW | socket.SOCK_CLOEXEC, socket.IPPROTO_ICMPV6) as answers:
@@ -53,6 +60,8 @@ def find_duplicate(link: Link, own: Collection[bytes], address: IPv6Address, dur
         words = [wanted >> 32 * number & 0xFFFFFFFF for number in range(8)]
         answers.setsockopt(socket.IPPROTO_ICMPV6, _ICMP_FILTER, struct.pack("=8I", *words))
         for _ in range(PROBES):
+            if cancelled is not None and cancelled.is_set():
+                break
             _send(link, _message(_UNSPECIFIED, solicited, _SOLICITATION, 0, address))
             deadline_s, late_frames = time.monotonic() + duration_s / PROBES, 0
             # A thread that was delayed beyond the deadline must still read the replies that have arrived meanwhile.
@@ -125,7 +134,9 @@ class Ipv6Claim:
                 if self._stopped.wait(max(begin_s + delay_s - time.monotonic(), 0)):
                     break
                 own = {link.hardware for link in rtnetlink.links()}
-                other = find_duplicate(self._link, own, self._address) if self._heeds_others else ""
+                other = ""
+                if self._heeds_others:
+                    other = find_duplicate(self._link, own, self._address, cancelled=self._stopped)
                 claims += bool(other)
                 if claims > 1:
                     if not self._stopped.is_set():

@@ -15,6 +15,7 @@ from clussvc.resources.types.network.duplicate_check import CheckDuration
 from tests.adapters.resources.types.network.test_ip_address import cabled, ip, pytestmark  # noqa: F401
 
 FIND = """
+import threading
 from ipaddress import ip_address
 from clussvc.linux.net import arp, ndp, rtnetlink
 link = next(link for link in rtnetlink.links() if link.name == "eth0")
@@ -23,6 +24,9 @@ for duration_s in (0.003, 0):
     print(ndp.find_duplicate(link, (), ip_address("fd77::100"), duration_s) or "none")
 print(arp.find_duplicate(link.name, link.hardware, (), ip_address("10.77.0.101"), 0.003) or "none")
 print(ndp.find_duplicate(link, (), ip_address("fd77::101"), 0.003) or "none")
+cancelled = threading.Event()
+cancelled.set()
+print(ndp.find_duplicate(link, (), ip_address("fd77::100"), cancelled=cancelled) or "none")
 """
 
 
@@ -46,7 +50,7 @@ def test_only_the_first_check_of_a_takeover_is_short(reason: StateChangeReason, 
 
 
 def test_a_short_check_finds_a_neighbour_even_if_its_time_is_up(tmp_path: Path) -> None:
-    """A duration of 0 stands for a thread that was descheduled after each probe."""
+    """A duration of 0 stands for a thread that was descheduled after each probe. A cancelled check asks nobody."""
     with cabled(tmp_path, ("10.77.0.1/24",)) as cable:
         ip("-n", cable.here, "address", "add", "fd77::1/64", "dev", "eth0", "nodad")
         ip("-n", cable.there, "address", "add", "10.77.0.100/24", "dev", "eth0")
@@ -55,4 +59,4 @@ def test_a_short_check_finds_a_neighbour_even_if_its_time_is_up(tmp_path: Path) 
 
         found = ip("netns", "exec", cable.here, sys.executable, "-c", FIND).split()
 
-    assert found == [other] * 4 + ["none"] * 2
+    assert found == [other] * 4 + ["none"] * 3
