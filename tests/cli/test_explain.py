@@ -47,9 +47,12 @@ def test_the_change_that_broke_a_resource_comes_first_and_can_be_undone(cluster,
 
     monkeypatch.setattr(cluster.access, "history", with_failure)
 
-    first, second, *_ = (line for line in cluster(f"explain {question}").splitlines() if "Undo: " in line)
+    first, *others = (line for line in cluster(f"explain {question}").splitlines() if "Undo: " in line)
     assert re.search("APP failed to start after this change, which is the likely cause: .* CommandLine of APP", first)
-    assert "changed Description of APP" in second
+    if question.endswith("/last"):
+        assert not others, "only the likely cause is offered for an undo"
+    else:
+        assert "changed Description of APP" in others[0]
 
     undo = first.partition("Undo: cluster /undo:")[2]
     opening, step, *_ = cluster("explain WEB").splitlines()
