@@ -10,11 +10,13 @@ from dataclasses import dataclass, replace
 
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.networks import client_network_of
+from clussvc.groups.replica_users import replicas_used_by
 from clussvc.groups.reporting.what_if import NodesDie, Projection, failure_warnings, project, readiness_warnings
 from clussvc.membership.connectivity import interface_states
 from clussvc.model.config import Config, Group, Network, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.states import InterfaceState
+from clussvc.resources.farm_state import farms
 
 NO_SITES = "No node has a site. Set one with: cluster node NAME /priv Site=NAME"
 VALID_S = 60.0
@@ -159,9 +161,14 @@ def problems_after(config: Config, loss: NodesDie, now_ms: int, checked: Config 
         failure_warnings(config, projection.config, now_ms, starts_only=True).values()
     )
     yield from (f"Without {loss.what}, {each}" for each in problems)
-    if not problems:
+    if not problems and _has_indirect_outages(config):
         warnings = assess(Comparison.of(config, projection)).warnings
         yield from (f"Without {loss.what}: {each.text}" for each in warnings if each.risky)
+
+
+def _has_indirect_outages(config: Config) -> bool:
+    """Return whether a service can fail although every group gets a node. Only then is the costly assessment needed."""
+    return any(farms(config)) or any(replicas_used_by(config, each) for each in config.resources.values())
 
 
 def _placement_problems(config: Config, projection: Projection) -> Iterator[str]:
