@@ -76,3 +76,16 @@ def test_lock_file_covers_the_dependencies():
     for wanted in map(Requirement, project["dependencies"] + project["optional-dependencies"]["dev"]):
         name = canonicalize_name(wanted.name)
         assert name in pins and pins[name] in wanted.specifier, f"{wanted} is not locked: run script/lock"
+
+
+def test_source_avoids_calls_that_portable_pythons_lack():
+    """clussvc.linux.syscalls has replacements for them."""
+    lacking = re.compile(r"\b(?:os|signal)(?:\.| import .*\b)(?:pidfd_|memfd_|MFD_|P_PIDFD)")
+    users = [
+        str(path.relative_to(ROOT))
+        for package in SOURCE
+        for path in (ROOT / package).rglob("*.py")
+        if lacking.search(path.read_text())
+    ]
+
+    assert users == []

@@ -8,12 +8,12 @@ after an upgrade, a change of address or a key rotation.
 from __future__ import annotations
 
 import functools
-import os
 import ssl
 from pathlib import Path
 
 from clussvc.comms.authority import Authority, KeyPair, certificates_in
 from clussvc.linux.files import locked_directory
+from clussvc.linux.syscalls import memfd_create
 
 
 def load_named_certificate(keys: Path, context: ssl.SSLContext, hosts: tuple[str, ...]) -> None:
@@ -24,7 +24,7 @@ def load_named_certificate(keys: Path, context: ssl.SSLContext, hosts: tuple[str
     with locked_directory(keys):
         own, certificate, key = ((keys / name).read_bytes() for name in ("node.pem", "ca.pem", "ca.key"))
         # The ssl module reads certificates only from files.
-        with open(os.memfd_create("certificate"), "wb", buffering=0) as file:
+        with open(memfd_create("certificate"), "wb", buffering=0) as file:
             file.write(_derive(own, KeyPair(certificate=certificate, key=key), hosts))
             context.load_cert_chain(f"/proc/self/fd/{file.fileno()}", keys / "node.key")
 

@@ -18,6 +18,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import IO, Final
 
+from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 
 OUTPUT_BYTES_MAX: Final = 256 * 1024
@@ -128,7 +129,7 @@ def _communicate(process: subprocess.Popen[bytes], given: bytes, end_s: float) -
     buffers: dict[int, bytearray] = {stdout.fileno(): bytearray(), stderr.fileno(): bytearray()}
     for stream in (stdin, stdout, stderr):
         os.set_blocking(stream.fileno(), False)
-    pidfd, feeding = os.pidfd_open(process.pid), stdin.fileno()
+    pidfd, feeding = pidfd_open(process.pid), stdin.fileno()
     poller = select.poll()
     poller.register(pidfd, select.POLLIN)
     for number in buffers:

@@ -1,4 +1,8 @@
-"""System calls and clocks that the standard library lacks: prctl, inotify, UTS namespaces and a boot-time timer."""
+"""System calls and clocks that the standard library lacks: prctl, inotify, UTS namespaces and a boot-time timer.
+
+The pidfd and memfd calls are here too. Portable builds of Python, such as conda-forge's, are compiled against old
+kernel headers and omit them.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from collections.abc import Iterator
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
-_quick = ctypes.PyDLL(None)
+_quick = ctypes.PyDLL(None, use_errno=True)
 """For calls that return at once, where releasing and reacquiring the GIL would take longer than the call."""
 
 _PR_SET_TIMERSLACK = 29
@@ -21,6 +25,12 @@ _IN_MODIFY = 2
 _CLONE_NEWUTS = 0x04000000
 _TFD_TIMER_ABSTIME = 1
 _TFD_NONBLOCK_CLOEXEC = 0o4000 | 0o2000000
+_MFD_CLOEXEC = 1
+
+# glibc has wrappers for these only since 2.36. The numbers are the same on all architectures but Alpha, IA-64 and MIPS.
+_SYS_PIDFD_SEND_SIGNAL = 424
+_SYS_PIDFD_OPEN = 434
+_SYS_PIDFD_GETFD = 438
 
 
 class _Timespec(ctypes.Structure):
@@ -36,6 +46,31 @@ def _check(result: int, what: str) -> int:
         number = ctypes.get_errno()
         raise OSError(number, f"{what}: {os.strerror(number)}")
     return result
+
+
+def _syscall(what: str, *arguments: int) -> int:
+    return _check(_quick.syscall(*map(ctypes.c_long, arguments)), what)
+
+
+def pidfd_open(pid: int) -> int:
+    """Return a close-on-exec descriptor that becomes readable when the process exits. Raises ProcessLookupError."""
+    return _syscall("pidfd_open", _SYS_PIDFD_OPEN, pid, 0)
+
+
+def pidfd_send_signal(pidfd: int, number: int) -> None:
+    """Send a signal to the process of a pidfd. Raises ProcessLookupError if it has been reaped."""
+    _syscall("pidfd_send_signal", _SYS_PIDFD_SEND_SIGNAL, pidfd, number, 0, 0)
+
+
+def pidfd_getfd(pidfd: int, descriptor: int) -> int:
+    """Return a close-on-exec duplicate of a descriptor of the process of a pidfd."""
+    # This call can wait for a lock of the other process, so it releases the GIL.
+    return _check(_libc.syscall(*map(ctypes.c_long, (_SYS_PIDFD_GETFD, pidfd, descriptor, 0))), "pidfd_getfd")
+
+
+def memfd_create(name: str, *, inheritable: bool = False) -> int:
+    """Return a descriptor of a new, empty file in memory. It is closed on exec unless it is ``inheritable``."""
+    return _check(_quick.memfd_create(os.fsencode(name), 0 if inheritable else _MFD_CLOEXEC), "memfd_create")
 
 
 def boottime_ms() -> int:

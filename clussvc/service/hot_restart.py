@@ -20,6 +20,7 @@ from typing import Any, Final, NoReturn
 from clussvc import codec
 from clussvc.fencing.self_fence import parse_methods
 from clussvc.groups.owner.restart_state import RestartState, unsupported_reason
+from clussvc.linux.syscalls import memfd_create
 from clussvc.model.errors import ClusterError
 from clussvc.model.states import NodePhase
 from clussvc.model.tags import tagged
@@ -137,7 +138,7 @@ def hand_over(handover: Handover) -> NoReturn:
     """Replace this process with the installed program. For the replicated log this is the same as a crash. Raises
     OSError or ClusterError.
     """
-    memory = os.memfd_create("clussvc-handover", 0)
+    memory = memfd_create("clussvc-handover", inheritable=True)
     with open(memory, "wb", closefd=False) as stream:
         stream.write(codec.encode_value(handover, max_bytes=BYTES_MAX))
     _set_inheritable(handover, may=True)

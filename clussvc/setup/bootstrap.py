@@ -44,6 +44,7 @@ from clussvc.global_update.apply.quorum.change import check_quorum
 from clussvc.global_update.checks.names import check_name
 from clussvc.global_update.updates import CreateCluster
 from clussvc.linux.files import write_atomically
+from clussvc.linux.syscalls import pidfd_open, pidfd_send_signal
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import GroupId
@@ -419,11 +420,11 @@ def orphaned_monitors(run: Path) -> list[int]:
 
 def _kill(pid: int) -> int:
     try:
-        handle = os.pidfd_open(pid)
+        handle = pidfd_open(pid)
     except OSError:
         return 0
     try:
-        signal.pidfd_send_signal(handle, signal.SIGKILL)
+        pidfd_send_signal(handle, signal.SIGKILL)
         select.select([handle], [], [], 5.0)
         return 1
     except OSError:

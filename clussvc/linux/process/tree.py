@@ -22,7 +22,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Protocol
 
-from clussvc.linux.syscalls import monotonic_ms
+from clussvc.linux.syscalls import monotonic_ms, pidfd_open, pidfd_send_signal
 
 RESOURCE_MARKER: Final = "CLUSSVC_RESOURCE"
 RUN_MARKER: Final = "CLUSSVC_RUN"
@@ -247,7 +247,7 @@ def send_signal(process: ProcessInfo, number: int) -> int | None:
     The caller must close the pidfd.
     """
     try:
-        pidfd = os.pidfd_open(process.pid)
+        pidfd = pidfd_open(process.pid)
     except OSError:
         return None
     now = _read_stat(process.pid)
@@ -255,7 +255,7 @@ def send_signal(process: ProcessInfo, number: int) -> int | None:
         os.close(pidfd)
         return None
     with contextlib.suppress(OSError):
-        signal.pidfd_send_signal(pidfd, number)
+        pidfd_send_signal(pidfd, number)
     return pidfd
 
 

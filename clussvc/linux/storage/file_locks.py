@@ -8,7 +8,6 @@ pidfd_getfd(2) provides the duplicate, since Linux 5.6.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import errno
 import fcntl
 import os
@@ -19,12 +18,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-_PIDFD_GETFD: Final = 438
+from clussvc.linux.syscalls import pidfd_getfd, pidfd_open
+
 _FLOCK: Final = struct.Struct("@hhqqi4x")
 """struct flock: type, whence, start, length and pid."""
 _OFD_LOCK: Final = re.compile(r"^lock:\s+\d+: OFDLCK\s+\S+\s+(READ|WRITE)\s+\S+ \S+ (\d+) (\d+|EOF)$", re.MULTILINE)
 _FLAGS: Final = re.compile(r"^flags:\s+([0-7]+)$", re.MULTILINE)
-_LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -79,14 +78,11 @@ def _locked_files(pid: int) -> Iterator[LockedFile]:
 @contextlib.contextmanager
 def duplicate_descriptor(pid: int, descriptor: int) -> Iterator[int]:
     """Yield a descriptor of this process for a file that another process has open. Raises OSError."""
-    process = os.pidfd_open(pid)
+    process = pidfd_open(pid)
     try:
-        own = _LIBC.syscall(_PIDFD_GETFD, process, descriptor, 0)
-        number = ctypes.get_errno()
+        own = pidfd_getfd(process, descriptor)
     finally:
         os.close(process)
-    if own < 0:
-        raise OSError(number, os.strerror(number))
     try:
         yield own
     finally:

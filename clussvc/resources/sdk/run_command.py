@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.linux.process.tree import kill_all, tree_of
-from clussvc.linux.syscalls import monotonic_ms
+from clussvc.linux.syscalls import monotonic_ms, pidfd_open
 from clussvc.model.errors import ClusterError
 
 OUTPUT_BYTES_MAX: Final = 1 << 20
@@ -78,7 +78,7 @@ def _collect_output(pid: int, buffers: dict[int, bytearray], until_ms: int) -> b
 
     End of file does not indicate the exit, because other processes may keep the pipes open.
     """
-    pidfd = os.pidfd_open(pid)
+    pidfd = pidfd_open(pid)
     poller = select.poll()
     for number in (pidfd, *buffers):
         os.set_blocking(number, False)

@@ -28,7 +28,7 @@ from typing import Final
 
 import structlog
 
-from clussvc.linux.syscalls import boottime_ms, monotonic_ms
+from clussvc.linux.syscalls import boottime_ms, monotonic_ms, pidfd_open, pidfd_send_signal
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import LeaseExtended, MonitorCommand, MonitorDied, MonitorReport
@@ -199,7 +199,7 @@ class _MonitorProcess:
         self._gaps, self._lease_until_ms = self._shared_lease.read()
         self._selector = selectors.DefaultSelector()
         self._wake = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
-        self._pidfd = os.pidfd_open(self.process.pid)
+        self._pidfd = pidfd_open(self.process.pid)
         self._connection.setblocking(False)
         self.thread = threading.Thread(target=self._serve, name=f"monitor-{self.process.pid}", daemon=True)
 
@@ -272,7 +272,7 @@ class _MonitorProcess:
         if not self._killed_because:
             self._killed_because = reason
             with contextlib.suppress(OSError):
-                signal.pidfd_send_signal(self._pidfd, signal.SIGKILL)
+                pidfd_send_signal(self._pidfd, signal.SIGKILL)
 
     # --- The I/O thread -----------------------------------------------------------------------------------------------
 

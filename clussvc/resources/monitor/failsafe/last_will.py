@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.syscalls import pidfd_open
 from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors
 
 SEND_DELAYS_S: Final = (0.0, 0.01, 0.04)
@@ -50,7 +51,7 @@ class ParentService:
         self._handle: int | None = None
         parent = os.getppid()
         with contextlib.suppress(OSError):
-            handle = os.pidfd_open(parent)
+            handle = pidfd_open(parent)
             if parent > 1 and os.getppid() == parent:
                 self._handle = handle
             else:

@@ -16,6 +16,8 @@ import mmap
 import os
 from typing import Final
 
+from clussvc.linux.syscalls import memfd_create
+
 _GAP_BITS: Final = 16
 _UNTIL_BITS: Final = 64 - _GAP_BITS
 
@@ -51,6 +53,6 @@ class SharedLease:
 
 def make_lease_memory() -> int:
     """Return the descriptor of new shared memory that holds no lease."""
-    descriptor = os.memfd_create("clussvc-lease", os.MFD_CLOEXEC)
+    descriptor = memfd_create("clussvc-lease")
     os.ftruncate(descriptor, mmap.PAGESIZE)
     return descriptor

@@ -23,7 +23,7 @@ from dataclasses import dataclass, field
 from typing import IO, Any, TypeAlias
 
 from clussvc.linux.process.run_as import RunAs
-from clussvc.linux.syscalls import private_host_name
+from clussvc.linux.syscalls import pidfd_open, private_host_name
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.resources.monitor.process.tags import ProcessTags
@@ -36,7 +36,7 @@ class ManagedProcess:
         self._popen = popen
         self.pid = popen.pid
         self.argv = tuple(argv)
-        self.pidfd = os.pidfd_open(popen.pid)
+        self.pidfd = pidfd_open(popen.pid)
 
     @property
     def ended(self) -> int | None:

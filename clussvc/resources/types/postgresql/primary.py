@@ -23,6 +23,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, ClassVar, Final, TypeVar
 
 from clussvc.linux.process.tree import started_at
+from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Copies, Resource, ResourceType
@@ -115,7 +116,7 @@ class PostgreSQLPrimary(ResourceType):
         self._record = {"folder": str(layout.directory), "port": layout.port, "user": layout.user}
         self._record |= {"server": server, "started": started_at(server)}
         self.resource.remember(self._record)
-        self._pidfd = os.pidfd_open(server)
+        self._pidfd = pidfd_open(server)
         self.resource.watch_fd(self._pidfd, self._on_exit)
         self._sync = sync = SyncStandbyManager(self.resource, layout, copies, self._on_deposed)
         wait_for(

@@ -30,6 +30,7 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from clussvc.linux.net.neighbours import Neighbour
+from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity
@@ -389,7 +390,7 @@ class PostgreSQLReplica(ResourceType):
                 raise ClusterError("not-permitted", "the resource is being stopped")
             self.close()
             self._server = self.resource.start_process(self._settings.argv(), user=layout.user, essential=False)
-            self._pidfd = os.pidfd_open(self._server.pid)
+            self._pidfd = pidfd_open(self._server.pid)
             self.resource.watch_fd(self._pidfd, self._on_exit)
 
     def _forget_diverged_timelines(self) -> bool:

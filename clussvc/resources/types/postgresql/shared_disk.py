@@ -22,6 +22,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
+from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import Activity
@@ -154,7 +155,7 @@ class PostgreSQL(ResourceType):
         argv = [str(self._programs(directory) / "postgres"), "-D", str(directory)]
         argv += [arg for name, value in settings.items() for arg in ("-c", f"{name}={value}")]
         self._server = self.resource.start_process(argv, user=user, essential=False)
-        self._pidfd = os.pidfd_open(self._server.pid)
+        self._pidfd = pidfd_open(self._server.pid)
         self.resource.watch_fd(self._pidfd, self._on_exit)
         wait_for(self.resource, self.looks_alive, "the server did not start", every_ms=10)
         if fault := self._check_health():
