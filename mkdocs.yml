@@ -108,6 +108,7 @@ nav:
       - reference/writing-resources.md
       - reference/api.md
       - reference/limits.md
+      - reference/platforms.md
       - reference/aliases.md
       - reference/glossary.md
       - releases.md

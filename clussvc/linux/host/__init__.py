@@ -1,0 +1,1 @@
+"""The host as its distribution and its administrator have set it up."""

@@ -1,0 +1,198 @@
+"""Differences between Linux distributions: the names of packages, users and units, and the paths of programs.
+
+Callers use Debian's names, and this module translates them. An unknown distribution gets Debian's names. Programs are
+searched for in the directories of all distributions, because third-party packages bring their own layout.
+"""
+
+from __future__ import annotations
+
+import os
+import platform
+import re
+import shutil
+import subprocess
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum
+from pathlib import Path
+from typing import Final
+
+ROOT: Final = Path("/")
+VERSION_TIMEOUT_S: Final = 5.0
+
+
+class Family(Enum):
+    """A group of distributions that share their names. RHEL includes its rebuilds and CentOS Stream."""
+
+    DEBIAN = "debian"
+    UBUNTU = "ubuntu"
+    RHEL = "rhel"
+    FEDORA = "fedora"
+    SUSE = "suse"
+    UNKNOWN = "unknown"
+
+
+_FAMILIES: Final[Mapping[str, Family]] = {
+    **{each.value: each for each in Family},
+    **dict.fromkeys(("centos", "rocky", "almalinux", "ol"), Family.RHEL),
+    **dict.fromkeys(("sles", "opensuse"), Family.SUSE),
+}
+_COLUMNS: Final = (Family.RHEL, Family.FEDORA, Family.SUSE)
+_PACKAGES: Final[Mapping[str, tuple[str, str, str]]] = {
+    "cryptsetup-bin": ("cryptsetup", "cryptsetup", "cryptsetup"),
+    "dmsetup": ("device-mapper", "device-mapper", "device-mapper"),
+    "fence-agents": ("fence-agents-all", "fence-agents-all", "fence-agents"),
+    "iproute2": ("iproute", "iproute", "iproute2"),
+    "kea-dhcp4-server": ("kea", "kea", "kea"),
+    "libiscsi7": ("libiscsi", "libiscsi", "libiscsi"),
+    "libpq5": ("libpq", "libpq", "libpq5"),
+    "mariadb-server": ("mariadb-server", "mariadb-server", "mariadb"),
+    "nfs-kernel-server": ("nfs-utils", "nfs-utils", "nfs-kernel-server"),
+    "postgresql": ("postgresql-server", "postgresql-server", "postgresql-server"),
+    "postgresql-client": ("postgresql", "postgresql", "postgresql"),
+    "qemu-system": ("qemu-kvm", "qemu-kvm", "qemu"),
+    "redis-server": ("redis", "valkey-compat-redis", "redis"),
+    "samba": ("samba samba-common-tools", "samba samba-common-tools", "samba samba-client"),
+    "valkey-server": ("valkey", "valkey", "valkey"),
+}
+"""The packages that replace a Debian package in the families of ``_COLUMNS``. Other packages have one name."""
+_RHEL_REPOSITORIES: Final[Mapping[str, str]] = {
+    "fence-agents": "the High Availability repository",
+    "mosquitto": "EPEL",
+    "nfs-ganesha-vfs": "the CentOS Storage SIG",
+    "rabbitmq-server": "RabbitMQ's repository",
+}
+_UNITS: Final[Mapping[str, tuple[str, str, str]]] = {
+    "kea-dhcp4-server": ("kea-dhcp4", "kea-dhcp4", "kea-dhcp4"),
+    "redis-server": ("redis", "redis", "redis@default"),
+    "smbd": ("smb", "smb", "smb"),
+}
+_USERS: Final[Mapping[str, tuple[str, str, str]]] = {
+    "_kea": ("kea", "kea", "keadhcp"),
+    "www-data": ("apache", "apache", "wwwrun"),
+}
+_INSTALLERS: Final = ("dnf install", "dnf install", "zypper install")
+_RABBITMQ_DIRECTORIES: Final = ("usr/lib/rabbitmq/bin", "usr/lib64/rabbitmq/bin")
+_POSTGRESQL_PREFIXES: Final = ("usr/lib/postgresql/", "usr/pgsql-", "usr/lib/postgresql")
+"""Followed by the major version and /bin: the layouts of Debian, of the PostgreSQL project's RPMs, and of SUSE."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Distribution:
+    """The distribution that is installed below ``root``."""
+
+    family: Family
+    name: str = "Linux"
+    """The name for people, such as "Debian GNU/Linux 12 (bookworm)"."""
+    version: str = ""
+    root: Path = ROOT
+
+    def package(self, name: str) -> str:
+        """Translate the name of a Debian package. If it takes several packages, they are separated by spaces."""
+        if self.family in _COLUMNS and (versioned := re.fullmatch(r"postgresql-([\d.]+)", name)):
+            return f"postgresql{versioned[1].replace('.', '')}-server"
+        if name == "redis-server" and self.family is Family.RHEL and self._major >= 10:
+            return "valkey"
+        return self._translate(_PACKAGES, name)
+
+    def package_hint(self, name: str) -> str:
+        """Translate a Debian package for a message, and name its repository if that is not enabled by default."""
+        text, repository = " and ".join(self.package(name).split()), ""
+        if self.family is Family.RHEL:
+            repository = "EPEL" if text == "kea" and self._major < 10 else _RHEL_REPOSITORIES.get(name, "")
+        return f"{text} (from {repository})" if repository else text
+
+    def install_command(self, *names: str) -> str:
+        """Return the command that installs these Debian packages or their equivalents."""
+        installer = _INSTALLERS[_COLUMNS.index(self.family)] if self.family in _COLUMNS else "apt-get install"
+        return " ".join((installer, *map(self.package, names)))
+
+    def unit(self, name: str) -> str:
+        """Translate the name of a systemd service of Debian, without its suffix."""
+        return self._translate(_UNITS, name)
+
+    def user(self, name: str) -> str:
+        """Translate the name of a system user of Debian."""
+        return self._translate(_USERS, name)
+
+    def qemu(self) -> str:
+        """Return the QEMU program for this machine's architecture. RHEL keeps it outside PATH."""
+        usual, of_rhel = f"qemu-system-{platform.machine()}", self.root / "usr/libexec/qemu-kvm"
+        if not shutil.which(usual) and (self.family is Family.RHEL or of_rhel.exists()):
+            return str(of_rhel)
+        return usual
+
+    def rabbitmq_directory(self) -> Path:
+        """Return the directory of RabbitMQ's programs. The wrappers in /usr/sbin are only for the machine's broker."""
+        candidates = [self.root / each for each in _RABBITMQ_DIRECTORIES]
+        return next((each for each in candidates if (each / "rabbitmq-server").exists()), candidates[0])
+
+    def postgresql_directories(self) -> dict[str, Path]:
+        """Return the program directories of the installed PostgreSQL servers by major version, oldest first."""
+        found: dict[str, Path] = {}
+        for prefix in _POSTGRESQL_PREFIXES:
+            for server in self.root.glob(f"{prefix}[0-9]*/bin/postgres"):
+                if version := re.search(r"\d+(\.\d+)?$", server.parents[1].name):
+                    found.setdefault(version[0], server.parent)
+        # The packages of RHEL and Fedora install one version, in /usr/bin.
+        if on_path := shutil.which("postgres"):
+            server = Path(on_path).resolve()
+            if server.parent not in [each.resolve() for each in found.values()] and (major := _major_version(server)):
+                found.setdefault(major, server.parent)
+        return dict(sorted(found.items(), key=lambda each: [int(part) for part in each[0].split(".")]))
+
+    @property
+    def _major(self) -> int:
+        major = self.version.partition(".")[0]
+        return int(major) if major.isdecimal() else 0
+
+    def _translate(self, table: Mapping[str, tuple[str, str, str]], name: str) -> str:
+        return table[name][_COLUMNS.index(self.family)] if name in table and self.family in _COLUMNS else name
+
+
+def detect(root: Path | None = None) -> Distribution:
+    """Identify the distribution from its os-release file. The result is not cached, since upgrades change it."""
+    root = root or ROOT
+    fields = _os_release(root)
+    # ID_LIKE lists the closest relative first.
+    names = f"{fields.get('ID', '')} {fields.get('ID_LIKE', '')}".split()
+    return Distribution(
+        family=next((_FAMILIES[each] for each in names if each in _FAMILIES), Family.UNKNOWN),
+        name=fields.get("PRETTY_NAME", "Linux"),
+        version=fields.get("VERSION_ID", ""),
+        root=root,
+    )
+
+
+def package_hint(name: str) -> str:
+    """Return what to install on this machine in place of the Debian package ``name``, for use in a message."""
+    return detect().package_hint(name)
+
+
+def _os_release(root: Path) -> dict[str, str]:
+    for path in (root / "etc/os-release", root / "usr/lib/os-release"):
+        try:
+            text = path.read_text("utf-8", errors="replace")
+        except OSError:
+            continue
+        return {name: value.strip().strip("\"'") for name, value in re.findall(r"^(\w+)=(.*)$", text, re.MULTILINE)}
+    return {}
+
+
+_versions: Final[dict[tuple[Path, int], str]] = {}
+"""The major versions of PostgreSQL servers by path and time of installation, so that health checks do not run them."""
+
+
+def _major_version(server: Path) -> str:
+    """Return the major version of a PostgreSQL server, or an empty string if it cannot be run."""
+    try:
+        key = (server, os.stat(server).st_ctime_ns)
+        if key not in _versions:
+            done = subprocess.run(
+                [server, "--version"], capture_output=True, text=True, timeout=VERSION_TIMEOUT_S, check=True
+            )
+            found = re.search(r"\(PostgreSQL\) (9\.\d|\d+)", done.stdout)
+            _versions[key] = found[1] if found else ""
+    except (OSError, subprocess.SubprocessError):
+        return ""
+    return _versions[key]
