@@ -20,6 +20,7 @@ limits protect against denial of service. This is an RPC interface; there is no 
 from __future__ import annotations
 
 import contextlib
+import errno
 import itertools
 import json
 import logging
@@ -523,10 +524,7 @@ def _listen_unix(path: Path) -> socket.socket:
         _remove_leftover(path)
         with _umask(0o177):
             listening.bind(str(path))
-        group = operators_gid()
-        if group is not None and os.geteuid() == 0:
-            os.chown(path, -1, group)
-            path.chmod(0o660)
+        _share_with_operators(path)
         listening.listen(BACKLOG)
     except OSError as problem:
         listening.close()
@@ -537,6 +535,20 @@ def _listen_unix(path: Path) -> socket.socket:
         listening.close()
         raise
     return listening
+
+
+def _share_with_operators(path: Path) -> None:
+    group = operators_gid()
+    if group is None or os.geteuid() != 0:
+        return
+    try:
+        os.chown(path, -1, group)
+    except OSError as problem:
+        # In a user namespace that does not map the group, as in an ordinary user's demo, the socket stays private.
+        if problem.errno != errno.EINVAL:
+            raise
+    else:
+        path.chmod(0o660)
 
 
 def _remove_leftover(path: Path) -> None:

@@ -6,6 +6,8 @@ import json
 import socket
 import ssl
 import struct
+import subprocess
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -544,3 +546,16 @@ def test_newest_returns_the_requested_number_of_events_in_order(local: ClusterCl
     assert 7 == len(answer["events"])
     assert "G29" in answer["events"][-1]["message"]
     assert answer["cursor"] == answer["events"][-1]["cursor"]
+
+
+@pytest.mark.namespaces
+def test_the_socket_stays_private_if_the_user_namespace_lacks_the_operators_group(tmp_path: Path) -> None:
+    """An ordinary user's demo runs in such a namespace, and the package creates the group."""
+    program = (
+        "import pathlib, sys; from clussvc.admin import server; server.operators_gid = lambda: 4242;"
+        "server._listen_unix(pathlib.Path(sys.argv[1])).close()"
+    )
+
+    subprocess.run(["unshare", "--map-root-user", sys.executable, "-c", program, tmp_path / "s"], check=True)
+
+    assert (tmp_path / "s").stat().st_mode & 0o777 == 0o600
