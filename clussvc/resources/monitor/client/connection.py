@@ -38,6 +38,8 @@ from clussvc.resources.monitor.protocol import HUNG_STATUS, FrameReader, Ping, P
 
 COMMANDS_MAX: Final = 20_000
 """Maximum number of unread commands; beyond it the monitor counts as hung."""
+LOG_NAME: Final = "monitor.log"
+START_OUTPUT_BYTES_MAX: Final = 1 << 16
 LOG_BYTES_MAX: Final = 1 << 20
 PINGS_PER_HANG: Final = 4
 """Pings per ``hang_ms``, so that a single late reply does not matter."""
@@ -181,6 +183,8 @@ class _MonitorProcess:
         self._used: dict[int, float] = {}
         """The CPU time of its threads when it stopped responding."""
         self._answered = False
+        self._log_start: int | None = None
+        """Where its output begins in the log; None if it was inherited."""
         self._unanswered = 0
         self._pings = 0
         self._open = True
@@ -208,7 +212,7 @@ class _MonitorProcess:
         self._lease_memory = make_lease_memory()
         try:
             with theirs:
-                self.process = _start(command, self._run_dir, theirs, self._lease_memory)
+                self.process, self._log_start = _start(command, self._run_dir, theirs, self._lease_memory)
         except OSError as error:
             self._connection.close()
             os.close(self._lease_memory)
@@ -416,18 +420,38 @@ class _MonitorProcess:
         reason = f"the resource monitor (process {self.process.pid}) {how}"
         if self._killed_because:
             reason = f"the resource monitor (process {self.process.pid}) was killed because {self._killed_because}"
+        elif status > 0 and status != HUNG_STATUS:
+            reason += self._start_error() + f"; see {self._run_dir / LOG_NAME}"
         if running:
             reason += f"; entry points were running for {', '.join(running)}"
         _log.warning("monitor.exited", because=reason)
         culprit = self._gil_holder or (running[0] if len(running) == 1 else None)
         return MonitorDied(why=reason, culprit=culprit, held=self._gil_holder is not None, running=tuple(running))
 
+    def _start_error(self) -> str:
+        """Return the error of a monitor that died at its start, as a suffix for the reason.
+
+        Later errors stay in the log, because they might quote a resource's secrets.
+        """
+        if self._answered or self._log_start is None:
+            return ""
+        try:
+            with open(self._run_dir / LOG_NAME, "rb") as log:
+                log.seek(self._log_start)
+                lines = log.read(START_OUTPUT_BYTES_MAX).decode(errors="replace").splitlines()
+        except OSError:
+            return ""
+        # In a traceback, the first line that is not indented names the exception.
+        errors = (line for line in lines if line and not line.startswith((" ", "Traceback ")))
+        return next((f" at its start: {line[:300]}" for line in errors), "")
+
 
 def _start(
     command: Sequence[str], run_dir: Path, connection: socket.socket, lease_memory: int
-) -> subprocess.Popen[bytes]:
+) -> tuple[subprocess.Popen[bytes], int]:
+    """Start a monitor. Returns its process, and the offset in the log at which its output begins."""
     run_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
-    log_path = run_dir / "monitor.log"
+    log_path = run_dir / LOG_NAME
     with contextlib.suppress(FileNotFoundError):
         if log_path.stat().st_size > LOG_BYTES_MAX:
             log_path.replace(run_dir / "monitor.log.1")
@@ -435,7 +459,8 @@ def _start(
         (run_dir / "calls").unlink()
     fd = connection.fileno()
     with open(log_path, "ab") as log:
-        return subprocess.Popen(
+        log_start = log.tell()
+        process = subprocess.Popen(
             [*command, "--fd", str(fd), "--lease-fd", str(lease_memory), "--run-folder", str(run_dir)],
             stdin=subprocess.DEVNULL,
             stdout=log,
@@ -445,3 +470,4 @@ def _start(
             start_new_session=True,
             close_fds=True,
         )
+    return process, log_start

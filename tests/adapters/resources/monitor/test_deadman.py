@@ -269,3 +269,19 @@ def test_a_monitor_that_cannot_start_is_reported(tmp_path: Path) -> None:
     driver.host.start()
     assert "exited with status 1" in driver.wait(MonitorDied).why
     assert driver.host.pid is None
+
+
+def test_the_report_names_the_error_of_a_monitor_that_dies_at_its_start(tmp_path: Path) -> None:
+    program = (
+        "from clussvc.linux import syscalls; syscalls._PR_SET_CHILD_SUBREAPER = -1;"
+        "from clussvc.service.monitor_main import main; main()"
+    )
+    log = tmp_path / "run" / "monitor.log"
+    log.parent.mkdir()
+    log.write_text("an error of an earlier monitor\n")
+    driver = Driver(tmp_path / "run", command=(sys.executable, "-c", program))
+
+    driver.host.start()
+
+    error = "OSError: [Errno 22] prctl(PR_SET_CHILD_SUBREAPER): Invalid argument"
+    assert driver.wait(MonitorDied).why.endswith(f"exited with status 70 at its start: {error}; see {log}")
