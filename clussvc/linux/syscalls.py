@@ -21,6 +21,7 @@ _quick = ctypes.PyDLL(None, use_errno=True)
 _PR_SET_TIMERSLACK = 29
 _PR_GET_TIMERSLACK = 30
 _PR_SET_CHILD_SUBREAPER = 36
+_PR_GET_CHILD_SUBREAPER = 37
 _IN_MODIFY = 2
 _CLONE_NEWUTS = 0x04000000
 _TFD_TIMER_ABSTIME = 1
@@ -91,6 +92,13 @@ def monotonic_ms() -> int:
 def become_subreaper() -> None:
     """Adopt orphaned descendants, so that a daemon cannot escape by forking twice."""
     _check(_libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl(PR_SET_CHILD_SUBREAPER)")
+
+
+def is_subreaper() -> bool:
+    """Return whether this process adopts orphaned descendants."""
+    value = ctypes.c_int()
+    _check(_libc.prctl(_PR_GET_CHILD_SUBREAPER, ctypes.byref(value), 0, 0, 0), "prctl(PR_GET_CHILD_SUBREAPER)")
+    return bool(value.value)
 
 
 def get_timer_slack() -> int:

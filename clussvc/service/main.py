@@ -9,7 +9,6 @@ import errno
 import gc
 import os
 import platform
-import sqlite3
 import sys
 import threading
 import time
@@ -19,6 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from clussvc import __version__
+from clussvc.linux.requirements import check_platform
 from clussvc.model.errors import ClusterError
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.security.secrets import masked_text
@@ -41,6 +41,8 @@ if TYPE_CHECKING:
 LEVELS = {"0": "critical", "1": "error", "2": "warning", "3": "debug"}
 """The log levels of MSCS: nothing, errors, also warnings, everything."""
 TRANSIENT_ERRNOS = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EADDRNOTAVAIL})
+TRANSIENT_SQLITE_CODES = frozenset({8, 13})
+"""SQLITE_READONLY and SQLITE_FULL. This module must load without sqlite3, to report that it is missing."""
 TRANSIENT_PAUSE_S = 3.0
 """Delay before exiting after one of TRANSIENT_ERRNOS. By default systemd gives up after five starts within
 ten seconds.
@@ -65,6 +67,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
         options = _parser().parse_args(expand_flags(args) if args[:1] == ["run"] else args)
         if arguments is None:
             _speed_up_imports()
+        if options.run in (_run, _create, _join, _recover, _handover):
+            check_platform()
         status = int(options.run(options))
         _log_setup(options, args, "done")
         return status
@@ -95,7 +99,7 @@ def is_transient(error: BaseException) -> bool:
     while cause is not None:
         if isinstance(cause, OSError) and cause.errno in TRANSIENT_ERRNOS:
             return True
-        if getattr(cause, "sqlite_errorcode", 0) & 0xFF in (sqlite3.SQLITE_FULL, sqlite3.SQLITE_READONLY):
+        if getattr(cause, "sqlite_errorcode", 0) & 0xFF in TRANSIENT_SQLITE_CODES:
             return True
         cause = cause.__cause__
     return False
