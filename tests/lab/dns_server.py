@@ -20,7 +20,6 @@ START_TIMEOUT_S: Final = 20.0
 _CONFIGURATION: Final = """
 options {{
     directory "{directory}"; pid-file "{directory}/named.pid"; session-keyfile "{directory}/session.key";
-    lock-file none;
     managed-keys-directory "{directory}";
     listen-on port {port} {{ {address}; }}; listen-on-v6 {{ none; }};
     recursion no; notify no; dnssec-validation no; empty-zones-enable no;
@@ -74,7 +73,7 @@ class NameServer:
         """Start the server and wait until it responds."""
         with (self.directory / "named.out").open("ab") as log:
             self._process = subprocess.Popen(
-                [*self._enter, "named", "-f", "-n", "1", "-c", str(self.directory / "named.conf")],
+                [*self._enter, "named", "-g", "-n", "1", "-c", str(self.directory / "named.conf")],
                 stdout=log,
                 stderr=log,
             )
