@@ -63,6 +63,17 @@ missing_tools() {
     fi
 }
 
+# Prints the packages of the fence agents that tests name. Since Debian 13 each agent has its own, and fence-agents pulls
+# in the libraries of every cloud.
+fence_agent_packages() {
+    if grep -qsE '^(12\.|bookworm)' /etc/debian_version || grep -qsE '^VERSION_ID="2[24]\.04"' /etc/os-release; then
+        printf '%s\n' fence-agents
+    else
+        printf 'fence-agents-%s\n' apc brocade crosslink dummy heuristics-ping ifmib ipmilan kdump mpath ovh \
+            rcd-serial sbd scsi virsh vmware-rest
+    fi
+}
+
 # The servers and tools that individual tests use. A test is skipped if its program is missing.
 missing_for_all_tests() {
     local each
@@ -71,7 +82,8 @@ missing_for_all_tests() {
     command -v tshark >/dev/null || printf '%s\n' tshark
     PATH=$PATH:/usr/sbin command -v nft >/dev/null || printf '%s\n' nftables
     command -v clang >/dev/null || printf '%s\n' clang
-    command -v fence_dummy >/dev/null || printf '%s\n' fence-agents
+    command -v fence_dummy >/dev/null || fence_agent_packages
+    command -v mkfs.ext4 >/dev/null || printf '%s\n' e2fsprogs
     [[ -d /usr/lib/ocf/resource.d/heartbeat ]] || printf '%s\n' resource-agents
     command -v systemd-nspawn >/dev/null || printf '%s\n' systemd-container
     PATH=$PATH:/usr/sbin command -v named >/dev/null || printf '%s\n' bind9
@@ -202,4 +214,31 @@ build_venv() {
     "$venv/bin/python" -c 'import clussvc.native' || fail "the extension was built but cannot be loaded"
     made_from >"$stamp.new"
     mv "$stamp.new" "$stamp"
+}
+
+# --- Tests on other platforms ---------------------------------------------------------------------------------------
+
+lock_test_cache() { # Sets $cache to the directory for platform $1, and holds its lock until the next call or the exit.
+    local parent=${CLUSSVC_TEST_CACHE:-/var/cache/clussvc-tests}
+    mkdir -p "$parent"
+    cache=$(realpath "$parent")/$1
+    exec 8>"$cache.lock"
+    flock --nonblock 8 ||
+        fail "$cache is in use by another run; wait for it, or set CLUSSVC_TEST_CACHE to another directory"
+}
+
+# Makes $1 a copy of this clone, with its uncommitted changes. Ignored files of the copy, such as its .venv, are kept.
+# The history is copied too, because tests/releases runs earlier releases.
+copy_clone() {
+    local copy=$1 file
+    git init -q "$copy"
+    git -C "$copy" fetch -q --update-shallow "$root" HEAD ||
+        fail "git cannot read $root; run this in a clone that git trusts"
+    git -C "$copy" reset -q --hard FETCH_HEAD
+    git -C "$copy" clean -qfd
+    { git -C "$root" diff -z --name-only --no-renames HEAD && git -C "$root" ls-files -z --others --exclude-standard; } |
+        while IFS= read -r -d '' file; do
+            rm -rf "${copy:?}/$file"
+            [[ ! -e $root/$file ]] || (cd "$root" && cp -a --parents --no-preserve=ownership -- "$file" "$copy")
+        done
 }
