@@ -57,6 +57,13 @@ def survey(invocation: Invocation, cluster: str = "", subnets: tuple[str, ...] =
             )
         facts = {each["name"]: each for each in replies}
         queries, networks = dict(zip(facts, channels, strict=True)), candidates.common_networks(facts, subnets)
+        requests = (
+            {"topic": "host", "peers": candidates.peers_of(name, networks), "port": int(port)} for name in facts
+        )
+        for name, reply in zip(
+            queries, pool.map(lambda query, request: query(request), channels, requests), strict=True
+        ):
+            facts[name] = reply | facts[name]
         listen = {"topic": "listen", "word": token, "port": int(port)}
         listeners = {
             name: query({**listen, "addresses": [each[name] for each in networks.values()]})

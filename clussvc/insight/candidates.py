@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from clussvc.insight.findings import FAIL, PASS, WARNING, Answers, Finding, machine_findings, reservation_findings
+from clussvc.insight.host.report import host_findings
 from clussvc.insight.network_paths import NetworkPath, Networks
 from clussvc.model.settings import AUTO, LAN, WAN, Timing, find_profile
 
@@ -26,6 +27,11 @@ def common_networks(facts: Answers, wanted: Sequence[str] = ()) -> Networks:
     return {each: found[each] for each in (chosen if wanted or len(facts) > 1 else chosen[:1])}
 
 
+def peers_of(name: str, networks: Networks) -> dict[str, list[str]]:
+    """Return, for each address of a machine, the addresses of the other machines on that network."""
+    return {each[name]: [address for other, address in each.items() if other != name] for each in networks.values()}
+
+
 def timing_for(facts: Answers, paths: Sequence[NetworkPath]) -> Timing:
     """Return the profile auto, or wan if a disk or a network path is too slow for the times that auto starts with."""
     slow_disk = any(machine["sync_ms"] > LAN.raft_election_ms / 3 for machine in facts.values())
@@ -37,7 +43,7 @@ def candidate_findings(facts: Answers, networks: Networks, listening: Answers, t
     """Report on everything except the network paths between the machines."""
     for name, machine in facts.items():
         yield from machine_findings(name, machine, timing)
-        if not machine["watchdog"]:
+        if not machine["watchdog"] and "host_findings" not in machine:  # The host checks include the watchdog.
             yield Finding(
                 WARNING, "fencing", f"{name} has no watchdog.", "Add a watchdog, or create a fence device later."
             )
@@ -54,6 +60,7 @@ def candidate_findings(facts: Answers, networks: Networks, listening: Answers, t
             FAIL, "networks", "The machines have no subnet in common.", "Use /create and /join on each, with /ipaddr."
         )
     yield from reservation_findings(facts)
+    yield from host_findings(facts, up=facts)
     for disk in sorted({disk for machine in facts.values() for disk in machine["disks"]}):
         if missing := [name for name, machine in facts.items() if disk not in machine["disks"]]:
             yield Finding(

@@ -66,13 +66,17 @@ def releases() -> dict[str, str]:
 
 def survey() -> None:
     """Run ``clussvc survey``: answer each JSON request on standard input. The topics are ``facts``, ``clock``,
-    ``listen`` and ``ways`` (network path tests).
+    ``host``, ``listen`` and ``ways`` (network path tests).
     """
     with contextlib.ExitStack() as listeners:
         for request in map(json.loads, sys.stdin):
             reply: dict[str, Any] = {}
             if request["topic"] == "facts":
                 reply = _facts(request["cluster"])
+            elif request["topic"] == "host":
+                from clussvc.setup.host_check import check_candidate
+
+                reply = check_candidate(request["peers"], request["port"])
             elif request["topic"] == "listen":
                 reply["ports"] = start_echo(request["word"], request["addresses"], request["port"])
                 for address in request["addresses"]:

@@ -27,6 +27,7 @@ from clussvc.health.report import cluster_report
 from clussvc.insight import findings, operations, past, patterns, present
 from clussvc.insight.findings import Finding
 from clussvc.insight.health_findings import describe_cluster, with_problems
+from clussvc.insight.host.report import host_findings
 from clussvc.insight.network_loss import describe_network
 from clussvc.insight.network_paths import path_findings
 from clussvc.insight.resource_findings import property_findings
@@ -252,7 +253,11 @@ class InsightHandler(Handler):
         Nothing is moved or changed. For an administrator, fence devices are also tested and the networks measured.
         """
         measures = not groups and self.caller.role is Role.ADMINISTRATOR
-        return findings.worst_first([*self._findings(groups or []), *(self._network_findings() if measures else ())])
+        found = [*self._findings(groups or []), *(self._network_findings() if measures else ())]
+        if not groups:
+            up = [each.name for each in self.config.nodes.values() if each.up]
+            found += host_findings(self.access.inquire({"topic": "host"}), up)
+        return findings.worst_first(found)
 
     def _network_findings(self) -> Iterator[Finding]:
         word = secrets.token_hex(16)

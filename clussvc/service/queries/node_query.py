@@ -4,6 +4,7 @@
   topic      reply
   =========  =========================================================================================================
   machine    hardware and system, disk speed, warnings, and the fence devices that do not respond
+  host       the ``host_findings`` about the operating system; see :mod:`clussvc.setup.host_check`
   release    the release that ``runs``, and the one that is ``installed``
   keys       see :mod:`clussvc.service.pki.key_rotation`
   restart    see :mod:`clussvc.service.hot_restart`
@@ -159,6 +160,7 @@ class NodeQueries:
             "listen": self._listen,
             "ways": self._test_paths,
             "machine": self._machine,
+            "host": self._host,
             "ready": self._ready,
             PROBE_TOPIC: lambda question: answer_probes(self._access, self._inspector, self._node_config.run, question),
             config_checks.TOPIC: lambda question: config_checks.answer_check(self._inspector, question),
@@ -188,6 +190,12 @@ class NodeQueries:
             "worst_stall_ms": self._access.view().worst_stall_ms,
             "mute_devices": self._unresponsive_devices() if question.get("devices") else {},
         }
+
+    def _host(self, _question: Payload) -> Payload:
+        from clussvc.setup.host_check import check_node
+
+        config = self._access.config()
+        return check_node(config, config.nodes[self._access.node_id()], self._node_config)
 
     def _disks(self) -> set[str]:
         config = self._access.config()

@@ -1,0 +1,88 @@
+"""What a cluster's configuration needs from the machine of one node."""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from clussvc.insight.host.facts import Needs, Port
+from clussvc.insight.host.servers import SERVERS
+from clussvc.model.config import Config, Node, Resource
+from clussvc.model.resources.resource_type import claimed, complete_private
+from clussvc.resources.known_types import find_type
+
+_SETTINGS: Final = {"consoleport": "web console", "metricsport": "metrics"}
+_WELL_KNOWN: Final = {"File Server": 445, "File Share": 445, "NFS Share": 2049, "Kernel NFS Share": 2049}
+"""The TCP ports of types that have no property for them."""
+_ADDRESS_TYPES: Final = ("IP Address", "IPv6 Address")
+
+
+def node_ports(address: str, port: int, peers: tuple[str, ...]) -> Iterator[Port]:
+    """Yield the ports at which a node is reached by its peers on one network."""
+    for protocol, purpose in (("udp", "heartbeats"), ("tcp", "connections between nodes")):
+        yield Port(protocol=protocol, number=port, purpose=purpose, address=address, sources=peers)
+
+
+def admin_ports(address: str, port: int) -> list[Port]:
+    """Return the port for remote administration, unless it is disabled."""
+    return [Port(protocol="tcp", number=port, purpose="remote administration", address=address)] if port else []
+
+
+def node_needs(config: Config, node: Node, *, admin_port: int, watchdog: str, self_fence: bool) -> Needs:
+    """Return the needs of the cluster service, and of the resources that the node may own."""
+    resources = [
+        each
+        for each in config.resources.values()
+        if each.instance_of is None and (each.possible_owners is None or node.id in each.possible_owners)
+    ]
+    floating: dict[str, list[str]] = {}
+    for each in (each for each in resources if each.type in _ADDRESS_TYPES):
+        floating.setdefault(each.group, []).extend(_addresses(config, each))
+    ports = [*_cluster_ports(config, node), *admin_ports(node.addresses[0], admin_port)]
+    units, servers, by_user = {}, {}, {user: name for name, server in SERVERS.items() for user in server.users}
+    for each in resources:
+        values = _values(config, each)
+        if each.type == "Generic Service" and values.get("ServiceName"):
+            units[str(values["ServiceName"])] = each.name
+        if server := by_user.get(str(values.get("ScriptFilepath", each.type)).rpartition("/")[2]):
+            servers[server] = each.name
+        if number := _port_number(values.get("Port", _WELL_KNOWN.get(each.type))):
+            addresses = node.addresses[:1] if each.type == "PostgreSQL Copy" else floating.get(each.group, ())
+            if server or each.type == "Container":
+                ports += (Port(protocol="tcp", number=number, purpose=each.name, address=one) for one in addresses)
+    return Needs(
+        ports=tuple(ports),
+        floating=tuple(address for addresses in floating.values() for address in addresses),
+        units=units,
+        servers=servers,
+        watchdog=watchdog,
+        fenced=self_fence or any(each.node == node.id for each in config.fence_devices.values()),
+    )
+
+
+def _cluster_ports(config: Config, node: Node) -> Iterator[Port]:
+    for at in (at for at in config.internal_positions if node.addresses[at:]):
+        peers = (each.addresses[at] for each in config.nodes.values() if each.id != node.id and each.addresses[at:])
+        yield from node_ports(node.addresses[at], node.port, tuple(peers))
+    for name, value in config.private.items():
+        if (purpose := _SETTINGS.get(name.casefold())) and (number := _port_number(value)):
+            yield Port(protocol="tcp", number=number, purpose=purpose, address=node.addresses[0])
+
+
+def _values(config: Config, resource: Resource) -> Mapping[str, object]:
+    declared = find_type(config, resource.type)
+    return complete_private(declared, resource.private) if declared else resource.private
+
+
+def _addresses(config: Config, resource: Resource) -> Iterator[str]:
+    declared = find_type(config, resource.type)
+    for claim, text in claimed(declared, resource.private) if declared else ():
+        with contextlib.suppress(ValueError):
+            if claim.kind == "address":
+                yield str(ipaddress.ip_address(text))
+
+
+def _port_number(value: object) -> int:
+    return int(str(value)) if str(value).isdecimal() else 0
