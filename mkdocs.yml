@@ -78,6 +78,7 @@ nav:
           - how-to/fencing.md
           - how-to/networks.md
           - how-to/timing-profiles.md
+          - how-to/ansible.md
   - Operations and troubleshooting:
       - operations/troubleshooting.md
       - operations/faq.md

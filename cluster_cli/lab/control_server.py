@@ -132,8 +132,12 @@ class ControlServer:
         now, running = "--now" in words, node.service() is not None
         if verb in ("status", "is-active"):
             return {"status": 0 if running else INACTIVE, "text": "active" if running else "inactive"}
+        if verb == "is-enabled":
+            # The status 1 of the real program is reserved for errors of the lab.
+            enabled = node.name in self.enabled
+            return {"status": 0 if enabled else INACTIVE, "text": "enabled" if enabled else "disabled"}
         known = ("start", "stop", "restart", "enable", "disable", "daemon-reload")
-        assert verb in known, f"the lab's systemctl supports only {', '.join(known)}, status and is-active"
+        assert verb in known, f"the lab's systemctl supports only {', '.join(known)}, status, is-active, is-enabled"
         if verb == "enable":
             self.enabled.add(node.name)
         if verb == "disable":

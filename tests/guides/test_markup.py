@@ -7,8 +7,13 @@ import pytest
 from tests.guides.catalog import DOCS, GUIDES
 from tests.guides.markup import Checks, MarkupError, parse, split_commands
 
-NOT_GUIDES = {"operations/faq.md", "operations/rolling-upgrade.md", "operations/troubleshooting.md"}
-"""Pages for look-up, and the upgrade, which needs two releases and is covered by tests/releases."""
+NOT_GUIDES = {
+    "how-to/ansible.md",
+    "operations/faq.md",
+    "operations/rolling-upgrade.md",
+    "operations/troubleshooting.md",
+}
+"""Pages for look-up, and those that tests/releases (the upgrade) and script/test-ansible cover."""
 
 each_guide = pytest.mark.parametrize("guide", GUIDES, ids=lambda guide: guide.path.stem)
 
