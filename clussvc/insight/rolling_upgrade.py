@@ -35,7 +35,10 @@ def next_steps(config: Config, answers: Answers, now_ms: int) -> list[str]:
     return [*install, f"On {node.name}: systemctl restart clussvc"]
 
 
-def _version_key(version: str) -> tuple[list[int], bool]:
-    """Return the sort key of a version; 0.3.0.dev0 comes before 0.3.0."""
-    release, dev, _ = version.partition(".dev")
-    return [int(each) for each in re.findall("[0-9]+", release)], not dev
+def _version_key(version: str) -> tuple[list[int], bool, list[int]]:
+    """Return the sort key of a version. Development versions, such as 0.3.0.dev7 or a package's 0.3.0~dev7-1, come
+    before their release.
+    """
+    release = re.split("[.~]dev|-", version)[0]
+    numbers = [int(each) for each in re.findall("[0-9]+", version)]
+    return numbers[: release.count(".") + 1], "dev" not in version, numbers

@@ -23,7 +23,12 @@ from cluster_cli.grammar.syntax import split_list
 from cluster_cli.session import CommandFailed
 
 SHIPPED: Final = Path(__file__).parent
-SCRIPTS: Final = SHIPPED.parents[1] / "resource_scripts"
+SCRIPTS: Final = (
+    # Configurations store this path. A package's own directory changes with every release, so it provides a link.
+    Path("/usr/share/clussvc/scripts")
+    if SHIPPED.is_relative_to("/usr/lib/clussvc")
+    else SHIPPED.parents[1] / "resource_scripts"
+)
 ADDED: Final = Path("/etc/clussvc/templates")
 
 

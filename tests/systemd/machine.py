@@ -56,8 +56,11 @@ def _removed(group: Path) -> bool:
 class Machine:
     """A systemd machine. It boots on entering a ``with`` block, and is removed completely on leaving it."""
 
-    def __init__(self, directory: Path) -> None:
-        """``directory`` is visible on the machine under the same path."""
+    def __init__(self, directory: Path, *, system: Path = Path("/"), options: Sequence[str] = ()) -> None:
+        """``directory`` is visible on the machine under the same path. ``system`` is its root directory, which is
+        not changed, and ``options`` are for systemd-nspawn.
+        """
+        self._arguments = [str(system), f"--bind={directory}", f"--bind={REPOSITORY}", *options]
         root = cgroup_root()
         assert root is not None
         self.directory = directory
@@ -69,9 +72,8 @@ class Machine:
         """Process id of systemd on the host."""
 
     def __enter__(self) -> Machine:
-        directories = [str(self.directory), str(REPOSITORY)]
         self._supervisor = subprocess.Popen(
-            [sys.executable, str(SUPERVISOR), self.name, str(self.cgroup), str(self._log), *directories],
+            [sys.executable, str(SUPERVISOR), self.name, str(self.cgroup), str(self._log), *self._arguments],
             stdin=subprocess.PIPE,
             start_new_session=True,
         )

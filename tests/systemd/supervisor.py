@@ -1,10 +1,11 @@
 """Supervisor of one systemd test machine: starts it, and removes every trace of it afterwards.
 
-:mod:`tests.systemd.machine` starts it as ``supervisor.py NAME CGROUP LOG [DIRECTORY ...]``. Its standard input is the
-lifeline, to which nothing is ever written. The lifeline closes however the tests exit, and the machine is then killed.
+:mod:`tests.systemd.machine` starts it as ``supervisor.py NAME CGROUP LOG ROOT [OPTION ...]``, with options for
+systemd-nspawn. Its standard input is the lifeline, to which nothing is ever written. The lifeline closes however the
+tests exit, and the machine is then killed.
 
 The machine is a systemd-nspawn container in its own namespaces, so its mounts disappear with its last process. All its
-processes are in CGROUP, which is killed as a whole and removed. Its root is the host's, with an in-memory overlay for
+processes are in CGROUP, which is killed as a whole and removed. Its root is ROOT, with an in-memory overlay for
 writes.
 """
 
@@ -23,13 +24,13 @@ CLEANUP_TIMEOUT_S = 20
 
 INSIDE = r"""
 set -e
-name=$1; shift
+name=$1 lower=$2; shift 2
 ip link set lo up
 base=/run/clussvc-test
 mkdir -p $base
 mount -t tmpfs -o mode=0755 tmpfs $base
 mkdir $base/upper $base/work $base/root
-mount -t overlay -o lowerdir=/,upperdir=$base/upper,workdir=$base/work overlay $base/root
+mount -t overlay -o lowerdir="$lower",upperdir=$base/upper,workdir=$base/work overlay $base/root
 cd $base/root
 # Disable the host's enabled units and mounts, and get a new machine id.
 rm -rf etc/systemd/system/*.wants etc/systemd/system/*.requires etc/systemd/system/*.d
@@ -48,16 +49,15 @@ exec systemd-nspawn --quiet --directory=$base/root --register=no --keep-unit --b
 
 def main() -> int:
     """Start the machine, wait until it exits or the lifeline closes, and clean up."""
-    name, cgroup, log, *directories = sys.argv[1:]
+    name, cgroup, log, root, *options = sys.argv[1:]
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     home = Path(cgroup)
     home.mkdir()
-    binds = [f"--bind={directory}" for directory in directories]
     try:
         with open(log, "wb") as output:
             machine = subprocess.Popen(
                 ["unshare", "--mount", "--pid", "--net", "--uts", "--ipc", "--fork", "--kill-child", "--mount-proc",
-                 "--propagation", "private", "sh", "-c", INSIDE, "sh", name, *binds],
+                 "--propagation", "private", "sh", "-c", INSIDE, "sh", name, root, *options],
                 stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True,
                 preexec_fn=lambda: (home / "cgroup.procs").write_text(str(os.getpid())) and None,
             )  # fmt: skip

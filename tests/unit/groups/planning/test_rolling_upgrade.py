@@ -31,3 +31,9 @@ def test_following_the_steps_upgrades_every_node():
 def test_a_development_version_comes_before_its_release():
     versions = ["0.1.0", "0.3.0.dev0", "0.3.0", "0.10.0"]
     assert sorted(["0.10.0", "0.3.0", "0.3.0.dev0", "0.1.0"], key=_version_key) == versions
+
+
+def test_package_versions_sort_as_the_package_manager_sorts_them():
+    versions = ["0.1.0-717", "0.3.0~dev999-1", "0.3.0~dev1210-1", "0.3.0-1", "0.3.0-2", "0.3.1~dev1300-1"]
+
+    assert sorted([*versions[3:], *versions[:3]], key=_version_key) == versions

@@ -1,0 +1,94 @@
+"""The .deb and the RPM on one machine: system integration, bad input, upgrade in place and removal."""
+
+from pathlib import Path
+
+import pytest
+
+from cluster_cli.lab.lab import eventually
+from tests.systemd.packages.network import PROFILE, host
+
+PYTHON = "/usr/lib/clussvc/current/bin/python"
+LIBRARIES = """
+import ctypes, curses, pamela, psycopg, ssl, zoneinfo
+ctypes.CDLL("libiscsi.so.7")
+curses.setupterm("xterm-256color")
+zoneinfo.ZoneInfo("Europe/Berlin")
+print(open("/proc/self/maps").read())
+"""
+TRUSTED = f"{PYTHON} -c 'import ssl; print(len(ssl.create_default_context().get_ca_certs()))'"
+
+
+@pytest.fixture
+def machine(dist, tmp_path):
+    with host(tmp_path, Path("/"), dist) as made:
+        yield made
+
+
+def start_node(machine):
+    """Run a cluster of one node with one program, and return the process ids of the service and the program."""
+    machine.sh(f"cluster ONE /create /node:one /ipaddr:127.0.0.1 {PROFILE}; systemctl enable --now clussvc")
+    eventually(lambda: " Up" in machine.run("cluster", "node").stdout, "the node is up", timeout_s=120)
+    machine.sh(
+        "cluster group G /create; cluster res A /create /group:G /type:'Generic Application' /priv"
+        " CommandLine='sleep 9999'; cluster group G /online /wait:60"
+    )
+    return processes(machine)
+
+
+def processes(machine):
+    return machine.show("clussvc", "MainPID")["MainPID"], machine.sh("pgrep -x sleep")
+
+
+def test_deb_uses_system_libraries_and_certificates(machine):
+    machine.sh("dpkg -i /srv/dist/*.deb; nlb help; ! systemctl is-active clussvc")
+
+    loaded = machine.sh(f"{PYTHON} -c '{LIBRARIES}'")
+    for library in ("libclussvc-ssl.so.3", "linux-gnu/libssl.so.3", "linux-gnu/libpq.so", "linux-gnu/libpam.so"):
+        assert library in loaded
+    assert "No module named pip" in machine.sh(f"{PYTHON} -m pip", fails=True)
+    assert int(machine.sh(TRUSTED)) > 100
+    # The stores of SUSE and RHEL are imitated by files with one and two certificates.
+    for count, store in enumerate(("/etc/ssl/ca-bundle.pem", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"), 1):
+        machine.sh(
+            f"mkdir -p $(dirname {store}); cat $(ls /usr/share/ca-certificates/mozilla/D* | head -{count}) >{store};"
+            "/var/lib/dpkg/info/clussvc.postinst configure"
+        )
+        assert count == int(machine.sh(TRUSTED))
+
+
+def test_failed_installations_leave_the_node_running(machine):
+    machine.sh("dpkg -i /srv/dist/*.deb")
+    before = start_node(machine)
+    machine.sh(
+        "dpkg-deb -R /srv/dist/*.deb next; old=$(readlink /usr/lib/clussvc/current);"
+        'sed -i "s/$old/99-1/" next/DEBIAN/control next/DEBIAN/postinst; dpkg-deb -Znone -b next next.deb; rm -r next'
+    )
+
+    assert "needs Linux 5.3 or newer" in machine.sh("setarch --uname-2.6 dpkg -i next.deb", fails=True)
+    read_only = "unshare --mount sh -ec 'mount --bind -o ro /usr /usr; dpkg -i next.deb'"
+    assert "/usr is read-only" in machine.sh(read_only, fails=True)
+    # This stand-in kills the installation script when it has linked the files, but not yet activated them.
+    machine.write("/root/interrupt/nice", "#!/bin/sh\nkill -KILL $PPID\n", mode=0o755)
+    machine.sh("PATH=/root/interrupt:$PATH dpkg -i next.deb", fails=True)
+    assert "99-1" not in machine.sh("readlink /usr/lib/clussvc/current")
+    assert "Online" in machine.sh("cluster group G")
+    assert "still runs the old version" in machine.sh("dpkg --configure clussvc")
+    assert before == processes(machine)
+
+    assert "kept running" in machine.sh("cluster node /restart")
+    assert "/99-1/" in machine.sh(f"cat /proc/{before[0]}/cmdline")
+    assert before == processes(machine)
+    machine.sh("dpkg --purge clussvc; test ! -e /usr/lib/clussvc; test -e /var/lib/clussvc/keys; ! pgrep -x sleep")
+
+
+def test_rpm_scriptlets(machine):
+    # The machine is a Debian, whose RPM database knows none of the dependencies.
+    machine.sh("rpm --force-debian --nodeps -i /srv/dist/*.rpm; rpm --nodeps -V clussvc")
+    before = start_node(machine)
+
+    machine.sh("rpm --force-debian --nodeps --reinstall /srv/dist/*.rpm")
+    assert before == processes(machine)
+    assert "Online" in machine.sh("cluster group G")
+
+    machine.sh("rpm --force-debian -e clussvc; test ! -e /usr/lib/clussvc; test -e /var/lib/clussvc/keys")
+    machine.sh("pgrep -x sleep", fails=True)

@@ -1,0 +1,56 @@
+"""Fixtures that build the artifacts and the minimal root directories."""
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from cluster_cli.lab.lab import REPOSITORY
+
+PREVIOUS_RELEASE = "9b6ec63"
+
+
+@pytest.fixture(scope="session")
+def dist(tmp_path_factory):
+    """The directory with the artifacts of the current commit."""
+    if given := os.environ.get("CLUSSVC_TEST_DIST"):
+        return Path(given).resolve()
+    made = tmp_path_factory.mktemp("dist")
+    subprocess.run([REPOSITORY / "script/build-packages", "--output", made], check=True)
+    return made
+
+
+@pytest.fixture(scope="session")
+def deb(dist):
+    (found,) = dist.glob("*.deb")
+    return found
+
+
+@pytest.fixture(scope="session")
+def previous_deb(dist, tmp_path_factory):
+    """The package of the previous release, built by that release's script. It is kept in ``dist/previous``."""
+    made = dist / "previous"
+    if not any(made.glob("*.deb")):
+        clone = tmp_path_factory.mktemp("previous")
+        subprocess.run(["git", "clone", "-q", "--no-checkout", REPOSITORY, clone], check=True)
+        subprocess.run(["git", "-C", clone, "checkout", "-q", PREVIOUS_RELEASE], check=True)
+        subprocess.run([clone / "script/build-deb", made], check=True)
+    return next(made.glob("*.deb"))
+
+
+@pytest.fixture(scope="session", params=["bookworm", "trixie"])
+def minimal_debian(request):
+    """The root directory of a minimal Debian with systemd and ssh."""
+    root = Path(os.environ.get("CLUSSVC_TEST_ROOTS", "/var/cache/clussvc-tests/minimal"), request.param)
+    if not root.exists():
+        partial = root.with_suffix(".partial")
+        shutil.rmtree(partial, ignore_errors=True)
+        partial.mkdir(parents=True)
+        packages = "systemd,systemd-sysv,dbus,openssh-server,iproute2,procps,ca-certificates,tzdata"
+        mirror = os.environ.get("CLUSSVC_MIRROR", "http://deb.debian.org/debian")
+        debootstrap = ["debootstrap", "--variant=minbase", f"--include={packages}", request.param, partial, mirror]
+        subprocess.run(["unshare", "--mount", "--pid", "--fork", "--kill-child", *debootstrap], check=True)
+        partial.rename(root)
+    return root
