@@ -14,6 +14,11 @@ import re
 import shutil
 from typing import Any
 
+try:
+    from clussvc.resources.types.needs import package_hint
+except ImportError:  # Releases before 0.3.0 know only Debian's package names.
+    package_hint = str  # type: ignore[assignment]
+
 DEFAULTS = {"Folder": "mariadb", "Port": 3306, "ConfigFile": "", "User": "mysql", "Initialize": 0}
 KNOWN_PROPERTIES = tuple(DEFAULTS)
 SUSPENDABLE = True  # It consists only of its processes.
@@ -30,7 +35,7 @@ def check(values: Any) -> str:
 def ready(values: Any) -> str:
     """Check the prerequisites on this node."""
     if not shutil.which("mariadbd"):
-        return "there is no mariadbd on this node: install the package mariadb-server"
+        return f"there is no mariadbd on this node: install the package {package_hint('mariadb-server')}"
     path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
     if path.startswith(("/etc/", "/usr/")) and not os.path.exists(path):  # Other paths may be on the group's disk.
         return f"there is no file {path} on this node: copy it here, or correct ConfigFile"

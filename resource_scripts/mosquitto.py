@@ -11,6 +11,11 @@ import shutil
 import socket
 from typing import Any
 
+try:
+    from clussvc.resources.types.needs import package_hint
+except ImportError:  # Releases before 0.3.0 know only Debian's package names.
+    package_hint = str  # type: ignore[assignment]
+
 DEFAULTS = {"Folder": "mosquitto", "Port": 1883, "ConfigFile": "", "User": "mosquitto"}
 KNOWN_PROPERTIES = tuple(DEFAULTS)
 SUSPENDABLE = True  # It consists only of its processes.
@@ -28,7 +33,7 @@ def check(values: Any) -> str:
 def ready(values: Any) -> str:
     """Check the prerequisites on this node."""
     if not shutil.which("mosquitto"):
-        return "there is no mosquitto on this node: install the package mosquitto"
+        return f"there is no mosquitto on this node: install the package {package_hint('mosquitto')}"
     path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
     if path.startswith(("/etc/", "/usr/")) and not os.path.exists(path):  # Other paths may be on the group's disk.
         return f"there is no file {path} on this node: copy it here, or correct ConfigFile"

@@ -17,6 +17,11 @@ import socket
 from pathlib import Path
 from typing import Any
 
+try:
+    from clussvc.resources.types.needs import package_hint
+except ImportError:  # Releases before 0.3.0 know only Debian's package names.
+    package_hint = str  # type: ignore[assignment]
+
 DEFAULTS = {"Folder": "redis", "Port": 6379, "ConfigFile": "", "Program": "redis-server", "User": "redis"}
 KNOWN_PROPERTIES = tuple(DEFAULTS)
 SUSPENDABLE = True  # It consists only of its processes.
@@ -38,7 +43,11 @@ def ready(values: Any) -> str:
     """Check the prerequisites on this node."""
     program = values.get("Program", DEFAULTS["Program"])
     if not shutil.which(program):
-        return f"there is no {program} on this node: install the package of that name"
+        package = package_hint(program)
+        remedy = ", and set Program=valkey-server and User=valkey" if "valkey" in package and "redis" in program else ""
+        return f"there is no {program} on this node: install the package " + (
+            "of that name" if package == program else package + remedy
+        )
     path = str(values.get("ConfigFile", DEFAULTS["ConfigFile"]))
     if path.startswith(("/etc/", "/usr/")) and not os.path.exists(path):  # Other paths may be on the group's disk.
         return f"there is no file {path} on this node: copy it here, or correct ConfigFile"

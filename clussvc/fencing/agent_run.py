@@ -18,6 +18,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import IO, Final
 
+from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
 
@@ -70,8 +71,8 @@ def find_agent(agent: str) -> str:
     if path is None:
         raise ClusterError(
             "agent-not-found",
-            f"fence agent {agent!r} was not found on this node; install it (package fence-agents) or give its full "
-            "path",
+            f"fence agent {agent!r} was not found on this node; install it (package {package_hint('fence-agents')}) "
+            "or give its full path",
         )
     return path
 

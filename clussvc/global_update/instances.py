@@ -19,7 +19,7 @@ Parallel groups are how a service runs active-active.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from clussvc.global_update.refusals import instance_read_only, name_reserved_for_instance, too_long_for_instances
@@ -88,6 +88,17 @@ def replicas_of(config: Config, primary: Resource) -> list[Resource]:
         return []
     parent = config.resource_named(str(primary.private.get(info.leads, "")))
     return resource_instances(config, parent) if parent is not None else []
+
+
+def with_replica_groups(config: Config, groups: Sequence[GroupId]) -> list[GroupId]:
+    """Return these groups, and the parallel groups of the replicas that their resources manage."""
+    found = list(groups)
+    for resource in config.resources.values():
+        if resource.group in groups and (info := find_type(config, resource.type)) is not None and info.leads:
+            parent = config.resource_named(str(resource.private.get(info.leads, "")))
+            if parent is not None and parent.group not in found:
+                found.append(parent.group)
+    return found
 
 
 def primary_resources_of(config: Config, parent: Resource) -> Iterator[tuple[Resource, str]]:

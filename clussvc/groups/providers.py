@@ -10,7 +10,7 @@ from clussvc.groups.networks import properties_on_node
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
-from clussvc.model.resources.resource_type import ADDRESS_TYPE, stands_for
+from clussvc.model.resources.resource_type import ADDRESS_TYPE, complete_private, stands_for
 from clussvc.resources.dependency import is_optional
 from clussvc.resources.known_types import find_type
 
@@ -19,7 +19,26 @@ PROVIDERS_MAX: Final = 64
 BYTES_MAX: Final = 131_072
 """Size limit for the properties of all providers together. Properties that do not fit are left out."""
 
+_DATA_DIRECTORIES: Final = {"dhcp service": "DatabasePath", "print spooler": "DefaultSpoolDirectory"}
+"""The property of a type whose readiness depends on the full path, because AppArmor confines its server."""
+
 IsOnline = Callable[[ResourceId], bool]
+
+
+def readiness_values(config: Config, resource: Resource, node: NodeId) -> dict[str, PropertyValue]:
+    """Return the properties for the entry point ``ready``, which is not given the providers.
+
+    The data directory of a confined server is resolved against its disk.
+    """
+    values = properties_on_node(config, resource, node)
+    name = _DATA_DIRECTORIES.get(resource.type.casefold())
+    if name is None or (info := find_type(config, resource.type)) is None:
+        return values
+    values = complete_private(info, values)
+    disks = (each for each in providers_of(config, resource, node) if each.type == "Physical Disk")
+    point = str(next((each.private.get("MountPoint", "") for each in disks), "")).rstrip("/")
+    path = str(values.get(name, ""))
+    return {**values, name: f"{point}/{path}"} if point and not path.startswith("/") else values
 
 
 def providers_of(

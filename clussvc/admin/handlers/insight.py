@@ -19,6 +19,7 @@ from clussvc.admin.handlers.evidence import EvidenceCollector, Sections
 from clussvc.admin.roles import Role
 from clussvc.admin.views.dto import Plain
 from clussvc.admin.views.health import assess, assess_with_history, recent_tolerance
+from clussvc.global_update.instances import with_replica_groups
 from clussvc.global_update.undo_marks import UNDOS, Undos
 from clussvc.groups.reporting.suspended import suspension_sentence
 from clussvc.health.model import command
@@ -269,7 +270,7 @@ class InsightHandler(Handler):
 
     def _findings(self, groups: list[str], ready: findings.Answers | None = None) -> list[Finding]:
         wanted = [self.group(each).id for each in groups]
-        ready = ready or self.access.inquire({"topic": "ready", "groups": wanted})
+        ready = ready or self.access.inquire({"topic": "ready", "groups": with_replica_groups(self.config, wanted)})
         found = list(findings.group_findings(ready))
         found = with_probes(self.access, wanted, found)
         found += property_findings(self.config, wanted)

@@ -51,7 +51,7 @@ _PACKAGES: Final[Mapping[str, tuple[str, str, str]]] = {
     "postgresql": ("postgresql-server", "postgresql-server", "postgresql-server"),
     "postgresql-client": ("postgresql", "postgresql", "postgresql"),
     "qemu-system": ("qemu-kvm", "qemu-kvm", "qemu"),
-    "redis-server": ("redis", "valkey-compat-redis", "redis"),
+    "redis-server": ("redis", "valkey", "redis"),
     "samba": ("samba samba-common-tools", "samba samba-common-tools", "samba samba-client"),
     "valkey-server": ("valkey", "valkey", "valkey"),
 }

@@ -15,8 +15,10 @@ import os
 import re
 import subprocess
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Final
 
+from clussvc.linux.host.distribution import package_hint
 from clussvc.model.errors import ClusterError
 
 COMMAND_TIMEOUT_S: Final = 30.0
@@ -38,7 +40,7 @@ def _run(argv: Sequence[str], stdin: bytes = b"") -> tuple[int, str]:
             env=environment,
         )
     except FileNotFoundError as error:
-        package = {"cryptsetup": "cryptsetup-bin", "dmsetup": "dmsetup"}.get(argv[0], "lvm2")
+        package = package_hint({"cryptsetup": "cryptsetup-bin", "dmsetup": "dmsetup"}.get(argv[0], "lvm2"))
         raise ClusterError("program-not-found", f"there is no {argv[0]} on this node: install {package}") from error
     except subprocess.TimeoutExpired as error:
         raise ClusterError(
@@ -108,9 +110,32 @@ def _owner_and_tags(group: str, *options: str) -> tuple[str, str]:
     )
     lines = [line.strip() for line in output.splitlines() if "|" in line]
     if status or not lines:
-        raise ClusterError("no-disk", f"this node finds no volume group {group}: {output}")
+        raise ClusterError("no-disk", unlisted_devices(group) or f"this node finds no volume group {group}: {output}")
     owner, _, tags = lines[-1].partition("|")
     return owner, tags
+
+
+def unlisted_devices(group: str) -> str:
+    """Return a problem if LVM's devices file hides disks of a volume group from this node, or else an empty string.
+
+    RHEL 9 and later use that file, and LVM adds a disk to it only on the node that ran vgcreate or vgextend. Nothing is
+    written, and no lock is taken.
+    """
+    if not Path(os.environ.get("LVM_SYSTEM_DIR", "/etc/lvm"), "devices/system.devices").exists():
+        return ""
+    hidden = _disks_of(group, "--devicesfile", "") - _disks_of(group)
+    if not hidden:
+        return ""
+    commands = "; ".join(f"lvmdevices --adddev {each}" for each in sorted(hidden))
+    return f"the LVM devices file of this node lacks disks of the volume group {group}: run '{commands}'"
+
+
+def _disks_of(group: str, *options: str) -> set[str]:
+    _, output = _run_lvm(
+        "pvs", *options, "--readonly", "--foreign", "--noheadings", "--separator", "|", "-o", "vg_name,pv_name"
+    )
+    rows = (line.strip().partition("|") for line in output.splitlines())
+    return {disk for name, _, disk in rows if name == group and disk.startswith("/")}
 
 
 def _disable_autoactivation(group: str) -> str:

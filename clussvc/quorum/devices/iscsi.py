@@ -24,6 +24,7 @@ from typing import Any, Final
 
 import structlog
 
+from clussvc.linux.host.distribution import detect
 from clussvc.linux.storage import scsi
 from clussvc.model.errors import ClusterError
 from clussvc.ports import Registrants
@@ -80,8 +81,8 @@ def _library() -> Any:
     else:
         raise ClusterError(
             "device-unsuitable",
-            "an iSCSI quorum disk needs libiscsi, which is missing on this node; install it (Debian and Ubuntu: apt "
-            "install libiscsi7; Fedora and others: dnf install libiscsi)",
+            "an iSCSI quorum disk needs libiscsi, which is missing on this node; install it with "
+            f"'{detect().install_command('libiscsi7')}'",
         )
     task, context, integer, text = ctypes.c_void_p, ctypes.c_void_p, ctypes.c_int, ctypes.c_char_p
     for function, result, arguments in (

@@ -6,6 +6,7 @@ from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from typing import ClassVar, Final
 
+from clussvc.linux.host.distribution import package_hint
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.sdk.paths import addresses, remove_runtime_directory
@@ -26,7 +27,7 @@ class ServerType(ResourceType):
     """
 
     programs: ClassVar[Mapping[str, str]] = {}
-    """The required programs, each with the package that provides it."""
+    """The required programs, each with the Debian package that provides it."""
 
     @abstractmethod
     def start(self) -> None:
@@ -46,7 +47,7 @@ class ServerType(ResourceType):
     @classmethod
     def _missing_prerequisites(cls, values: Values, address: str) -> list[str]:
         problems = [
-            f"{reason}: install the package {package}"
+            f"{reason}: install the package {package_hint(package)}"
             for program, package in cls.programs.items()
             for reason in missing(programs=[program])
         ]

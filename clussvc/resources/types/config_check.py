@@ -103,7 +103,8 @@ class Trial:
 
         Raises ClusterError(``cannot-check``) if it cannot be started or does not finish in time.
         """
-        with tempfile.TemporaryFile() as output:
+        # A checker that AppArmor confines needs a rule for its output too, so keep that with its other files.
+        with tempfile.TemporaryFile(dir=self.folder) as output:
             try:
                 process = subprocess.Popen(
                     [str(each) for each in words],

@@ -11,8 +11,11 @@ import socket
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
+from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.net.freebind import bind_early
 from clussvc.linux.net.listeners import describe_listener
+
+__all__ = ["may_come_with_a_disk", "missing", "package_hint"]
 
 _SYSTEM_PREFIXES: Final = ("/usr/", "/bin/", "/sbin/", "/lib", "/etc/")
 _VOLATILE_PREFIXES: Final = ("/proc/", "/sys/", "/dev/", "/run/", "/var/run/", "/tmp/")  # noqa: S108 -- nothing is made there

@@ -47,7 +47,7 @@ from clussvc.comms.net_probe import probe_paths, start_echo
 from clussvc.comms.request import query_member
 from clussvc.comms.wire import FrameKind
 from clussvc.eventlog.reading import read_log
-from clussvc.groups.networks import properties_on_node
+from clussvc.groups.providers import readiness_values
 from clussvc.health.observed import was_stopped
 from clussvc.insight.network_paths import paths_from
 from clussvc.linux import archives
@@ -250,7 +250,7 @@ class NodeQueries:
             and each.group in (question["groups"] or config.groups)
         ]
         found = self._inspector.validate(
-            [(each.type, properties_on_node(config, each, me), each.id in runs) for each in asked]
+            [(each.type, readiness_values(config, each, me), each.id in runs) for each in asked]
         )
         named = list(zip((each.name for each in asked), found, strict=True))
         reported = {

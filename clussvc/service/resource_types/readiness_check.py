@@ -14,7 +14,7 @@ from typing import Final
 import structlog
 
 from clussvc.global_update.updates import ReportUnready, Update
-from clussvc.groups.networks import properties_on_node
+from clussvc.groups.providers import readiness_values
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
@@ -137,7 +137,7 @@ class ReadinessChecker:
         idle = (ResourceState.OFFLINE, ResourceState.FAILED)
         kept = {each.id: own.unready[each.id] for each in unresolved if each.state not in idle}
         concerned = [*(each for each in unresolved if each.state in idle), *self._candidates(config)]
-        questions = [(each.type, properties_on_node(config, each, self._node)) for each in concerned]
+        questions = [(each.type, readiness_values(config, each, self._node)) for each in concerned]
         checked = own.incarnation, [each.id for each in concerned], questions, kept
         if checked == self._checked and time.monotonic() < self._checked_s + self._round_s:
             return

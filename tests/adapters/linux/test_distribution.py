@@ -1,9 +1,16 @@
 """Names and paths of other distributions, with fake root directories."""
 
+from pathlib import Path
+
 import pytest
 
+from clussvc.linux.host import distribution
 from clussvc.linux.host.distribution import Family, detect
+from clussvc.resources.sdk.validation import call_ready
+from clussvc.resources.type_info import complete_private
+from clussvc.resources.types.catalogue import TypeCatalogue
 
+SCRIPTS = Path(__file__).parents[3] / "resource_scripts"
 RELEASES = {
     "debian": 'ID=debian\nVERSION_ID="12"',
     "ubuntu": 'ID=ubuntu\nID_LIKE=debian\nVERSION_ID="24.04"',
@@ -78,6 +85,25 @@ def test_a_link_on_path_is_not_another_postgresql(tmp_path):
     found = make_root(tmp_path, "sles", "usr/lib/postgresql16/bin/postgres", "usr/bin/psql")
     (tmp_path / "usr/bin/postgres").symlink_to("../lib/postgresql16/bin/postgres")
     assert ["16"] == list(found.postgresql_directories())
+
+
+@pytest.mark.parametrize(
+    ("release", "type_name", "values", "hint"),
+    [
+        ("debian", "PostgreSQL", {}, "(nothing is in /usr/lib/postgresql): install the package postgresql, or"),
+        ("rhel9", "PostgreSQL", {}, "this node: install the package postgresql-server, or"),
+        ("fedora", "DHCP Service", {"Scopes": ("10.0.0.0/24",)}, "install the package kea;"),
+        ("rhel9", "Kernel NFS Share", {}, "install the package nfs-utils"),
+        ("sles", "Generic Script", {"ScriptFilepath": f"{SCRIPTS}/mariadb.py"}, "install the package mariadb;"),
+        ("rhel9", "Generic Script", {"ScriptFilepath": f"{SCRIPTS}/mosquitto.py"}, "mosquitto (from EPEL)"),
+        ("debian", "Generic Script", {"ScriptFilepath": f"{SCRIPTS}/redis.py"}, "the package of that name"),
+        ("alma10", "Generic Script", {"ScriptFilepath": f"{SCRIPTS}/redis.py"}, "valkey, and set Program="),
+    ],
+)
+def test_readiness_checks_name_the_package(tmp_path, monkeypatch, release, type_name, values, hint):
+    monkeypatch.setattr(distribution, "ROOT", make_root(tmp_path, release).root)
+    found = TypeCatalogue().find(type_name)
+    assert hint in ";".join((*call_ready(found, complete_private(found.info, values)).problems, ""))
 
 
 def test_programs_outside_path(tmp_path):

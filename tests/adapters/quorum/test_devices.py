@@ -224,7 +224,7 @@ def test_a_missing_library_is_named_with_its_package(monkeypatch: pytest.MonkeyP
     with pytest.raises(ClusterError) as caught:
         open_device("iscsi://127.0.0.1/iqn.x/1", initiator="", timeout_ms=1_000)
     assert caught.value.code == "device-unsuitable"
-    assert "apt install libiscsi7" in caught.value.message
+    assert "apt-get install libiscsi7" in caught.value.message
     iscsi._library.cache_clear()
 
 

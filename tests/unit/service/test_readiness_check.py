@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from clussvc.global_update.updates import AssignGroup, CreateGroup, CreateResource, ReportUnready, SetResourceProperties
+from clussvc.groups.providers import readiness_values
 from clussvc.model.config import Interface
 from clussvc.model.states import ResourceState
 from clussvc.service.resource_types.inspector import TypeInspector
@@ -51,6 +52,18 @@ def told(world):
     yield rehearsal, said
     rehearsal.stop()
     inspector.close()
+
+
+def test_the_directory_of_a_confined_server_is_resolved_against_its_disk():
+    disk = {"Disk": "/dev/sdb", "MountPoint": "/srv/P/"}
+    world = newest().do(
+        CreateResource(resource=DISK, name="D", type="Physical Disk", group=SQL, private=disk),
+        CreateResource(resource=APP, name="P", type="Print Spooler", group=SQL, private={}),
+    )
+    spooler = world.config.resources[APP]
+    assert "spool" == readiness_values(world.config, spooler, N1)["DefaultSpoolDirectory"]
+    spooler = replace(spooler, depends_on=(DISK,))
+    assert "/srv/P/spool" == readiness_values(world.config, spooler, N1)["DefaultSpoolDirectory"]
 
 
 def test_a_missing_program_is_reported_until_it_is_fixed(world, told):

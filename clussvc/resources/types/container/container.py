@@ -33,6 +33,7 @@ from clussvc.resources.sdk.server import ServerType, Values, check_single_line, 
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, check_private
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.container import options as container_options
+from clussvc.resources.types.container import selinux
 from clussvc.resources.types.container import volumes as container_volumes
 from clussvc.resources.types.container.volumes import Volume
 
@@ -174,6 +175,10 @@ class Container(ServerType):
             self.resource.raise_warning("options", "; ".join(ineffective))
         volumes = self._volumes()
         self._empty: list[Path] = []
+        self._created: set[Path] = set()
+        for volume in volumes:
+            if problem := selinux.label_problem(volume.source, volume.flags, self.text("Options")):
+                self.resource.raise_warning(f"label {volume.target}", problem)
         self._create(volumes)
         if more := self._relocate_anonymous_volumes(volumes):
             self._podman("rm", "--force", "--volumes", self._id)
@@ -189,6 +194,7 @@ class Container(ServerType):
         # Remove the old container first, because "create --replace" of podman 5.4 fails once after a kill. "rm" may
         # fail too, but still removes the container.
         self.resource.run([*PODMAN, "rm", "--force", "--time=0", "--ignore", self._name])
+        self._created |= {each.source for each in volumes if not os.path.lexists(each.source)}
         try:
             self._empty += container_volumes.create_missing(volumes, self.text("Image"), self._podman, self.run_checked)
             argv = [*self._options(volumes), "--", self.text("Image"), *shlex.split(self.text("CommandLine"))]
@@ -231,7 +237,9 @@ class Container(ServerType):
             yield f"--ulimit={limit}={min(getrlimit(LIMITS[limit])[1] % 2**63, LIMIT_MAX[limit])}"
         yield from (f"--env={each}" for each in (*PROCESS_TAGS, f"CLUSSVC_ADDRESS={self.address}"))
         yield from (f"--hostname={each.Name}" for each in self.resource.providers("Network Name")[:1])
-        yield from (each.option(chown=each.source in self._empty) for each in volumes)
+        for each in volumes:  # Existing data is relabelled only on request, because other services may need its label.
+            is_ours = each.source in self._created or container_volumes.IMAGE_VOLUMES in each.source.parts
+            yield each.option(chown=each.source in self._empty, relabel=is_ours and selinux.is_enabled())
         yield from (*shlex.split(self.text("Options")), *FORCED_OPTIONS)
 
     def looks_alive(self) -> bool:

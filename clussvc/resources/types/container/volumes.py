@@ -15,6 +15,7 @@ from urllib.parse import quote
 from clussvc.model.errors import ClusterError
 from clussvc.resources.sdk.paths import on_disk
 from clussvc.resources.types.base import Resource
+from clussvc.resources.types.container import selinux
 
 IMAGE_VOLUMES: Final = ".clussvc-volumes"
 """The directory on the disk for volumes that the property Volumes does not cover."""
@@ -33,9 +34,13 @@ class Volume:
     on_disk: bool = True
     """Whether the path was given relative to the group's disk. Such a directory is created if it is missing."""
 
-    def option(self, *, chown: bool) -> str:
-        """Return the option of ``podman create``. ``chown`` makes the container's user the owner of the directory."""
-        flags = dict.fromkeys(filter(None, (*self.flags.split(","), "U" if chown else "")))
+    def option(self, *, chown: bool, relabel: bool = False) -> str:
+        """Return the option of ``podman create``. ``chown`` makes the container's user the owner of the directory.
+
+        ``relabel`` gives it the SELinux label that all containers share. A private label would change at each start.
+        """
+        label = "z" if relabel and not selinux.asks_for_label(self.flags) else ""
+        flags = dict.fromkeys(filter(None, (*self.flags.split(","), "U" if chown else "", label)))
         return f"--volume={self.source}:{self.target}:{','.join(flags)}".removesuffix(":")
 
 

@@ -16,6 +16,7 @@ import threading
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
+from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.storage import file_systems, mounts, unmounting, volumes
 from clussvc.linux.storage.file_systems import FileSystem
 from clussvc.linux.storage.free_space import free_space
@@ -153,8 +154,9 @@ class PhysicalDisk(ResourceType):
         """Check that the node can access the disk, has the tools for its file system, and can use the mount point."""
         disk, problem = str(values["Disk"]), mount_point.problem_with(os.path.realpath(str(values["MountPoint"])))
         of_point = (problem,) if problem else ()
-        if volumes.split_name(disk):
-            return (*missing(programs=("lvm",)), *of_point)
+        if names := volumes.split_name(disk):
+            of_lvm = [f"{each}: install the package {package_hint('lvm2')}" for each in missing(programs=("lvm",))]
+            return (*filter(None, of_lvm or [volumes.unlisted_devices(names[0])]), *of_point)
         if not os.path.exists(disk):
             return (f"this node cannot access the disk {disk}", *of_point)
         tools = file_systems.KINDS.get(str(values["FileSystem"]), file_systems.UNKNOWN_KIND)

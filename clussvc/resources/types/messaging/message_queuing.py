@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from clussvc.linux.files import write_atomically
+from clussvc.linux.host.distribution import detect
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.resources.reloading import needing_restart
@@ -33,7 +34,7 @@ from clussvc.resources.sdk.server_checks import missing_directory, rejection
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 
-PROGRAMS: Final = "/usr/lib/rabbitmq/bin"
+PROGRAMS: Final = str(detect().rabbitmq_directory())
 """Directory of RabbitMQ's programs. The wrappers in /usr/sbin are only for the machine's own broker."""
 USER: Final = "rabbitmq"
 GREETING: Final = b"AMQP\0\0\x09\x01"

@@ -11,6 +11,7 @@ import json
 import re
 import socket
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 from typing import Any, ClassVar, Final
@@ -19,11 +20,12 @@ from clussvc.linux.files import write_atomically
 from clussvc.linux.net import rtnetlink
 from clussvc.model.errors import ClusterError
 from clussvc.resources.reloading import needing_restart
+from clussvc.resources.sdk import apparmor
 from clussvc.resources.sdk.paths import data_directory, on_disk, runtime_directory
 from clussvc.resources.sdk.server import ServerType, Values, items
 from clussvc.resources.sdk.server_checks import missing_directory, rejection
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 
 QUERY_TIMEOUT_S: Final = 10.0
 REPLY_BYTES_MAX: Final = 65_536
@@ -71,8 +73,16 @@ class DHCPService(ServerType):
         return ()
 
     @classmethod
+    def ready(cls, values: Values) -> Sequence[str]:
+        """Check that Kea is installed, and that AppArmor lets it use its files."""
+        denials = _denials(values, Path(str(values["DatabasePath"])), apparmor.ANY_RUNTIME_DIRECTORY)
+        return [*super().ready(values), *filter(None, denials)]
+
+    @classmethod
     def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:
         """Run ``kea-dhcp4 -t`` without an interface, since this node may not have the address yet."""
+        if denial := apparmor.denial("kea-dhcp4", [apparmor.for_config_checks()]):
+            raise ClusterError(CANNOT_CHECK, denial)
         path = trial.write("kea.json", json.dumps(_configuration(values, [], trial.folder, trial.folder), indent=1))
         trial.folder.chmod(0o750)  # Kea 2.6.3 and later require that of the directory of the control socket.
         done = trial.run(["kea-dhcp4", "-t", str(path)], environment=_environment(trial.folder, trial.folder))
@@ -84,6 +94,11 @@ class DHCPService(ServerType):
     def start(self) -> None:
         """Write the configuration and start Kea."""
         directory = data_directory(self.resource, self.text("DatabasePath"), mode=0o750)
+        of_server, of_cleanup = _denials(self.values, directory, runtime_directory(self.resource))
+        if of_server:
+            raise ClusterError("not-ready", "; ".join(filter(None, (of_server, of_cleanup))))
+        if of_cleanup:
+            self.resource.raise_warning("apparmor", f"the lease file will grow without limit, because {of_cleanup}")
         if self.resource.run(["chattr", "+S", str(directory), *map(str, directory.glob("leases.csv"))]).status:
             self.resource.log_warning(f"{directory} cannot be marked synchronous: a crash may lose the newest leases")
         # The process ids in these files may have been reused.
@@ -140,6 +155,15 @@ class DHCPService(ServerType):
     @property
     def _environment(self) -> dict[str, str]:
         return _environment(self._lease_directory, runtime_directory(self.resource))
+
+
+def _denials(values: Values, data: Path, runtime: Path) -> tuple[str, str]:
+    """Return what AppArmor denies the server, and what it denies kea-lfc, which compacts the lease file."""
+    rules = [apparmor.in_runtime_directory(runtime, "{kea.*,logger_lockfile}", "logger_lockfile"), apparmor.OUTPUT_RULE]
+    if data.is_absolute() and '"lease-database"' not in str(values["Settings"]):
+        rules.insert(0, apparmor.below(data, "leases.csv*", "leases.csv"))
+    optional = replace(apparmor.for_config_checks(), example=None)
+    return apparmor.denial("kea-dhcp4", [*rules, optional]), apparmor.denial("kea-lfc", rules)
 
 
 def _environment(data: Path, runtime: Path) -> dict[str, str]:

@@ -16,7 +16,9 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from clussvc.linux.files import write_atomically
+from clussvc.model.errors import ClusterError
 from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.resources.sdk import apparmor
 from clussvc.resources.sdk.paths import addresses, data_directory, link_from_disk, runtime_directory
 from clussvc.resources.sdk.server import ServerType, Values, check_single_line, items, with_port
 from clussvc.resources.sdk.server_checks import missing_directory, rejection
@@ -79,6 +81,12 @@ class PrintSpooler(ServerType):
         return problems
 
     @classmethod
+    def ready(cls, values: Values) -> Sequence[str]:
+        """Check that CUPS is installed, that its port is free, and that AppArmor lets it use its files."""
+        denial = _denial(Path(str(values["DefaultSpoolDirectory"])), apparmor.ANY_RUNTIME_DIRECTORY)
+        return [*super().ready(values), *filter(None, [denial])]
+
+    @classmethod
     def check_config(cls, values: Values, trial: Trial) -> Sequence[str]:
         """Run ``cupsd -t``."""
         for name in DIRECTORIES.values():
@@ -94,6 +102,8 @@ class PrintSpooler(ServerType):
         """Write the configuration and start cupsd."""
         directory = data_directory(self.resource, self.text("DefaultSpoolDirectory"), mode=0o755)
         runtime = runtime_directory(self.resource)
+        if denial := _denial(directory, runtime):
+            raise ClusterError("not-ready", denial)
         runtime.chmod(0o755)  # Filters and backends run as another user, and connect to the socket.
         for name in DIRECTORIES.values():
             (directory / name).mkdir(exist_ok=True)
@@ -126,6 +136,13 @@ class PrintSpooler(ServerType):
     @property
     def _socket(self) -> Path:
         return runtime_directory(self.resource) / SOCKET
+
+
+def _denial(directory: Path, runtime: Path) -> str:
+    """Return what AppArmor denies cupsd, or an empty string."""
+    on_disk = [apparmor.below(directory, "{,**}", "jobs/c00001")] if directory.is_absolute() else []
+    local = apparmor.in_runtime_directory(runtime, "{,cups*,printcap*,state/,state/**}", SOCKET)
+    return apparmor.denial("cupsd", [*on_disk, local, apparmor.OUTPUT_RULE])
 
 
 def _settings(values: Values, where: Sequence[str], runtime: Path) -> str:

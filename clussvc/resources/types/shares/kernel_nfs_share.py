@@ -16,6 +16,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.storage.mounts import mount_at
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -97,7 +98,7 @@ class KernelNFSShare(ResourceType):
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check that the programs are installed and the kernel's server is not in use."""
         if problems := missing(programs=PROGRAMS):
-            return (f"{problems[0]}: install the package nfs-kernel-server",)
+            return (f"{problems[0]}: install the package {package_hint('nfs-kernel-server')}",)
         return (ALREADY_RUNNING,) if _nfsd_is_running() else ()
 
     @classmethod

@@ -27,6 +27,7 @@ from typing import ClassVar, Final
 
 from clussvc.linux import without_ipv6
 from clussvc.linux.files import write_atomically
+from clussvc.linux.host.distribution import package_hint
 from clussvc.linux.syscalls import boottime_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -62,7 +63,8 @@ LEASE_PARTS: Final = 6
 backoff of TCP can double the delay.
 """
 REMEDY: Final = (
-    "install the package nfs-ganesha-vfs, and stop any other NFS server at that address: another NFS Share, whose "
+    f"install the package {package_hint('nfs-ganesha-vfs')}, and stop any other NFS server at that address: "
+    "another NFS Share, whose "
     "FurtherShares can export this directory, or the node's own server ('systemctl disable --now nfs-server "
     "nfs-ganesha')"
 )

@@ -32,6 +32,7 @@ from typing import Final
 from urllib.parse import quote, unquote
 
 from clussvc.linux.files import replace_file
+from clussvc.linux.host.distribution import detect
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.resources.sdk.paths import addresses, link_from_disk, node_run_directory, on_disk
@@ -53,8 +54,8 @@ STATE_DIRECTORY: Final = PropertyInfo(
 SOCKET_PATH_MAX: Final = 107
 POLL_INTERVAL_MS: Final = 20
 REMEDY: Final = (
-    "install the package samba, and stop any other SMB server at that address; for the node's own, run 'systemctl "
-    "disable --now smbd'"
+    f"install the package {detect().package_hint('samba')}, and stop any other SMB server at that address; for the "
+    f"node's own, run 'systemctl disable --now {detect().unit('smbd')}'"
 )
 REPLY_TIMEOUT_S: Final = 2.0
 CONTROL_TIMEOUT_S: Final = 3.0

@@ -20,6 +20,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
+from clussvc.linux.host.distribution import detect
 from clussvc.linux.net import rtnetlink
 from clussvc.linux.storage import file_locks
 from clussvc.linux.syscalls import monotonic_ms
@@ -39,7 +40,7 @@ from clussvc.resources.types.vm.guest_probe import EVENT_SOCKET, ProbeAction, Pr
 from clussvc.resources.types.vm.migration import HANDSHAKE_PROPERTY, QemuMigration
 from clussvc.resources.types.vm.qmp import SOCKET, qmp_command
 
-QEMU: Final = f"qemu-system-{platform.machine()}"
+QEMU: Final = detect().qemu()
 PROBE_CONNECT_TIMEOUT_S: Final = 3.0
 PROBE_TIMEOUT_S: Final = 300
 STOP_GRACE_MS: Final = 5_000

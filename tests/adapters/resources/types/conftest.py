@@ -116,7 +116,17 @@ class Site:
 
 
 @pytest.fixture(scope="module")
-def machine(tmp_path_factory):
+def run_directory():
+    """The monitor's directory, if a module needs a particular one."""
+
+
+@pytest.fixture
+def disk_parent():
+    """The directory above the disk, if a module needs a particular one."""
+
+
+@pytest.fixture(scope="module")
+def machine(tmp_path_factory, run_directory):
     if os.geteuid():
         pytest.skip("needs root")
     folder = tmp_path_factory.mktemp("servers")
@@ -124,7 +134,7 @@ def machine(tmp_path_factory):
     try:
         inside = ("nsenter", "-t", str(holder.pid), "-n", "-m", "-i", "--")
         subprocess.run([*inside, "sh", "-ec", MACHINE], check=True)
-        driver = Driver(folder / "run", command=(*inside, *COMMAND), wait_s=TIMEOUT_S).start()
+        driver = Driver(run_directory or folder / "run", command=(*inside, *COMMAND), wait_s=TIMEOUT_S).start()
         yield inside, driver
         driver.finish()
     finally:
@@ -132,8 +142,8 @@ def machine(tmp_path_factory):
 
 
 @pytest.fixture
-def site(machine):
-    with tempfile.TemporaryDirectory(prefix="disk-") as name:
+def site(machine, disk_parent):
+    with tempfile.TemporaryDirectory(prefix="disk-", dir=disk_parent) as name:
         os.chmod(name, 0o755)
         made = Site(*machine, Path(name), [])
         yield made

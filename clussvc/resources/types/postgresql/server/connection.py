@@ -22,6 +22,7 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from clussvc.linux.host.distribution import package_hint
 from clussvc.model.errors import ClusterError
 
 if TYPE_CHECKING:
@@ -91,7 +92,7 @@ def _load_driver() -> Callable[[int | None, int], int]:
     except (ImportError, OSError) as error:
         raise ClusterError(
             "program-not-found",
-            "the PostgreSQL client library cannot be loaded on this node: install the package libpq5"
+            f"the PostgreSQL client library cannot be loaded on this node: install the package {package_hint('libpq5')}"
             f" ({str(error).splitlines()[-1]})",
         ) from error
 

@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.host.distribution import Family, detect
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.base import Resource
@@ -82,19 +83,21 @@ def find_programs(given: str, wanted: str = "") -> Path:
     """
     if given:
         return Path(given)
-    known = {each.parent.name: each for each in Path(INSTALL_ROOT).glob("*/bin") if (each / "postgres").exists()}
-    versions = sorted(known, key=lambda name: [int(part) for part in re.findall(r"\d+", name)])
+    host = detect()
+    known = host.postgresql_directories()
+    versions = list(known)
     if not versions:
+        searched = f" (nothing is in {INSTALL_ROOT})" if host.family in (Family.DEBIAN, Family.UBUNTU) else ""
         raise ClusterError(
             "program-not-found",
-            f"PostgreSQL is not installed on this node (nothing is in {INSTALL_ROOT}): install the package postgresql,"
-            " or set ProgramFolder",
+            f"PostgreSQL is not installed on this node{searched}: install the package "
+            f"{host.package_hint('postgresql')}, or set ProgramFolder",
         )
     if wanted and wanted not in known:
         raise ClusterError(
             "program-not-found",
             f"the data directory is from PostgreSQL {wanted}, but this node has {', '.join(versions)}: install "
-            f"postgresql-{wanted} here, or upgrade the data with pg_upgrade",
+            f"{host.package_hint(f'postgresql-{wanted}')} here, or upgrade the data with pg_upgrade",
         )
     return known[wanted or versions[-1]]
 
@@ -272,7 +275,8 @@ def _account(user: str) -> pwd.struct_passwd:
     try:
         return pwd.getpwnam(user)
     except KeyError:
-        raise ClusterError("user-not-found", f"there is no user {user} on this node: install postgresql") from None
+        package = detect().package_hint("postgresql")
+        raise ClusterError("user-not-found", f"there is no user {user} on this node: install {package}") from None
 
 
 def _name_of(uid: int) -> str:

@@ -1,16 +1,19 @@
 """Container with the real podman and a private image store."""
 
+import os
 import re
 import shutil
 import subprocess
 import sys
 import tarfile
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
 from clussvc.model.monitor_messages import ResourceLogged
 from clussvc.resources.type_info import complete_private
+from clussvc.resources.types.container import selinux
 from clussvc.resources.types.container.container import PODMAN, Container
 from tests.adapters.resources.suspending import BUDGET_MS, Counter, needs_freezer, suspendable
 from tests.adapters.resources.types.conftest import FIRST, needs, refusal
@@ -126,6 +129,30 @@ def test_the_volumes_of_the_image_are_kept_on_the_disk(site, database):
     assert f"does not cover the volume /var/lib/db of the image, so its data is kept in {kept.parent}" in warnings(site)
     assert "--pids-limit=99 has no effect" in warnings(site)
     assert (left(site), site.run("podman", "volume", "ls", "--quiet")) == ([], "")
+
+
+def test_only_directories_that_the_cluster_creates_are_relabelled(tmp_path, monkeypatch):
+    """SELinux is faked, and podman's commands are only recorded."""
+    (tmp_path / "enforce").write_text("1")
+    monkeypatch.setattr(selinux, "ENFORCE", tmp_path / "enforce")
+    monkeypatch.setattr(os, "getxattr", lambda path, _: path.stat() and b"system_u:object_r:httpd_sys_content_t:s0\0")
+    for name in ("old", "asked", "image"):
+        (tmp_path / name).mkdir()
+    resource = Mock(id="C", run_folder=tmp_path / "run")
+    resource.properties = {"Image": "tiny", "Volumes": ("old:/old", "new:/new", "asked:/asked:Z", "own:/own:Z")}
+    resource.providers = lambda name: [Mock(MountPoint=tmp_path)] if name == "Physical Disk" else []
+    resource.run = Mock(
+        side_effect=lambda argv, **_: Mock(status=0, output="null" if "inspect" in argv else str(tmp_path / "image"))
+    )
+
+    Container(resource).start()
+
+    (create,) = (each.args[0] for each in resource.run.call_args_list if "create" in each.args[0])
+    volumes = [each.partition(":")[2] for each in create if each.startswith("--volume=")]
+    assert ["/old", "/new:U,z", "/asked:Z", "/own:Z,U"] == volumes
+    ((_, warning),) = (each.args for each in resource.raise_warning.call_args_list)
+    assert warning.startswith(f"{tmp_path}/old has the SELinux label system_u:object_r:httpd_sys_content_t:s0, so")
+    assert not selinux.label_problem(tmp_path / "old", "", "--security-opt label=disable")
 
 
 @real

@@ -16,9 +16,12 @@ from pathlib import Path
 
 import pytest
 
+from clussvc.linux.storage import volumes
 from clussvc.linux.storage.reserved_disks import reports_reservations
+from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import TakeOffline
 from clussvc.model.states import ResourceState
+from clussvc.resources.types.disk.physical_disk import PhysicalDisk
 from tests.adapters.quorum import kernel_target
 from tests.adapters.resources.conftest import COMMAND, Driver, wait_until
 from tests.adapters.resources.types.disk.machine import Machine, machine, needs_loops
@@ -138,6 +141,34 @@ def test_a_volume_group_passes_from_node_to_node(machine: Machine) -> None:
             assert f"the volume group {group} belongs to the machine 'NODE2'" in refused.detail
     finally:
         subprocess.run(["env", second, "vgremove", "-ff", "-y", group], check=False, capture_output=True)
+        run("losetup", "--detach", device)
+
+
+@needs_mapper
+@pytest.mark.skipif(shutil.which("lvmdevices") is None, reason="needs lvm2")
+def test_a_disk_that_the_devices_file_lacks_is_reported(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
+    """As on RHEL, where a node does not see the volume group that another node has created."""
+    first, second = (volumes_of(machine.folder, node) for node in ("NODE1", "NODE2"))
+    home = Path(second.partition("=")[2])
+    (home / "lvm.conf").write_text((home / "lvm.conf").read_text().replace("devicesfile = 0", "devicesfile = 1"))
+    (home / "devices").mkdir()
+    (home / "devices/system.devices").touch()
+    monkeypatch.setenv("LVM_SYSTEM_DIR", str(home))
+    with (machine.folder / "pv").open("wb") as made:
+        made.truncate(64 << 20)
+    device, group = run("losetup", "--find", "--show", made.name).strip(), f"dev{os.getpid()}"
+    values = {"Disk": f"{group}/data", "MountPoint": str(machine.point)}
+    try:
+        run("env", first, "vgcreate", group, device)
+        (problem,) = PhysicalDisk.ready(values)
+        assert problem.endswith(f"run 'lvmdevices --adddev {device}'")
+        with pytest.raises(ClusterError, match="devices file"):
+            volumes.take_group(group, "disk")
+        run("sh", "-c", problem.split("'")[1])
+        assert not PhysicalDisk.ready(values)
+        with pytest.raises(ClusterError, match="belongs to the machine 'NODE1'"):
+            volumes.take_group(group, "disk")
+    finally:
         run("losetup", "--detach", device)
 
 

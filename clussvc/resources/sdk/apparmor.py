@@ -1,0 +1,110 @@
+"""AppArmor rules that a confined server needs for the files that the cluster gives it.
+
+A distribution's profile allows only the paths of the machine's own server. The kernel is queried for what the loaded
+profile allows, so any rule that covers a path is accepted. The cluster never changes a profile or runs a server outside
+it.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import tempfile
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from clussvc.resources.sdk.paths import RUNTIME_ROOT
+
+SECURITY_FS: Final = Path("/sys/kernel/security/apparmor")
+PROFILE_DIRECTORY: Final = Path("/etc/apparmor.d")
+_FILE_CLASS: Final = b"\x02"
+_READ_AND_WRITE: Final = 0x6
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rule:
+    """A file rule of a profile."""
+
+    pattern: str
+    access: str = "rwk"
+    example: Path | None = None
+    """A file that the server must read and write. A rule without one is only suggested together with others."""
+
+    def __str__(self) -> str:
+        return f'"{self.pattern}" {self.access},'
+
+
+ANY_RUNTIME_DIRECTORY: Final = RUNTIME_ROOT / ("0" * 16)
+"""Stands for the runtime directory in ``ready``, which does not know the resource."""
+OUTPUT_RULE: Final = Rule(pattern="/var/lib/clussvc/run/*/log/*.log", access="a")
+"""Without this rule the server runs, but its error messages are lost."""
+
+
+def below(directory: Path, pattern: str, example: str) -> Rule:
+    """Return a rule for the files in a directory that match ``pattern``. AppArmor sees paths with links resolved."""
+    resolved = Path(os.path.realpath(directory))
+    literal = re.sub(r'[\\*?\[\]{}^"]', r"\\\g<0>", str(resolved).rstrip("/"))
+    return Rule(pattern=f"{literal}/{pattern}", example=resolved / example)
+
+
+def in_runtime_directory(directory: Path, pattern: str, example: str) -> Rule:
+    """Return a rule for the files that match ``pattern`` in this runtime directory and in those of other resources."""
+    return Rule(pattern=f"{directory.parent}/*/{pattern}", example=directory / example)
+
+
+def for_config_checks() -> Rule:
+    """Return a rule for the temporary directories in which ``check_config`` runs a server's checker."""
+    return below(Path(tempfile.gettempdir()), "clussvc-check-*/**", "clussvc-check-0/file")
+
+
+def denial(program: str, rules: Sequence[Rule]) -> str:
+    """Return the problem and its remedy if an enforcing profile of the program lacks some of these rules, or "".
+
+    If the kernel cannot be queried, nothing is reported.
+    """
+    path = Path(os.path.realpath(shutil.which(program) or program))
+    try:
+        loaded = (SECURITY_FS / "profiles").read_text(encoding="utf-8", errors="replace").splitlines()
+        profile = next((name for name in (str(path), path.name) if f"{name} (enforce)" in loaded), "")
+        lacking = [each for each in rules if profile and each.example and not _allows(profile, each.example)]
+    except OSError:
+        return ""
+    if not lacking:
+        return ""
+    text = " ".join(str(each) for each in rules if each in lacking or each.example is None)
+    file = _profile_file(path)
+    return (
+        f"AppArmor denies {path.name} access to its files: add the rules `{text}` {_where_to_add(file)}, and run"
+        f" `apparmor_parser -r {file}`"
+    )
+
+
+def _allows(profile: str, path: Path) -> bool:
+    """Query the kernel as aa_query_file_path(2) does. Raises OSError."""
+    descriptor = os.open(SECURITY_FS / ".access", os.O_RDWR | os.O_CLOEXEC)
+    try:
+        os.write(descriptor, b"label\0" + os.fsencode(profile) + b"\0" + _FILE_CLASS + os.fsencode(path))
+        reply = os.read(descriptor, 256).decode("ascii", errors="replace")
+    finally:
+        os.close(descriptor)
+    masks = {name: int(value, 16) for name, value in re.findall(r"(\w+) (0x[0-9a-f]+)", reply)}
+    if "allow" not in masks:
+        raise OSError(f"unexpected reply from AppArmor: {reply!r}")
+    return masks["allow"] & ~masks.get("deny", 0) & _READ_AND_WRITE == _READ_AND_WRITE
+
+
+def _profile_file(program: Path) -> Path:
+    candidates = [PROFILE_DIRECTORY / name for name in (".".join(program.parts[1:]), program.name)]
+    return next((each for each in candidates if each.exists()), candidates[0])
+
+
+def _where_to_add(file: Path) -> str:
+    """Name the profile's file for local additions. Some profiles, such as Kea's in Debian 12, include none."""
+    try:
+        local = re.search(r"^\s*#?include\b.*<(local/[^>]+)>", file.read_text("utf-8", errors="replace"), re.MULTILINE)
+    except OSError:
+        local = None
+    return f"to {PROFILE_DIRECTORY / local[1]}" if local else f"before the last brace of {file}"

@@ -1,0 +1,123 @@
+"""Real servers under the distribution's enforcing AppArmor profiles, with the rules that their readiness checks print.
+
+These tests change the kernel's policy, so they run only in the virtual machine of ``script/test-kernels``.
+"""
+
+import json
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from clussvc.model.errors import ClusterError
+from clussvc.resources.type_info import complete_private
+from clussvc.resources.types.catalogue import TypeCatalogue
+from tests.adapters.resources.types.conftest import FIRST, TIMEOUT_S, rejected
+from tests.adapters.resources.types.network import test_dhcp_service as dhcp
+from tests.adapters.resources.types.printing import test_print_spooler as printing
+from tests.waiting import wait_until
+
+pytestmark = pytest.mark.skipif("CLUSSVC_APPARMOR" not in os.environ, reason="runs only in script/test-kernels")
+REMEDY = re.compile(r"add the rules `(.*)` (to|before the last brace of) (\S+), and run `(.*)`")
+PROFILES = Path("/etc/apparmor.d")
+
+
+@pytest.fixture(scope="module")
+def run_directory():
+    return Path("/var/lib/clussvc/run/default")
+
+
+@pytest.fixture
+def disk_parent():
+    """Some profiles allow everything below /tmp."""
+    return "/srv"
+
+
+@pytest.fixture(autouse=True)
+def show_kernel_messages():
+    yield
+    subprocess.run(["dmesg"], check=True)
+
+
+def load(*names):
+    subprocess.run(["apparmor_parser", "--skip-cache", "-r", *(PROFILES / each for each in names)], check=True)
+    subprocess.run(["dmesg", "--clear"], check=True)
+    Path("/proc/sys/kernel/printk_ratelimit").write_text("0")
+
+
+def ready(type_name, **values):
+    found = TypeCatalogue().find(type_name)
+    return found.ready(complete_private(found.info, values))
+
+
+def follow(problems):
+    """Do what the messages say."""
+    for problem in problems:
+        rules, where, name, command = REMEDY.search(problem).groups()
+        text = Path(name).read_text()
+        at = len(text) if where == "to" else text.rindex("}")
+        Path(name).write_text(f"{text[:at]}{rules}\n{text[at:]}")
+        subprocess.run(command, shell=True, check=True)
+
+
+def denied(site):
+    """Return the kernel's messages about denied access to the cluster's files."""
+    lines = subprocess.check_output(["dmesg"], text=True).splitlines()
+    return [each for each in lines if "DENIED" in each and ("clussvc" in each or site.disk.name in each)]
+
+
+@dhcp.real
+def test_dhcp_service(site):
+    load("usr.sbin.kea-dhcp4", "usr.sbin.kea-lfc")
+    values = {"Scopes": (dhcp.SCOPE,), "DatabasePath": f"{site.disk}/dhcp"}
+    assert "AppArmor denies kea-dhcp4" in site.fails(site.resource("DHCP Service", **values))
+    with pytest.raises(ClusterError, match="AppArmor denies"):
+        rejected("DHCP Service", **values)
+
+    problems = ready("DHCP Service", **values)
+    assert len(problems) == 2
+    follow(problems)
+    assert not ready("DHCP Service", **values)
+
+    assert not rejected("DHCP Service", **values)
+    assert "rooters" in rejected("DHCP Service", Scopes=("10.77.0.0/24 rooters=10.77.0.1",))
+    dhcp.test_an_error_of_kea_is_reported(site)
+    dhcp.test_leases_survive_a_kill_and_reservations_apply_online(site)
+
+    leases = {"type": "memfile", "name": f"{site.disk}/dhcp/leases.csv", "lfc-interval": 5}
+    site.online(site.resource("DHCP Service", Settings=json.dumps({"lease-database": leases}), **values))
+    wait_until((site.disk / "dhcp/leases.csv.2").exists, "kea-lfc has compacted the leases", limit_s=TIMEOUT_S)
+    assert not denied(site)
+
+
+@printing.pytestmark
+def test_print_spooler(site):
+    load("usr.sbin.cupsd")
+    assert "AppArmor denies cupsd" in site.fails(site.resource("Print Spooler"))
+    follow(ready("Print Spooler", DefaultSpoolDirectory=f"{site.disk}/spool"))
+    assert not ready("Print Spooler", DefaultSpoolDirectory=f"{site.disk}/spool")
+    assert not rejected("Print Spooler")
+
+    spooler, paper = site.online(site.resource("Print Spooler")), site.disk / "paper"
+    local = ("-h", site.disk / "spool/cups.sock")
+    site.run("lpadmin", *local, "-p", "hall", "-v", "socket://127.0.0.1:9100")
+    site.run("cupsaccept", *local, "hall")
+    site.run("lp", "-h", FIRST, "-d", "hall", "-o", "raw", input="the only page")
+    site.kill(spooler)
+    site.online(site.resource("Generic Application", CommandLine=f"busybox nc -ll -p 9100 -e sh -c 'cat >>{paper}'"))
+    site.online(spooler)
+    site.run("cupsenable", *local, "hall")
+    wait_until(lambda: paper.exists() and paper.read_text() == "the only page", "it is printed", limit_s=TIMEOUT_S)
+    site.offline(spooler)
+    assert not denied(site)
+
+
+@dhcp.real
+def test_special_characters_in_a_directory_are_escaped():
+    load("usr.sbin.kea-dhcp4")
+    values = {"Scopes": (dhcp.SCOPE,), "DatabasePath": '/srv/a b,[c]{d}*"'}
+    follow(ready("DHCP Service", **values)[:1])
+    assert "denies kea-dhcp4" not in str(ready("DHCP Service", **values))
+    assert "denies kea-dhcp4" in str(ready("DHCP Service", **{**values, "DatabasePath": '/srv/a b,[c]{d}x"'}))
