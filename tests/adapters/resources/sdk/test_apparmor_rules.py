@@ -1,0 +1,44 @@
+"""The AppArmor remedy, against a fake kernel. The real one runs in ``script/test-kernels``."""
+
+from pathlib import Path
+
+import pytest
+
+from clussvc.resources.sdk import apparmor
+
+DATA = apparmor.below(Path("/srv/a [b]/"), "{,**}", "file")
+RULES = [DATA, apparmor.below(Path("/srv/allowed"), "*", "file"), apparmor.OUTPUT_RULE]
+
+
+@pytest.fixture
+def policy(tmp_path, monkeypatch):
+    monkeypatch.setattr(apparmor, "SECURITY_FS", tmp_path)
+    monkeypatch.setattr(apparmor, "PROFILE_DIRECTORY", tmp_path)
+    return tmp_path
+
+
+@pytest.mark.parametrize(
+    ("profile", "where"),
+    [
+        ("  #include if exists <local/opt.served>\n}", "to {}/local/opt.served"),
+        ("}", "before the last brace of {}/opt.served"),
+    ],
+)
+def test_only_missing_rules_are_printed_with_their_file(policy, monkeypatch, profile, where):
+    (policy / "profiles").write_text("served (enforce)\n")
+    (policy / "opt.served").write_text(profile)
+    monkeypatch.setattr(apparmor, "_allows", lambda _, path: path != DATA.example)
+
+    assert apparmor.denial("/opt/served", RULES) == (
+        r'AppArmor denies served access to its files: add the rules `"/srv/a \[b\]/{,**}" rwk, '
+        f"{apparmor.OUTPUT_RULE}` {where.format(policy)}, and run `apparmor_parser -r {policy}/opt.served`"
+    )
+    assert not apparmor.denial("/opt/served", RULES[1:])
+    (policy / "profiles").write_text("served (complain)\n")
+    assert not apparmor.denial("/opt/served", RULES)
+
+
+def test_a_kernel_that_cannot_be_queried_blocks_nothing(policy):
+    assert not apparmor.denial("/opt/served", RULES)
+    (policy / "profiles").write_text("served (enforce)\n")
+    assert not apparmor.denial("/opt/served", RULES)
