@@ -82,13 +82,15 @@ def _form_cluster(network):
 
 
 def _restart_service(network, name):
-    """Drain a node and restart its service. Return whether the group had to move."""
-    machine, moves = network.hosts[name], network.serving() == name
+    """Drain a node, restart its service and resume it. Return the number of planned moves: away and back, or none."""
+    machine, owner = network.hosts[name], network.serving()
     machine.sh(f"cluster node {name} /pause /drain /wait:90")
     eventually(lambda: network.serving() not in ("failed", name), "another node replies")
     before = len(network.replies())
     machine.sh("systemctl restart clussvc")
-    eventually(lambda: not machine.run("cluster", "node", name, "/resume").returncode, "it rejoins", timeout_s=120)
-    _wait_until_up(machine, 3)
+    eventually(lambda: "Paused" in machine.run("cluster", "node", name).stdout, "the node rejoins", timeout_s=120)
     assert 1 == len(set(network.replies()[before - 1 :])), "one process answered every request"
-    return moves
+    eventually(lambda: not machine.run("cluster", "node", name, "/resume").returncode, "it resumes", timeout_s=120)
+    _wait_until_up(machine, 3)
+    eventually(lambda: network.serving() == owner, "the group is on its first owner", timeout_s=120)
+    return 2 if owner == name else 0
