@@ -95,20 +95,22 @@ class ControlMachine:
             "ansible_python_interpreter": os.environ.get("CLUSSVC_NODE_PYTHON", "/usr/bin/python3"),
             "clussvc_cluster": "PAYROLL",
             "clussvc_timing_profile": "wan",
-            "clussvc_package_file": str(self._package(version)),
+            "clussvc_package_file": str(self.package(version)),
         }
         hosts = {f"NODE{number}": {"clussvc_addresses": [f"10.77.0.1{number}"]} for number in range(1, nodes + 1)}
         (self.directory / "inventory.json").write_text(json.dumps({"clussvc": {"hosts": hosts, "vars": variables}}))
 
-    def _package(self, version: str) -> Path:
-        """Build a .deb that makes the checkout report this version. The lab's machines share /usr with the host, so
+    def package(self, version: str, source: Path = REPOSITORY) -> Path:
+        """Build a .deb that runs a source tree under this version. The lab's machines share /usr with the host, so
         they cannot install the real package.
         """
         root, package = self.directory / f"package-{version}", self.directory / f"clussvc_{version}.deb"
         files = {
             "DEBIAN/control": f"Package: clussvc\nVersion: {version}\nArchitecture: all\nDescription: Test\n",
             f"{RELEASE_DIRECTORY}/clussvc.dist-info/METADATA": f"Name: clussvc\nVersion: {version}\n",
-            f"{RELEASE_DIRECTORY}/sitecustomize.py": f"import clussvc\nclussvc.__version__ = {version!r}\n",
+            f"{RELEASE_DIRECTORY}/sitecustomize.py": (
+                f"import sys\nsys.path.insert(0, {str(source)!r})\nimport clussvc\nclussvc.__version__ = {version!r}\n"
+            ),
         }
         if not package.exists():
             for name, text in files.items():

@@ -2,33 +2,43 @@
 
 from __future__ import annotations
 
+import contextlib
+import hashlib
 import re
 import tempfile
 from pathlib import Path
 
 import pytest
 
-from cluster_cli.lab.lab import REPOSITORY
-from tests.ansible.control_machine import ControlMachine
+from cluster_cli.lab.lab import REPOSITORY, eventually
+from tests.ansible.control_machine import RELEASE_DIRECTORY, ControlMachine
+from tests.releases.released import RELEASES, released
 
 SITE = Path(__file__).with_name("site.yml")
 UPGRADE = "clussvc.cluster.upgrade"
 THREE = {"NODE1", "NODE2", "NODE3"}
+COMMAND = "CommandLine='/usr/bin/sleep 100000'"
 PASSWORD = "first-s3cret"
 
 
-@pytest.fixture(scope="module")
-def control():
+@contextlib.contextmanager
+def control_machine(nodes):
     with tempfile.TemporaryDirectory(prefix="clussvc-ansible.") as directory:
         control = ControlMachine(Path(directory))
         control.environment["MAIL_PASSWORD"] = PASSWORD
         control.install_collection()
         control.write_inventory(3, "1.0")
-        control.lab("up", "--nodes", "4")
+        control.lab("up", "--nodes", str(nodes))
         try:
             yield control
         finally:
             control.lab("down")
+
+
+@pytest.fixture(scope="module")
+def control():
+    with control_machine(4) as control:
+        yield control
 
 
 def is_node(control, node):
@@ -138,3 +148,48 @@ def test_downgrade_needs_force_and_no_node_restarts_while_another_is_down(contro
 
     assert refused.status and "would downgrade" in refused.output
     assert forced.status and "while NODE1 is down" in forced.output
+
+
+def test_package_is_installed_from_a_repository(control):
+    package = control.package("1.2")
+    content = package.read_bytes()
+    (control.directory / "Packages").write_text(
+        f"Package: clussvc\nVersion: 1.2\nArchitecture: all\nFilename: ./{package.name}\nSize: {len(content)}\n"
+        f"SHA256: {hashlib.sha256(content).hexdigest()}\n"
+    )
+    source = f"deb [trusted=yes] file:{control.directory} ./"
+    control.lab("on", "NODE3", f"rm -f /etc/apt/sources.list.d/* && echo '{source}' >/etc/apt/sources.list")
+
+    control.succeed("playbook", SITE, "-l", "NODE3", "-e", "clussvc_package_file= clussvc_package_state=latest owner=")
+
+    assert "clussvc\t1.2\n" == control.lab("on", "NODE3", "dpkg-query --show clussvc")
+
+
+def test_previous_release_is_upgraded():
+    """This test has its own lab, which starts with the code of the previous release."""
+    previous = RELEASES[-1]
+    with control_machine(3) as control:
+        package = control.package(previous.version, released(previous.commit))
+        for node in sorted(THREE):
+            control.lab("on", node, "dpkg", "--install", str(package))
+            setup = "OLD /create /quorum:majority /profile:wan"
+            if node != "NODE1":
+                setup = f"/join:{control.cluster('NODE1', f'/addnodes:{node}')[0]['token']}"
+            # Ansible's commands get no PYTHONPATH, so only these and the services run the previous release.
+            old = f"PYTHONPATH=/{RELEASE_DIRECTORY} cluster {setup} /ipaddr:10.77.0.1{node[-1]}"
+            control.lab("on", node, f"{old} && systemctl enable --now clussvc")
+            eventually(lambda node=node: node in control.cluster("NODE1", "/quorum")["voters"], "a vote", timeout_s=90)
+            eventually(lambda: control.cluster("NODE1", "/status")["holds_quorum"], "quorum", timeout_s=90)
+        control.lab("on", "NODE1", "cluster group WEB /create")
+        control.lab("on", "NODE1", "cluster res APP /create /group:WEB /type:'Generic Application' /priv " + COMMAND)
+        control.lab("on", "NODE1", "cluster group WEB /online /wait:60")
+        raise_level = ("playbook", SITE.with_name("level.yml"))
+
+        assert THREE == control.succeed("playbook", UPGRADE).changed
+
+        assert {"1.0"} == running_releases(control)
+        assert "Online" == control.cluster("NODE1", "group", "WEB")[0]["state"]
+        assert "Set force" in control.ansible(*raise_level).output
+        assert previous.level == control.cluster("NODE1", "/version")["level"]
+        assert control.succeed(*raise_level, "-e", "force=true").changed
+        assert previous.level < control.cluster("NODE1", "/version")["level"]

@@ -61,15 +61,26 @@ def check_stop(module, name):
     module.require_force(risks(module.preview("node", "stop", name)))
 
 
-def serving_groups(module):
-    return {each["name"] for each in module.cluster("group") if each["state"] == "Online"}
+def claim_turn(module, name, paused):
+    """Pause the node. The pause is a lock: of two nodes that passed the checks together, one sees the other now."""
+    if not os.path.exists(MARKER):
+        with open(MARKER, "w") as file:
+            file.write("" if paused else "resume")
+    if paused:
+        return
+    module.change("node", "pause", name)
+    try:
+        check_others(module, name)
+    except CommandError:
+        module.change("node", "resume", name)
+        os.remove(MARKER)
+        raise
 
 
 def restart(module, name, installed):
     """Drain the node and restart its service."""
-    serving = serving_groups(module)
     module.change("node", "drain", name, options=["--timeout", f"{module.params['timeout']}s"])
-    # The pause acts as a lock: of two nodes that passed the first check together, at least one sees the other now.
+    # A drain can take minutes, in which another node may have failed.
     check_others(module, name)
     check_stop(module, name)
     module.checked("systemctl", "restart", machine.UNIT)
@@ -80,25 +91,31 @@ def restart(module, name, installed):
         return "" if runs == installed else f"it runs {runs}. Check ExecStart in 'systemctl cat clussvc'."
 
     module.wait_until(find_obstacle, f"{name} did not start release {installed}")
-    return serving
 
 
-def finish(module, name, serving):
-    """Resume the node if the upgrade paused it, and wait until the groups serve again and have stopped moving."""
+def setback(group, before):
+    """Return how a group is unsettled or worse than before. Its health covers replicas that are not in sync."""
+    if group["moving"]:
+        return "moving"
+    if group["state"] == "Pending" or (before.get("state") == "Online" and group["state"] != "Online"):
+        return group["state"]
+    health = group.get("health", "ok")  # Release 0.2.0 reports no health.
+    return health if before.get("health") == "ok" and health != "ok" else ""
+
+
+def finish(module, name, groups_before):
+    """Resume the node if the upgrade paused it, and wait until the groups have recovered."""
     with open(MARKER) as file:
         resume = file.read() == "resume"
     if resume and any(each["name"] == name and each["state"] == "Paused" for each in module.cluster("node")):
         module.change("node", "resume", name)
 
     def find_obstacle():
-        unsettled = [
-            f"{each['name']} is {'moving' if each['moving'] else each['state']}"
-            for each in module.cluster("group")
-            if each["moving"] or each["state"] == "Pending" or (each["name"] in serving and each["state"] != "Online")
-        ]
-        return f"{', '.join(unsettled)}. Run 'cluster status'." if unsettled else ""
+        found = {each["name"]: setback(each, groups_before.get(each["name"], {})) for each in module.cluster("group")}
+        listed = ", ".join(f"{group} is {state}" for group, state in found.items() if state)
+        return f"{listed}. Run 'cluster status'." if listed else ""
 
-    module.wait_until(find_obstacle, "The groups did not come online")
+    module.wait_until(find_obstacle, "The groups did not recover")
     os.remove(MARKER)
 
 
@@ -123,10 +140,12 @@ def run(module):
     module.result["changed"] = True
     if module.check_mode:
         return
-    if not interrupted:
-        with open(MARKER, "w") as file:
-            file.write("" if paused else "resume")
-    finish(module, name, restart(module, name, installed) if runs != installed else set())
+    groups_before = {}
+    if runs != installed:
+        groups_before = {each["name"]: each for each in module.cluster("group")}
+        claim_turn(module, name, paused)
+        restart(module, name, installed)
+    finish(module, name, groups_before)
 
 
 if __name__ == "__main__":

@@ -28,4 +28,5 @@
   ansible.builtin.package:
     name: "{{ clussvc_package }}"
     state: "{{ clussvc_package_state }}"
+    update_cache: "{{ clussvc_package_state == 'latest' }}"
   when: clussvc_package_file | length == 0 and clussvc_package | length > 0

@@ -3,8 +3,6 @@
     msg: >-
       {{ inventory_hostname }} does not join: {{ clussvc_own.msg | default("it has the data of a node.
       Restore its /etc/clussvc/node.toml, or discard the data with 'cluster node /forcecleanup'.") }}
-  vars:
-    clussvc_own: "{{ clussvc_survey.results | selectattr('item', 'eq', inventory_hostname) | first }}"
   when: clussvc_own.member | default(true) or clussvc_own.leftovers
 
 - name: Create a join token

@@ -12,15 +12,18 @@
 - name: Find the existing nodes
   clussvc.cluster.node_info:
   delegate_to: "{{ item }}"
-  loop: "{{ groups[clussvc_group] }}"
-  run_once: true
+  # With run_once, Ansible would end the play at an unreachable host and report success, despite ignore_unreachable.
+  loop: "{{ groups[clussvc_group] if inventory_hostname == ansible_play_batch[0] else [] }}"
   ignore_unreachable: true
   failed_when: false
   register: clussvc_survey
 
 - name: Decide whether to create or to join
   ansible.builtin.set_fact:
-    clussvc_plan: "{{ clussvc_survey.results | clussvc.cluster.formation(clussvc_cluster, ansible_play_batch) }}"
+    clussvc_plan: "{{ clussvc_answers | clussvc.cluster.formation(clussvc_cluster, ansible_play_batch) }}"
+    clussvc_own: "{{ clussvc_answers | selectattr('item', 'eq', inventory_hostname) | first }}"
+  vars:
+    clussvc_answers: "{{ hostvars[ansible_play_batch[0]].clussvc_survey.results }}"
 
 - name: Refuse to form a second cluster
   ansible.builtin.fail:

@@ -1,0 +1,4 @@
+- hosts: NODE1
+  tasks:
+    - clussvc.cluster.functional_level:
+        force: "{{ force | default(false) }}"
