@@ -109,7 +109,7 @@ class ControlMachine:
             "DEBIAN/control": f"Package: clussvc\nVersion: {version}\nArchitecture: all\nDescription: Test\n",
             f"{RELEASE_DIRECTORY}/clussvc.dist-info/METADATA": f"Name: clussvc\nVersion: {version}\n",
             f"{RELEASE_DIRECTORY}/sitecustomize.py": (
-                f"import sys\nsys.path.insert(0, {str(source)!r})\nimport clussvc\nclussvc.__version__ = {version!r}\n"
+                f"import sys\nsys.path.insert(1, {str(source)!r})\nimport clussvc\nclussvc.__version__ = {version!r}\n"
             ),
         }
         if not package.exists():
