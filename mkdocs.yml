@@ -110,6 +110,7 @@ nav:
       - reference/api.md
       - reference/limits.md
       - reference/platforms.md
+      - reference/host-checks.md
       - reference/aliases.md
       - reference/glossary.md
       - releases.md

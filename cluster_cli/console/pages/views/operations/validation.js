@@ -28,7 +28,8 @@ const CHANGES_SEARCHED = 200;
 
 // A remedy that ends with a command shows it as one, with a button to copy it.
 function remedyOf(text) {
-  const [, advice, command] = text.match(/^(|.*?: )(cluster [^.;]*(?:\.[^ .;][^.;]*)*)$/s) ?? [null, text, ""];
+  const ours = text.match(/^(|.*?: )(cluster [^.;]*(?:\.[^ .;][^.;]*)*)$/s);
+  const [, advice, command] = ours ?? text.match(/^((?:Run|.*? run): )(.*[^.])$/s) ?? [null, text, ""];
   return [advice && h("p", h("strong", "Remedy: "), advice), command && codeBlock(command)];
 }
 
