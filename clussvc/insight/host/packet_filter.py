@@ -15,6 +15,7 @@ from typing import Any, Final
 ACCEPT, DROP, RETURN, CONTINUE = "accept", "drop", "return", "continue"
 _PASSIVE: Final = frozenset({"counter", "log", "comment", "mangle", "notrack"})
 """Statements that neither test the packet nor decide on it."""
+_INTERFACE_KEYS: Final = ("iif", "iifname")  # codespell:ignore iif
 _DEPTH_MAX: Final = 32
 _NUMBERS: Final = {"tcp": 6, "udp": 17, "ipv4": 2, "ipv6": 10}
 _ABSENT: Final = object()
@@ -164,7 +165,7 @@ class _Walk:
             case {"meta": {"key": key}}:
                 version = "ipv4" if packet.family == "ip" else "ipv6"
                 known = {"l4proto": packet.protocol, "nfproto": version, "pkttype": "host"}
-                return packet.interface if key in ("iif", "iifname") else known.get(key)
+                return packet.interface if key in _INTERFACE_KEYS else known.get(key)
             case {"ct": {"key": "state"}}:
                 return "new"
             case {"ct": {"key": "status"}}:

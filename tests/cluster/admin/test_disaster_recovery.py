@@ -47,7 +47,12 @@ def test_validate_create_back_up_and_recover(directory):
         assert "/etc/licence" in sh("cluster validate /nodes:NODE2", code=186)
         sh("touch /etc/licence", two)
         lab.switch_ip(f"link set {two.port} mtu 1300")
-        assert "large packets do not arrive from NODE1 to NODE2" in sh(create, code=13)
+        chain = "add table inet t; add chain inet t c { type filter hook input priority 0; }"
+        sh(f"nft '{chain}; add rule inet t c tcp dport 3344 drop'", two)
+        refusal = sh(create, code=13)
+        assert "large packets do not arrive from NODE1 to NODE2" in refusal
+        assert "NODE2: nftables blocks TCP port 3344" in refusal
+        sh(refusal.partition("at boot, and run: ")[2].splitlines()[0], two)
         lab.switch_ip(f"link set {two.port} mtu 1500")
         assert sh(create).count(" Up") == 2
         assert "joined SHOP NODE2" in sh("cat /etc/told", two)
