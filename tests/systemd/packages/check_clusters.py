@@ -55,10 +55,11 @@ def test_upgrade_under_load_restarts_resources_only_in_planned_moves(dist, deb, 
         starts = _everywhere(network, "touch /var/tmp/starts; cat /var/tmp/starts")
         assert 1 + moves == len("".join(starts).split())
 
-        # The next installation deletes the previous release, but the script's stored path must keep working.
+        # The next installation deletes the unused previous release, but the script's stored path must keep working.
         owner = network.hosts[network.serving()]
+        owner.sh("cluster res Script /offline /wait:60")
         owner.sh("/var/lib/dpkg/info/clussvc.postinst configure; test ! -e /usr/lib/clussvc/0.1.0-*/bin")
-        assert "Online" in owner.sh("cluster res Script /offline /wait:60; cluster res Script /online /wait:60")
+        assert "Online" in owner.sh("cluster res Script /online /wait:60")
 
 
 def _everywhere(network, line):
