@@ -102,7 +102,7 @@ def least(agent: str) -> dict[str, str]:
 
 def test_every_agent_can_be_configured() -> None:
     """The required parameters suffice. On a device with several machines, the node's name selects one."""
-    assert len(AGENTS) > 50
+    assert set(AGENTS) >= {"fence_apc", "fence_ipmilan", "fence_scsi", "fence_virsh", *BELIEVED}
     for agent in AGENTS:
         given = least(agent)
         made = create(agent, given, verify=agent not in BELIEVED, validates=False)

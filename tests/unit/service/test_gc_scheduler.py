@@ -16,6 +16,9 @@ def note(phase, info):
     global full
     full += phase == "start" and info["generation"] == 2
 gc.callbacks.append(note)
+gc.freeze()
+gc.collect()
+gc.set_threshold(100, 2, 2)  # Make full collections likely, whatever the defaults of this version of Python are.
 bring_online(created(200, 2_000), 200, 2_000)
 by_python, scheduler = full, GcScheduler()
 scheduler.begin(0)
