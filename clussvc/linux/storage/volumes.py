@@ -126,7 +126,7 @@ def unlisted_devices(group: str) -> str:
     hidden = _disks_of(group, "--devicesfile", "") - _disks_of(group)
     if not hidden:
         return ""
-    commands = "; ".join(f"lvmdevices --adddev {each}" for each in sorted(hidden))
+    commands = "; ".join(f"lvm lvmdevices --adddev {each}" for each in sorted(hidden))
     return f"the LVM devices file of this node lacks disks of the volume group {group}: run '{commands}'"
 
 

@@ -145,7 +145,7 @@ def test_a_volume_group_passes_from_node_to_node(machine: Machine) -> None:
 
 
 @needs_mapper
-@pytest.mark.skipif(shutil.which("lvmdevices") is None, reason="needs lvm2")
+@pytest.mark.skipif(shutil.which("lvm") is None, reason="needs lvm2")
 def test_a_disk_that_the_devices_file_lacks_is_reported(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
     """As on RHEL, where a node does not see the volume group that another node has created."""
     first, second = (volumes_of(machine.folder, node) for node in ("NODE1", "NODE2"))
@@ -161,7 +161,7 @@ def test_a_disk_that_the_devices_file_lacks_is_reported(machine: Machine, monkey
     try:
         run("env", first, "vgcreate", group, device)
         (problem,) = PhysicalDisk.ready(values)
-        assert problem.endswith(f"run 'lvmdevices --adddev {device}'")
+        assert problem.endswith(f"run 'lvm lvmdevices --adddev {device}'")
         with pytest.raises(ClusterError, match="devices file"):
             volumes.take_group(group, "disk")
         run("sh", "-c", problem.split("'")[1])
