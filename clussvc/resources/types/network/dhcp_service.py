@@ -75,7 +75,7 @@ class DHCPService(ServerType):
     @classmethod
     def ready(cls, values: Values) -> Sequence[str]:
         """Check that Kea is installed, and that AppArmor lets it use its files."""
-        denials = _denials(values, Path(str(values["DatabasePath"])), apparmor.ANY_RUNTIME_DIRECTORY)
+        denials = _denials(Path(str(values["DatabasePath"])), apparmor.ANY_RUNTIME_DIRECTORY)
         return [*super().ready(values), *filter(None, denials)]
 
     @classmethod
@@ -94,7 +94,7 @@ class DHCPService(ServerType):
     def start(self) -> None:
         """Write the configuration and start Kea."""
         directory = data_directory(self.resource, self.text("DatabasePath"), mode=0o750)
-        of_server, of_cleanup = _denials(self.values, directory, runtime_directory(self.resource))
+        of_server, of_cleanup = _denials(directory, runtime_directory(self.resource))
         if of_server:
             raise ClusterError("not-ready", "; ".join(filter(None, (of_server, of_cleanup))))
         if of_cleanup:
@@ -157,10 +157,10 @@ class DHCPService(ServerType):
         return _environment(self._lease_directory, runtime_directory(self.resource))
 
 
-def _denials(values: Values, data: Path, runtime: Path) -> tuple[str, str]:
+def _denials(data: Path, runtime: Path) -> tuple[str, str]:
     """Return what AppArmor denies the server, and what it denies kea-lfc, which compacts the lease file."""
     rules = [apparmor.in_runtime_directory(runtime, "{kea.*,logger_lockfile}", "logger_lockfile"), apparmor.OUTPUT_RULE]
-    if data.is_absolute() and '"lease-database"' not in str(values["Settings"]):
+    if data.is_absolute():
         rules.insert(0, apparmor.below(data, "leases.csv*", "leases.csv"))
     optional = replace(apparmor.for_config_checks(), example=None)
     return apparmor.denial("kea-dhcp4", [*rules, optional]), apparmor.denial("kea-lfc", rules)

@@ -12,6 +12,7 @@ import ipaddress
 import re
 import socket
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import ClassVar, Final
 
@@ -142,7 +143,8 @@ def _denial(directory: Path, runtime: Path) -> str:
     """Return what AppArmor denies cupsd, or an empty string."""
     on_disk = [apparmor.below(directory, "{,**}", "jobs/c00001")] if directory.is_absolute() else []
     local = apparmor.in_runtime_directory(runtime, "{,cups*,printcap*,state/,state/**}", SOCKET)
-    return apparmor.denial("cupsd", [*on_disk, local, apparmor.OUTPUT_RULE])
+    optional = replace(apparmor.for_config_checks(), example=None)
+    return apparmor.denial("cupsd", [*on_disk, local, apparmor.OUTPUT_RULE, optional])
 
 
 def _settings(values: Values, where: Sequence[str], runtime: Path) -> str:

@@ -3,7 +3,6 @@
 These tests change the kernel's policy, so they run only in the virtual machine of ``script/test-kernels``.
 """
 
-import json
 import os
 import re
 import subprocess
@@ -86,9 +85,14 @@ def test_dhcp_service(site):
     dhcp.test_an_error_of_kea_is_reported(site)
     dhcp.test_leases_survive_a_kill_and_reservations_apply_online(site)
 
-    leases = {"type": "memfile", "name": f"{site.disk}/dhcp/leases.csv", "lfc-interval": 5}
-    site.online(site.resource("DHCP Service", Settings=json.dumps({"lease-database": leases}), **values))
-    wait_until((site.disk / "dhcp/leases.csv.2").exists, "kea-lfc has compacted the leases", limit_s=TIMEOUT_S)
+    # Kea runs this only once an hour.
+    site.online(site.resource("DHCP Service", **values))
+    leases, runtime = f"{site.disk}/dhcp/leases.csv", site.run("sh", "-c", "dirname /run/clussvc-servers/*/kea.sock")
+    site.run("cp", leases, f"{leases}.1")
+    suffixes = {"x": "2", "i": "1", "o": "output", "f": "completed", "p": "pid"}
+    files = [word for option, suffix in suffixes.items() for word in (f"-{option}", f"{leases}.{suffix}")]
+    site.run("env", f"KEA_LOCKFILE_DIR={runtime}", "kea-lfc", "-4", *files, "-c", "ignored")
+    assert "10.77.0.120" in Path(f"{leases}.2").read_text()
     assert not denied(site)
 
 
