@@ -157,6 +157,7 @@ def test_package_is_installed_from_a_repository(control):
         f"Package: clussvc\nVersion: 1.2\nArchitecture: all\nFilename: ./{package.name}\nSize: {len(content)}\n"
         f"SHA256: {hashlib.sha256(content).hexdigest()}\n"
     )
+    control.directory.chmod(0o755)  # apt reads the repository as an unprivileged user.
     source = f"deb [trusted=yes] file:{control.directory} ./"
     control.lab("on", "NODE3", f"rm -f /etc/apt/sources.list.d/* && echo '{source}' >/etc/apt/sources.list")
 

@@ -2,6 +2,7 @@
 
 import json
 import os
+import subprocess
 import time
 
 from ansible.module_utils.basic import AnsibleModule
@@ -55,7 +56,11 @@ class ClusterModule(AnsibleModule):
         path = self.get_bin_path(name) or self.get_bin_path(name, opt_dirs=["/usr/local/bin"])
         if not path:
             raise CommandError(f"The command '{name}' was not found; install it on this machine.", "not-installed")
-        return self.run_command([path, *arguments], data=stdin or "\n", binary_data=True, expand_user_and_vars=False)
+        # Ansible's run_command fails with a broken pipe if the program exits without reading its input.
+        pipe = subprocess.PIPE
+        process = subprocess.Popen([path, *arguments], stdin=pipe, stdout=pipe, stderr=pipe)
+        output, errors = process.communicate(stdin.encode())
+        return process.returncode, output.decode(errors="replace"), errors.decode(errors="replace")
 
     def checked(self, name, *arguments, stdin=""):
         """Run a program that must succeed, and return its output."""

@@ -44,7 +44,7 @@ class Deb:
         return self._module.program("dpkg", "--compare-versions", version, "lt", other)[0] == 0
 
     def install(self, downgrade):
-        self._module.run_command_environ_update["DEBIAN_FRONTEND"] = "noninteractive"
+        os.environ["DEBIAN_FRONTEND"] = "noninteractive"
         options = ["--yes", "--no-remove", "-oDPkg::Lock::Timeout=120", "-oDpkg::Options::=--force-confold"]
         self._module.checked("apt-get", "install", *options, *["--allow-downgrades"] * downgrade, self._path)
 
