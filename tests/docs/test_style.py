@@ -41,7 +41,7 @@ def test_only_the_release_page_names_commits(path: Path) -> None:
 @pytest.mark.parametrize("path", PAGES, ids=page_id)
 def test_page_names_no_private_directory_or_process_id(path: Path) -> None:
     shown = prose(path) + "".join(text for _, text in code_blocks(path))
-    assert not re.search(r"/work/|/tmp/|/home/|/root/(?!alice)|\bpid \d+", shown)
+    assert not re.search(r"/work/|/tmp/(?!clussvc-check-\*)|/home/|/root/(?!alice)|\bpid \d+", shown)
 
 
 def test_decisions_are_named_by_subject_and_state_the_decision() -> None:

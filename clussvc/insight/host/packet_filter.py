@@ -137,7 +137,8 @@ class _Walk:
             value, outcomes = self._value(body["key"]), set()
             for key, verdict in entries:
                 if (matches := self._equals(value, key)) is not False:
-                    outcomes |= self._decide(*next(iter(verdict.items())), depth, certain=certain and bool(matches))
+                    action, argument = next(iter(verdict.items()))
+                    outcomes |= self._decide(action, argument, depth, certain=certain and bool(matches))
                 if matches:
                     return outcomes
             return outcomes | {CONTINUE}
