@@ -28,6 +28,10 @@ SERVERS: Final = {
     "nginx": Server(("nginx.py",), ("nginx.service",), ("nginx",)),
     "PostgreSQL": Server(("PostgreSQL", "PostgreSQL Copy"), ("postgresql.service",), ("postgres",)),
     "RabbitMQ": Server(("Message Queuing",), ("rabbitmq-server.service",), ("rabbitmq-server",)),
-    "Redis": Server(("redis.py",), ("redis-server.service", "redis.service"), ("redis-server",)),
+    "Redis": Server(
+        ("redis.py",),
+        tuple(f"{name}{suffix}.service" for name in ("redis", "valkey") for suffix in ("-server", "", "@default")),
+        ("redis-server",),
+    ),
     "Samba": Server(("File Server", "File Share"), ("smbd.service", "smb.service"), ("smbd",)),
 }

@@ -41,23 +41,29 @@ _COLUMNS: Final = (Family.RHEL, Family.FEDORA, Family.SUSE)
 _PACKAGES: Final[Mapping[str, tuple[str, str, str]]] = {
     "cryptsetup-bin": ("cryptsetup", "cryptsetup", "cryptsetup"),
     "dmsetup": ("device-mapper", "device-mapper", "device-mapper"),
-    "fence-agents": ("fence-agents-all", "fence-agents-all", "fence-agents"),
+    "fence-agents": ("fence-agents-all", "fence-agents-all", "fence-agents-all"),
     "iproute2": ("iproute", "iproute", "iproute2"),
     "kea-dhcp4-server": ("kea", "kea", "kea"),
-    "libiscsi7": ("libiscsi", "libiscsi", "libiscsi"),
+    # SUSE names the library's package after its soname, which differs by release. The utilities depend on it.
+    "libiscsi7": ("libiscsi", "libiscsi", "libiscsi-utils"),
     "libpq5": ("libpq", "libpq", "libpq5"),
     "mariadb-server": ("mariadb-server", "mariadb-server", "mariadb"),
     "nfs-kernel-server": ("nfs-utils", "nfs-utils", "nfs-kernel-server"),
     "postgresql": ("postgresql-server", "postgresql-server", "postgresql-server"),
     "postgresql-client": ("postgresql", "postgresql", "postgresql"),
     "qemu-system": ("qemu-kvm", "qemu-kvm", "qemu"),
-    "redis-server": ("redis", "valkey", "redis"),
+    "redis-server": ("redis", "redis", "redis"),
     "samba": ("samba samba-common-tools", "samba samba-common-tools", "samba samba-client"),
     "valkey-server": ("valkey", "valkey", "valkey"),
 }
 """The packages that replace a Debian package in the families of ``_COLUMNS``. Other packages have one name."""
+_AGENTS: Final = ("fence-agents", "resource-agents")
+"""Ubuntu splits each of these packages in two, and RHEL and SLES ship them in an add-on."""
+_SUSE_EMULATORS: Final[Mapping[str, str]] = {"x86_64": "qemu-x86", "aarch64": "qemu-arm"}
+_VALKEY_SINCE: Final[Mapping[Family, tuple[int, ...]]] = {Family.RHEL: (10,), Family.FEDORA: (), Family.SUSE: (15, 7)}
+"""The release from which Valkey is suggested in place of Redis."""
 _RHEL_REPOSITORIES: Final[Mapping[str, str]] = {
-    "fence-agents": "the High Availability repository",
+    **dict.fromkeys(_AGENTS, "the High Availability repository"),
     "mosquitto": "EPEL",
     "nfs-ganesha-vfs": "the CentOS Storage SIG",
     "rabbitmq-server": "RabbitMQ's repository",
@@ -66,13 +72,15 @@ _UNITS: Final[Mapping[str, tuple[str, str, str]]] = {
     "kea-dhcp4-server": ("kea-dhcp4", "kea-dhcp4", "kea-dhcp4"),
     "redis-server": ("redis", "redis", "redis@default"),
     "smbd": ("smb", "smb", "smb"),
+    "valkey-server": ("valkey", "valkey", "valkey@default"),
 }
 _USERS: Final[Mapping[str, tuple[str, str, str]]] = {
     "_kea": ("kea", "kea", "keadhcp"),
     "www-data": ("apache", "apache", "wwwrun"),
 }
 _INSTALLERS: Final = ("dnf install", "dnf install", "zypper install")
-_RABBITMQ_DIRECTORIES: Final = ("usr/lib/rabbitmq/bin", "usr/lib64/rabbitmq/bin")
+_RABBITMQ_DIRECTORIES: Final = ("usr/lib/rabbitmq/bin", "usr/lib64/rabbitmq/bin", "usr/lib64/rabbitmq/lib/*/sbin")
+"""The last pattern is SUSE's layout, whose path contains the version."""
 _POSTGRESQL_PREFIXES: Final = ("usr/lib/postgresql/", "usr/pgsql-", "usr/lib/postgresql")
 """Followed by the major version and /bin: the layouts of Debian, of the PostgreSQL project's RPMs, and of SUSE."""
 
@@ -90,16 +98,22 @@ class Distribution:
     def package(self, name: str) -> str:
         """Translate the name of a Debian package. If it takes several packages, they are separated by spaces."""
         if self.family in _COLUMNS and (versioned := re.fullmatch(r"postgresql-([\d.]+)", name)):
-            return f"postgresql{versioned[1].replace('.', '')}-server"
-        if name == "redis-server" and self.family is Family.RHEL and self._major >= 10:
-            return "valkey"
+            return self._postgresql_package(versioned[1])
+        if self.family is Family.UBUNTU and name in _AGENTS:
+            return f"{name}-base {name}-extra"
+        if self.family is Family.SUSE and name == "fence-agents" and self._release < (16,):
+            return name
+        if self.family is Family.SUSE and name == "qemu-system" and platform.machine() in _SUSE_EMULATORS:
+            return f"qemu {_SUSE_EMULATORS[platform.machine()]}"
         return self._translate(_PACKAGES, name)
 
     def package_hint(self, name: str) -> str:
         """Translate a Debian package for a message, and name its repository if that is not enabled by default."""
         text, repository = " and ".join(self.package(name).split()), ""
         if self.family is Family.RHEL:
-            repository = "EPEL" if text == "kea" and self._major < 10 else _RHEL_REPOSITORIES.get(name, "")
+            repository = "EPEL" if text == "kea" and self._release < (10,) else _RHEL_REPOSITORIES.get(name, "")
+        elif name in _AGENTS and self.name.startswith("SUSE Linux Enterprise"):
+            repository = "the High Availability extension"
         return f"{text} (from {repository})" if repository else text
 
     def install_command(self, *names: str) -> str:
@@ -122,10 +136,14 @@ class Distribution:
             return str(of_rhel)
         return usual
 
+    def qemu_panic_device(self) -> str:
+        """Return the device through which a guest reports a crash. RHEL builds only the ISA variant for x86-64."""
+        return "pvpanic" if self.qemu().endswith("/qemu-kvm") and platform.machine() == "x86_64" else "pvpanic-pci"
+
     def rabbitmq_directory(self) -> Path:
         """Return the directory of RabbitMQ's programs. The wrappers in /usr/sbin are only for the machine's broker."""
-        candidates = [self.root / each for each in _RABBITMQ_DIRECTORIES]
-        return next((each for each in candidates if (each / "rabbitmq-server").exists()), candidates[0])
+        servers = (server for each in _RABBITMQ_DIRECTORIES for server in self.root.glob(f"{each}/rabbitmq-server"))
+        return next((server.parent for server in servers), self.root / _RABBITMQ_DIRECTORIES[0])
 
     def postgresql_directories(self) -> dict[str, Path]:
         """Return the program directories of the installed PostgreSQL servers by major version, oldest first."""
@@ -142,11 +160,22 @@ class Distribution:
         return dict(sorted(found.items(), key=lambda each: [int(part) for part in each[0].split(".")]))
 
     @property
-    def _major(self) -> int:
-        major = self.version.partition(".")[0]
-        return int(major) if major.isdecimal() else 0
+    def _release(self) -> tuple[int, ...]:
+        return tuple(int(part) for part in re.findall(r"\d+", self.version))
+
+    def _postgresql_package(self, major: str) -> str:
+        # RHEL 9 ships version 13 as a plain package, and these versions as module streams. The PostgreSQL project's
+        # RPMs have the same names as those of the other distributions.
+        if self.family is Family.RHEL and self._release[:1] == (9,) and not any(self.root.glob("usr/pgsql-*")):
+            if major == "13":
+                return "postgresql-server"
+            if major in ("15", "16", "18"):
+                return f"@postgresql:{major}/server"
+        return f"postgresql{major.replace('.', '')}-server"
 
     def _translate(self, table: Mapping[str, tuple[str, str, str]], name: str) -> str:
+        if name == "redis-server" and self.family in _VALKEY_SINCE and self._release >= _VALKEY_SINCE[self.family]:
+            name = "valkey-server"
         return table[name][_COLUMNS.index(self.family)] if name in table and self.family in _COLUMNS else name
 
 

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from clussvc.linux.host.distribution import package_hint
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.ocf_agents import RUN_UNPROMOTED, unsupported_reason
 from clussvc.resources.sdk.run_command import run_command
@@ -72,7 +73,7 @@ class Agent:
             raise ClusterError(
                 "agent-not-installed",
                 f"the agent {self} is not installed on this node: there is no program {self.path}. The agents of the"
-                " distribution are in its package resource-agents",
+                f" distribution are in its package {package_hint('resource-agents')}",
             )
         stat = self.path.stat()
         return _metadata(self, stat.st_mtime_ns, stat.st_size)

@@ -41,7 +41,11 @@ async function agentForm(agent) {
 // Returns the choice of an agent with that agent's fields. Switching back to an agent restores what was typed.
 async function agentChooser() {
   const agents = await query("Fence", "agents");
-  if (!agents.length) throw new Error("No fence agent is installed on this node. Install the package fence-agents.");
+  if (!agents.length) {
+    throw new Error(
+      "No fence agent is installed on this node. Install the package fence-agents (on Ubuntu, fence-agents-base).",
+    );
+  }
   const [agent, settings, forms] = [choice(agents, FIRST_AGENT), h("div"), new Map()];
   agent.onchange = async () => {
     const chosen = agent.value;
