@@ -45,10 +45,14 @@ class ServerType(ResourceType):
         return cls._missing_prerequisites(values, WILDCARD_TEST_ADDRESS)
 
     @classmethod
+    def _required_programs(cls) -> Mapping[str, str]:
+        return cls.programs
+
+    @classmethod
     def _missing_prerequisites(cls, values: Values, address: str) -> list[str]:
         problems = [
             f"{reason}: install the package {package_hint(package)}"
-            for program, package in cls.programs.items()
+            for program, package in cls._required_programs().items()
             for reason in missing(programs=[program])
         ]
         taken = missing(ports=[int(str(values["Port"]))], address=address) if values.get("Port") else ()

@@ -34,8 +34,6 @@ from clussvc.resources.sdk.server_checks import missing_directory, rejection
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.config_check import CANNOT_CHECK, Trial
 
-PROGRAMS: Final = str(detect().rabbitmq_directory())
-"""Directory of RabbitMQ's programs. The wrappers in /usr/sbin are only for the machine's own broker."""
 USER: Final = "rabbitmq"
 GREETING: Final = b"AMQP\0\0\x09\x01"
 QUERY_TIMEOUT_S: Final = 10.0
@@ -94,7 +92,10 @@ class MessageQueuing(ServerType):
         version=2,
     )
     processes_only = True
-    programs: ClassVar[Mapping[str, str]] = {f"{PROGRAMS}/rabbitmq-server": "rabbitmq-server"}
+
+    @classmethod
+    def _required_programs(cls) -> Mapping[str, str]:
+        return {_program("rabbitmq-server"): "rabbitmq-server"}
 
     @classmethod
     def check(cls, values: Values) -> Sequence[str]:
@@ -109,7 +110,7 @@ class MessageQueuing(ServerType):
         if not items(values, "Settings"):
             return ()
         trial.write("rabbitmq.conf", _settings(values, ["127.0.0.1"]))
-        plugins = Path(PROGRAMS, "rabbitmq-server").resolve().parents[1] / "plugins"
+        plugins = Path(_program("rabbitmq-server")).resolve().parents[1] / "plugins"
         environment = {"ERL_LIBS": str(plugins), "ERL_CRASH_DUMP_SECONDS": "0", "ERL_FLAGS": NO_BUSY_WAIT}
         done = trial.run(["erl", "-noshell", "-boot", "start_clean", "-eval", CHECK], environment=environment)
         if done.status == REJECTED:
@@ -138,11 +139,11 @@ class MessageQueuing(ServerType):
             (directory / name).unlink(missing_ok=True)  # Release 0.2.0 wrote them there.
         self._environment = _environment(directory, runtime)
         variables = shlex.join(f"{name}={value}" for name, value in self._environment.items())
-        tool = f'#!/bin/sh\nexec env {variables} {PROGRAMS}/rabbitmqctl "$@"\n'
+        tool = f'#!/bin/sh\nexec env {variables} {_program("rabbitmqctl")} "$@"\n'
         write_atomically(runtime / "rabbitmqctl", tool.encode(), mode=0o755)
         link_from_disk(self.resource, directory / "rabbitmqctl", runtime / "rabbitmqctl")
         self._just_started = True
-        for program in ("epmd", f"{PROGRAMS}/rabbitmq-server"):
+        for program in ("epmd", _program("rabbitmq-server")):
             self._broker = self.resource.start_process(
                 [program], user=USER, folder=str(directory), environment=self._environment
             )
@@ -161,7 +162,7 @@ class MessageQueuing(ServerType):
         just_started, self._just_started = self._just_started, False
         if just_started:
             return self.health_check()
-        argv = [f"{PROGRAMS}/rabbitmq-diagnostics", "--quiet", "--timeout", "20", "check_local_alarms"]
+        argv = [_program("rabbitmq-diagnostics"), "--quiet", "--timeout", "20", "check_local_alarms"]
         done = self.resource.run(argv, user=USER, environment=self._environment)
         if done.status and " alarm" in done.output:
             reason = (
@@ -185,6 +186,11 @@ class MessageQueuing(ServerType):
             os.kill(self._broker.pid, signal.SIGTERM)
             self._broker.wait(self.resource.pending_timeout_ms * 3 // 4)
         remove_runtime_directory(self.resource)
+
+
+def _program(name: str) -> str:
+    """Return the path of a RabbitMQ program. It is not cached, because on SUSE it changes with every upgrade."""
+    return str(detect().rabbitmq_directory() / name)
 
 
 def _settings(values: Values, where: Sequence[str]) -> str:
