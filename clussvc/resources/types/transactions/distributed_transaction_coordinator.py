@@ -6,6 +6,8 @@ transactions wait, and a warning is logged.
 
 from __future__ import annotations
 
+import ctypes
+import importlib.util
 import json
 import re
 import socket
@@ -13,11 +15,13 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import ClassVar, Final
 
+from clussvc.linux.host.distribution import package_hint
 from clussvc.model.resources.resource_type import ExclusiveClaim
 from clussvc.resources.sdk.paths import data_directory
 from clussvc.resources.sdk.server import ServerType, Values, items
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 
+CLIENT_LIBRARY: Final = "libpq.so.5"
 QUERY_TIMEOUT_S: Final = 25.0
 REPLY_BYTES_MAX: Final = 1 << 20
 DATABASE: Final = re.compile(r"([\w-]{1,40})\s*=\s*(postgres(?:ql)?://\S*)", re.ASCII)
@@ -67,8 +71,6 @@ class DistributedTransactionCoordinator(ServerType):
         version=2,
     )
     processes_only = True
-    programs: ClassVar[Mapping[str, str]] = {"psql": "postgresql-client"}
-    """psql is required only for the client library that is installed with it."""
     _database_errors: Mapping[str, str] = {}
 
     @classmethod
@@ -79,6 +81,19 @@ class DistributedTransactionCoordinator(ServerType):
             problems.append("Databases must each be NAME=postgresql://..., with a unique NAME of letters and digits")
         if not re.fullmatch("[!-~]{8,200}", str(values["Token"])):
             problems.append("Token must be 8 to 200 ASCII characters without spaces")
+        return problems
+
+    @classmethod
+    def _missing_prerequisites(cls, values: Values, address: str) -> list[str]:
+        problems = super()._missing_prerequisites(values, address)
+        try:
+            if importlib.util.find_spec("psycopg_binary") is None:  # That package bundles the library.
+                ctypes.CDLL(CLIENT_LIBRARY)
+        except OSError as error:
+            problems.append(
+                "the PostgreSQL client library cannot be loaded on this node: install the package "
+                f"{package_hint('libpq5')} ({error})"
+            )
         return problems
 
     def start(self) -> None:
