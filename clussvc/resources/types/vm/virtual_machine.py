@@ -188,7 +188,7 @@ class VirtualMachine(ServerType):
         argv = ["-nodefaults", "-no-user-config", "-display", "none", "-S", "-machine", _model(values), "-m", "16"]
         argv += ["-accel", str(values["Accelerator"]) if os.path.exists("/dev/kvm") else "tcg"]
         if values["Accelerator"] == "tcg" or os.path.exists("/dev/kvm"):
-            argv += ["-smp", str(values["Processors"])]
+            argv += ["-smp", str(values["Processors"]), *_default_cpu(values)]
             argv += [arg for pair in itertools.pairwise(options) if pair[0] in TRIED_OPTIONS for arg in pair]
         # QEMU checks the names of all options first, and then stops at -version before it acts on any other.
         done = trial.run([QEMU, "-version", *options]) if options else None
@@ -250,7 +250,8 @@ class VirtualMachine(ServerType):
 
     def _options(self) -> Iterator[str]:
         yield from ("-nodefaults", "-no-user-config", "-no-shutdown", "-display", "none", "-sandbox", "on")
-        yield from ("-machine", _model(self.values), "-accel", self.text("Accelerator"), "-device", "pvpanic-pci")
+        yield from ("-machine", _model(self.values), "-accel", self.text("Accelerator"))
+        yield from ("-device", detect().qemu_panic_device(), *_default_cpu(self.values))
         yield from ("-m", self.text("MemoryMB"), "-smp", self.text("Processors"))
         yield from ("-qmp", f"unix:{SOCKET},server=on,wait=off")
         yield from ("-qmp", f"unix:{EVENT_SOCKET},server=on,wait=off")
@@ -451,6 +452,12 @@ class VirtualMachine(ServerType):
 
 def _model(values: Values) -> str:
     return str(values["Machine"]) or ("q35" if platform.machine() == "x86_64" else "virt")
+
+
+def _default_cpu(values: Values) -> tuple[str, ...]:
+    """Replace QEMU's 32-bit default processor on arm64, which KVM refuses. A later -cpu in Options overrides this."""
+    uses_kvm = str(values["Accelerator"]).startswith("kvm")
+    return ("-cpu", "host") if uses_kvm and platform.machine() == "aarch64" else ()
 
 
 def _missing_bridges(values: Values) -> list[str]:
