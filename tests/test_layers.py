@@ -87,9 +87,10 @@ WORKS_WITHOUT_A_SERVICE = {
         "clussvc.admin.document",
         "clussvc.admin.restore.restoring",
     ),
-    "cluster_cli.lab": ("clussvc.linux.process.cgroups",),
+    "cluster_cli.lab": ("clussvc.linux.process.cgroups", "clussvc.linux.host.distribution"),
 }
-"""Further imports. Commands validate future nodes and read backups locally, and the lab cleans up after its nodes."""
+"""Further imports. Commands validate future nodes and read backups locally. The lab cleans up after its nodes, and
+names missing packages."""
 
 MODULES = {
     ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__"): path

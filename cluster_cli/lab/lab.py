@@ -32,6 +32,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import IO, ClassVar, Final, Protocol
 
+from clussvc.linux.host.distribution import detect
 from cluster_cli.lab import private_dirs
 from cluster_cli.lab.cgroups import remove_groups
 from cluster_cli.lab.frozen_disks import discard_suspended_disks
@@ -492,9 +493,8 @@ class Lab:
     ) -> None:
         """With ``ipv6``, the second network uses IPv6. With ``own_files``, each node has a private /etc and /var."""
         if missing := missing_programs():
-            raise LabError(
-                f"missing programs: {', '.join(missing)}; install them with 'apt-get install iproute2 util-linux'"
-            )
+            command = detect().install_command("iproute2", "util-linux")
+            raise LabError(f"missing programs: {', '.join(missing)}; install them with '{command}'")
         self.directory = directory.resolve()
         self.directory.mkdir(parents=True, exist_ok=True)
         self.networks = networks

@@ -18,6 +18,8 @@ from pathlib import Path
 from types import FrameType
 from typing import Final
 
+from clussvc.linux.host.distribution import detect
+
 UNSHARE: Final = ("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child=KILL", "--mount-proc")
 NEEDED: Final = ("ip", "unshare", "nsenter", "setpriv", "mount")
 
@@ -46,7 +48,8 @@ def run_sandboxed(module: str, arguments: Sequence[str]) -> int:
     # An unprivileged user's PATH may not include the directory of ip(8).
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:/usr/local/sbin:/usr/sbin:/sbin"
     if missing := [program for program in (*NEEDED, "bash") if shutil.which(program) is None]:
-        print(f"demo: missing programs: {', '.join(missing)}; install iproute2 and util-linux", file=sys.stderr)
+        command = detect().install_command("iproute2", "util-linux")
+        print(f"demo: missing programs: {', '.join(missing)}; install them with '{command}'", file=sys.stderr)
         return 1
     unshare = [*UNSHARE, *(() if os.geteuid() == 0 else ("--user", "--map-root-user"))]
     preflight = subprocess.run([*unshare, "bash", "-c", PREFLIGHT], capture_output=True, text=True, check=False)
