@@ -1,14 +1,22 @@
 """Names and paths of other distributions, with fake root directories."""
 
+import platform
+import sys
 from pathlib import Path
 
 import pytest
 
+from clussvc.insight.host.servers import SERVERS
 from clussvc.linux.host import distribution
 from clussvc.linux.host.distribution import Family, detect
 from clussvc.resources.sdk.validation import call_ready
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.resources.types.messaging.message_queuing import MessageQueuing
+from clussvc.resources.types.transactions import distributed_transaction_coordinator as coordinator
+from clussvc.resources.types.vm.virtual_machine import VirtualMachine
+from cluster_cli.lab import sandbox
+from cluster_cli.lab.lab import Lab, LabError
 
 SCRIPTS = Path(__file__).parents[3] / "resource_scripts"
 RELEASES = {
@@ -20,6 +28,8 @@ RELEASES = {
     "oracle": 'ID="ol"\nID_LIKE="fedora"\nVERSION_ID="9.4"',
     "fedora": "ID=fedora\nVERSION_ID=42",
     "sles": 'ID="sles"\nID_LIKE="suse"\nVERSION_ID="15.6"',
+    "sles15.7": 'ID="sles"\nVERSION_ID="15.7"',
+    "sles16": 'ID="sles"\nVERSION_ID="16.0"\nPRETTY_NAME="SUSE Linux Enterprise Server 16.0"',
     "leap": "# A comment\nID='opensuse-leap'\nID_LIKE='suse opensuse'",
     "arch": "ID=arch\nVERSION_ID=rolling",
 }
@@ -47,8 +57,8 @@ def path_in_root(tmp_path, monkeypatch):
         ("debian", Family.DEBIAN, "kea-dhcp4-server", "apt-get install postgresql-16 rsync"),
         ("ubuntu", Family.UBUNTU, "kea-dhcp4-server", "apt-get install postgresql-16 rsync"),
         ("mint", Family.UBUNTU, "kea-dhcp4-server", "apt-get install postgresql-16 rsync"),
-        ("rhel9", Family.RHEL, "kea (from EPEL)", "dnf install postgresql16-server rsync"),
-        ("oracle", Family.RHEL, "kea (from EPEL)", "dnf install postgresql16-server rsync"),
+        ("rhel9", Family.RHEL, "kea (from EPEL)", "dnf install @postgresql:16/server rsync"),
+        ("oracle", Family.RHEL, "kea (from EPEL)", "dnf install @postgresql:16/server rsync"),
         ("alma10", Family.RHEL, "kea", "dnf install postgresql16-server rsync"),
         ("fedora", Family.FEDORA, "kea", "dnf install postgresql16-server rsync"),
         ("sles", Family.SUSE, "kea", "zypper install postgresql16-server rsync"),
@@ -93,6 +103,7 @@ def test_a_link_on_path_is_not_another_postgresql(tmp_path):
         ("debian", "PostgreSQL", {}, "(nothing is in /usr/lib/postgresql): install the package postgresql, or"),
         ("rhel9", "PostgreSQL", {}, "this node: install the package postgresql-server, or"),
         ("fedora", "DHCP Service", {"Scopes": ("10.0.0.0/24",)}, "install the package kea;"),
+        ("ubuntu", "OCF Agent", {"Agent": "ocf:heartbeat:nosuch"}, "resource-agents-base and resource-agents-extra"),
         ("rhel9", "Kernel NFS Share", {}, "install the package nfs-utils"),
         ("sles", "Generic Script", {"ScriptFilepath": f"{SCRIPTS}/mariadb.py"}, "install the package mariadb;"),
         ("rhel9", "Generic Script", {"ScriptFilepath": f"{SCRIPTS}/mosquitto.py"}, "mosquitto (from EPEL)"),
@@ -111,3 +122,86 @@ def test_programs_outside_path(tmp_path):
     assert str(tmp_path / "usr/libexec/qemu-kvm") == make_root(tmp_path, "rhel9").qemu()
     found = make_root(tmp_path, "sles", "usr/lib64/rabbitmq/bin/rabbitmq-server")
     assert tmp_path / "usr/lib64/rabbitmq/bin" == found.rabbitmq_directory()
+
+
+@pytest.mark.parametrize(
+    ("release", "name", "hint"),
+    [
+        ("debian", "fence-agents", "fence-agents"),
+        ("ubuntu", "fence-agents", "fence-agents-base and fence-agents-extra"),
+        ("sles", "fence-agents", "fence-agents"),
+        ("sles16", "fence-agents", "fence-agents-all (from the High Availability extension)"),
+        ("rhel9", "resource-agents", "resource-agents (from the High Availability repository)"),
+        ("rhel9", "postgresql-13", "postgresql-server"),
+        ("rhel9", "postgresql-17", "postgresql17-server"),
+        ("rhel9", "redis-server", "redis"),
+        ("fedora", "redis-server", "valkey"),
+        ("sles", "redis-server", "redis"),
+        ("sles15.7", "redis-server", "valkey"),
+        ("sles16", "redis-server", "valkey"),
+        ("sles", "libiscsi7", "libiscsi-utils"),
+        ("sles", "qemu-system", "qemu and qemu-x86"),
+    ],
+)
+def test_packages_by_release(tmp_path, monkeypatch, release, name, hint):
+    monkeypatch.setattr(platform, "machine", lambda: "x86_64")
+    assert hint == make_root(tmp_path, release).package_hint(name)
+
+
+def test_no_module_stream_is_suggested_beside_the_postgresql_projects_packages(tmp_path):
+    assert "postgresql16-server" == make_root(tmp_path, "rhel9", "usr/pgsql-17/bin/postgres").package("postgresql-16")
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_host_validation_knows_the_units_of_every_distribution(tmp_path, release):
+    found, known = make_root(tmp_path, release), {unit for each in SERVERS.values() for unit in each.units}
+    for name in ("kea-dhcp4-server", "redis-server", "valkey-server", "smbd"):
+        assert f"{found.unit(name)}.service" in known
+
+
+def test_rabbitmq_of_suse_is_found_after_installation_and_upgrade(tmp_path, monkeypatch):
+    monkeypatch.setattr(distribution, "ROOT", tmp_path)
+    monkeypatch.setattr("clussvc.resources.types.needs._SYSTEM_PREFIXES", (str(tmp_path),))
+    assert "install the package rabbitmq-server" in MessageQueuing.ready({})[0]
+    old = tmp_path / "usr/lib64/rabbitmq/lib/rabbitmq_server-3.8.9"
+    make_root(tmp_path, "sles", old / "sbin/rabbitmq-server")
+    assert not MessageQueuing.ready({})
+    old.rename(old.with_name("rabbitmq_server-3.8.11"))
+    assert not MessageQueuing.ready({})
+
+
+def test_the_transaction_coordinator_needs_libpq_and_not_psql(tmp_path, monkeypatch):
+    """RHEL's psql uses a private copy of the library."""
+    monkeypatch.setattr(distribution, "ROOT", make_root(tmp_path, "rhel9", "usr/bin/psql").root)
+    monkeypatch.setattr(coordinator, "CLIENT_LIBRARY", "libmissing.so.5")
+    monkeypatch.setitem(sys.modules, "psycopg_binary", None)
+    assert "install the package libpq (" in coordinator.DistributedTransactionCoordinator.ready({})[0]
+    (tmp_path / "usr/bin/psql").unlink()
+    monkeypatch.setattr(coordinator, "CLIENT_LIBRARY", "libc.so.6")
+    assert not coordinator.DistributedTransactionCoordinator.ready({})
+
+
+@pytest.mark.parametrize(
+    ("release", "machine", "accelerator", "options"),
+    [
+        ("debian", "x86_64", "kvm", "-device pvpanic-pci -m"),
+        ("rhel9", "x86_64", "kvm", "-device pvpanic -m"),
+        ("rhel9", "aarch64", "kvm", "-device pvpanic-pci -cpu host -m"),
+        ("debian", "aarch64", "tcg", "-device pvpanic-pci -m"),
+    ],
+)
+def test_qemu_options_by_platform(tmp_path, monkeypatch, release, machine, accelerator, options):
+    monkeypatch.setattr(distribution, "ROOT", make_root(tmp_path, release).root)
+    monkeypatch.setattr(platform, "machine", lambda: machine)
+    values = complete_private(VirtualMachine.info, {"Disks": (), "Accelerator": accelerator})
+    monkeypatch.setattr(VirtualMachine, "values", values)
+    assert options in " ".join(object.__new__(VirtualMachine)._options())
+
+
+def test_the_lab_and_the_demo_name_the_install_command(tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(distribution, "ROOT", make_root(tmp_path, "rhel9").root)
+    monkeypatch.setattr("shutil.which", lambda _: None)
+    with pytest.raises(LabError, match="'dnf install iproute util-linux'"):
+        Lab(directory=tmp_path)
+    assert 1 == sandbox.run_sandboxed("unused", [])
+    assert "'dnf install iproute util-linux'" in capsys.readouterr().err
