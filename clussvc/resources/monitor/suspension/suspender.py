@@ -84,7 +84,9 @@ class Suspender:
                 self._returned.get(timeout=FREEZE_POLL_S)
                 while True:
                     self._returned.get_nowait()
-        failed |= self._find_escaped({slot.spec.resource: slot for slots in new for slot in slots}, everything)
+        # A unit that failed may not have reached the step that moves its processes into their control groups.
+        frozen = [slots for slots in new if failed.isdisjoint(slot.spec.resource for slot in slots)]
+        failed |= self._find_escaped({slot.spec.resource: slot for slots in frozen for slot in slots}, everything)
         return [
             unit for unit in units if failed.isdisjoint(slot.spec.resource for slot in unit) and self._is_possible(unit)
         ]

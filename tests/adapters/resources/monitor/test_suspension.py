@@ -405,20 +405,35 @@ def test_a_paused_monitor_suspends_instead_of_fencing_the_machine(tmp_path: Path
     assert not mark.exists()
 
 
-def test_a_process_outside_the_cgroup_prevents_the_suspension(driver: Driver, tmp_path: Path):
-    counter = Counter(tmp_path)
-    app = start(driver, counter)
+@contextlib.contextmanager
+def outside_its_cgroup(counter: Counter):
     wait_until(lambda: (group := group_of_process(counter.pid)) and group.path.name == "r-app", "it is sorted")
     session = ControlGroup(own_group().path / f"session-{os.getpid()}")
     session.make()
     try:
         assert session.add(counter.pid)
-        reply = driver.suspend(app, budget_ms=BUDGET_MS)
-        assert f"process {counter.pid} (python) is outside its control group" in reply.not_suspended[app.resource]
-        assert not alive(counter.pid)
+        yield
     finally:
         session.kill()
         assert session.remove(5_000)
+
+
+def test_a_process_outside_the_cgroup_prevents_the_suspension(driver: Driver, tmp_path: Path):
+    counter = Counter(tmp_path)
+    app = start(driver, counter)
+    with outside_its_cgroup(counter):
+        reply = driver.suspend(app, budget_ms=BUDGET_MS)
+        assert f"process {counter.pid} (python) is outside its control group" in reply.not_suspended[app.resource]
+        assert not alive(counter.pid)
+
+
+def test_a_suspension_that_fails_before_the_freeze_blames_no_process(typed: Driver, tmp_path: Path):
+    counter = Counter(tmp_path)
+    app, disk = start(typed, counter), traced(typed, tmp_path, "disk")
+    (tmp_path / "fail-suspend").touch()
+    with outside_its_cgroup(counter):
+        assert list(typed.suspend(app, disk, budget_ms=BUDGET_MS).not_suspended) == ["disk"]
+        assert not alive(counter.pid)
 
 
 def test_without_cgroups_the_group_is_terminated(tmp_path: Path):
