@@ -106,7 +106,6 @@ add_documentation() {
 add_integration() {
     mkdir -p "$tree"/{usr/lib/systemd/system,etc/clussvc/extensions}
     sed '1,2d; s|/opt/clussvc/bin|/usr/bin|' packaging/clussvc.service >"$tree/usr/lib/systemd/system/clussvc.service"
-    [[ ! -e packaging/firewalld ]] || install -Dt "$tree/usr/lib/firewalld/services" packaging/firewalld/clussvc.xml
-    [[ ! -e packaging/needrestart ]] || install -Dt "$tree/etc/needrestart/conf.d" packaging/needrestart/clussvc.conf
-    [[ ! -e packaging/apparmor ]] || cp -r packaging/apparmor "$share/clussvc"
+    install -Dt "$tree/usr/lib/firewalld/services" packaging/firewalld/clussvc.xml
+    install -Dt "$tree/etc/needrestart/conf.d" packaging/needrestart/clussvc.conf
 }

@@ -3,6 +3,7 @@
 
 # RHEL 9 has the oldest C library of the supported distributions.
 glibc_minor=34
+checksums=packaging/builder/dependencies.lock
 
 install_tools() { # Creates the environment with the build tools, once for each version of their lock file.
     local cache=${XDG_CACHE_HOME:-$HOME/.cache}/clussvc
@@ -46,12 +47,19 @@ build_wheel() {
 }
 
 fetch_dependencies() { # Collects in $work/wheels the locked dependencies for the given version of Python.
-    local minor platforms=(--platform manylinux2014_x86_64)
+    local minor wheel platforms=(--platform manylinux2014_x86_64)
     for minor in $(seq 17 $glibc_minor); do platforms+=(--platform "manylinux_2_${minor}_x86_64"); done
     # PySyncObj publishes no wheel.
-    [[ -d $work/wheels ]] ||
-        run_pip wheel --no-deps --no-build-isolation --constraint requirements.lock --wheel-dir "$work/wheels" pysyncobj
+    if [[ ! -d $work/wheels ]]; then
+        sed -n '/^pysyncobj==/,/[^\\]$/p' $checksums >"$work/pysyncobj.txt"
+        run_pip wheel --no-deps --no-build-isolation --requirement "$work/pysyncobj.txt" --wheel-dir "$work/wheels"
+    fi
     run_pip download --python-version "$1" "${platforms[@]}" --only-binary :all: --constraint requirements.lock \
         --find-links "$work/wheels" --dest "$work/wheels" "$work"/wheel-x86_64/*.whl
+    # pip's own check would also demand checksums of the two wheels that were built here.
+    for wheel in "$work"/wheels/*; do
+        [[ ${wheel##*/} =~ ^(clussvc|pysyncobj)- ]] || grep -q "$(sha256sum <"$wheel" | cut -c-64)" $checksums ||
+            fail "the checksum of ${wheel##*/} is not in $checksums; if the dependencies have changed, run script/lock"
+    done
     wheel_options=(--python-version "$1" "${platforms[@]}" --only-binary :all: --no-index --find-links "$work/wheels")
 }
