@@ -35,10 +35,14 @@ def readiness_values(config: Config, resource: Resource, node: NodeId) -> dict[s
     if name is None or (info := find_type(config, resource.type)) is None:
         return values
     values = complete_private(info, values)
-    disks = (each for each in providers_of(config, resource, node) if each.type == "Physical Disk")
-    point = str(next((each.private.get("MountPoint", "") for each in disks), "")).rstrip("/")
-    path = str(values.get(name, ""))
+    point, path = mount_point_of(config, resource, node).rstrip("/"), str(values.get(name, ""))
     return {**values, name: f"{point}/{path}"} if point and not path.startswith("/") else values
+
+
+def mount_point_of(config: Config, resource: Resource, node: NodeId) -> str:
+    """Return the mount point of the nearest disk on which the resource depends, or an empty string."""
+    disks = (each for each in providers_of(config, resource, node) if each.type == "Physical Disk")
+    return str(next((each.private.get("MountPoint", "") for each in disks), ""))
 
 
 def providers_of(

@@ -23,6 +23,15 @@ class Port:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ServerFile:
+    """A directory in which a server writes, or a configuration file that it reads."""
+
+    server: str
+    path: str
+    is_directory: bool = True
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Needs:
     """What the cluster needs from one machine."""
 
@@ -33,6 +42,7 @@ class Needs:
     """The systemd units that the cluster starts, each with the name of its resource."""
     servers: Mapping[str, str] = field(default_factory=dict)
     """The servers that the cluster runs without systemd (keys of ``SERVERS``), each with the name of a resource."""
+    files: tuple[ServerFile, ...] = ()
     is_node: bool = True
     """False for a machine that is about to become a node."""
     watchdog: str = ""
@@ -79,6 +89,8 @@ class Confinement:
     """The names of the AppArmor profiles in enforce mode."""
     own_label: str = ""
     """The SELinux context or AppArmor profile of this process."""
+    missing_rules: Mapping[str, str] = field(default_factory=dict)
+    """The programs whose AppArmor profiles deny files of their resources, each with the remedy."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

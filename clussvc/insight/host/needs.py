@@ -7,7 +7,9 @@ import ipaddress
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from clussvc.insight.host.facts import Needs, Port
+from clussvc.groups.providers import mount_point_of
+from clussvc.insight.host.facts import Needs, Port, ServerFile
+from clussvc.insight.host.server_files import CHECKED_SERVERS, server_files
 from clussvc.insight.host.servers import SERVERS
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.resources.resource_type import claimed, complete_private
@@ -42,12 +44,15 @@ def node_needs(config: Config, node: Node, *, admin_port: int, watchdog: str, se
         floating.setdefault(each.group, []).extend(_addresses(config, each))
     ports = [*_cluster_ports(config, node), *admin_ports(node.addresses[0], admin_port)]
     units, servers, by_user = {}, {}, {user: name for name, server in SERVERS.items() for user in server.users}
+    files: list[ServerFile] = []
     for each in resources:
         values = _values(config, each)
         if each.type == "Generic Service" and values.get("ServiceName"):
             units[str(values["ServiceName"])] = each.name
         if server := by_user.get(str(values.get("ScriptFilepath", each.type)).rpartition("/")[2]):
             servers[server] = each.name
+            if server in CHECKED_SERVERS:
+                files += server_files(server, values, mount_point_of(config, each, node.id))
         if number := _port_number(values.get("Port", _WELL_KNOWN.get(each.type))):
             addresses = node.addresses[:1] if each.type == "PostgreSQL Copy" else floating.get(each.group, ())
             if server or each.type == "Container":
@@ -57,6 +62,7 @@ def node_needs(config: Config, node: Node, *, admin_port: int, watchdog: str, se
         floating=tuple(address for addresses in floating.values() for address in addresses),
         units=units,
         servers=servers,
+        files=tuple(dict.fromkeys(files)),
         watchdog=watchdog,
         fenced=self_fence or any(each.node == node.id for each in config.fence_devices.values()),
     )

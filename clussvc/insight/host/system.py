@@ -49,6 +49,10 @@ def confinement_findings(facts: HostFacts, needs: Needs) -> Iterator[Finding]:
     elif found.own_label.endswith("(enforce)"):
         text = f"AppArmor confines clussvc, and with it all resources, by the profile {found.own_label}."
         yield Finding(WARNING, area, text, "Run it unconfined. To see what was denied, run: journalctl -k -g DENIED")
+    elif found.missing_rules:
+        for program, remedy in found.missing_rules.items():
+            text = f"AppArmor denies {program} access to the files of its resources."
+            yield Finding(WARNING, area, text, f"To allow it, {remedy}")
     else:
         programs = {each.rpartition("/")[2] for each in found.enforced}
         if confined := [each for each in needs.servers if programs & set(SERVERS[each].programs)]:

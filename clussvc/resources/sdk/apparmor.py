@@ -21,7 +21,8 @@ from clussvc.resources.sdk.paths import RUNTIME_ROOT
 SECURITY_FS: Final = Path("/sys/kernel/security/apparmor")
 PROFILE_DIRECTORY: Final = Path("/etc/apparmor.d")
 _FILE_CLASS: Final = b"\x02"
-_READ_AND_WRITE: Final = 0x6
+_WRITE: Final = 0x2
+_READ: Final = 0x4
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -31,7 +32,7 @@ class Rule:
     pattern: str
     access: str = "rwk"
     example: Path | None = None
-    """A file that the server must read and write. A rule without one is only suggested together with others."""
+    """A file that the server must be able to access. A rule without one is only suggested together with others."""
 
     def __str__(self) -> str:
         return f'"{self.pattern}" {self.access},'
@@ -43,11 +44,20 @@ OUTPUT_RULE: Final = Rule(pattern="/var/lib/clussvc/run/*/log/*.log", access="a"
 """Without this rule the server runs, but its error messages are lost."""
 
 
-def below(directory: Path, pattern: str, example: str) -> Rule:
+def below(directory: Path, pattern: str, example: str, access: str = "rwk") -> Rule:
     """Return a rule for the files in a directory that match ``pattern``. AppArmor sees paths with links resolved."""
     resolved = Path(os.path.realpath(directory))
-    literal = re.sub(r'[\\*?\[\]{}^"]', r"\\\g<0>", str(resolved).rstrip("/"))
-    return Rule(pattern=f"{literal}/{pattern}", example=resolved / example)
+    return Rule(pattern=f"{_escaped(resolved)}/{pattern}", access=access, example=resolved / example)
+
+
+def for_reading(file: Path) -> Rule:
+    """Return a rule that allows reading one file."""
+    resolved = Path(os.path.realpath(file))
+    return Rule(pattern=_escaped(resolved), access="r", example=resolved)
+
+
+def _escaped(path: Path) -> str:
+    return re.sub(r'[\\*?\[\]{}^"]', r"\\\g<0>", str(path).rstrip("/"))
 
 
 def in_runtime_directory(directory: Path, pattern: str, example: str) -> Rule:
@@ -61,7 +71,13 @@ def for_config_checks() -> Rule:
 
 
 def denial(program: str, rules: Sequence[Rule]) -> str:
-    """Return the problem and its remedy if an enforcing profile of the program lacks some of these rules, or "".
+    """Return the problem and its remedy if an enforcing profile of the program lacks some of these rules, or ""."""
+    text = remedy(program, rules)
+    return f"AppArmor denies {Path(program).name} access to its files: {text}" if text else ""
+
+
+def remedy(program: str, rules: Sequence[Rule]) -> str:
+    """Return how to add those rules that an enforcing profile of the program lacks, or "" if it lacks none.
 
     If the kernel cannot be queried, nothing is reported.
     """
@@ -69,20 +85,19 @@ def denial(program: str, rules: Sequence[Rule]) -> str:
     try:
         loaded = (SECURITY_FS / "profiles").read_text(encoding="utf-8", errors="replace").splitlines()
         profile = next((name for name in (str(path), path.name) if f"{name} (enforce)" in loaded), "")
-        lacking = [each for each in rules if profile and each.example and not _allows(profile, each.example)]
+        lacking = [
+            each for each in rules if profile and each.example and not _allows(profile, each.example, each.access)
+        ]
     except OSError:
         return ""
     if not lacking:
         return ""
     text = " ".join(str(each) for each in rules if each in lacking or each.example is None)
     file = _profile_file(path)
-    return (
-        f"AppArmor denies {path.name} access to its files: add the rules `{text}` {_where_to_add(file)}, and run"
-        f" `apparmor_parser -r {file}`"
-    )
+    return f"add the rules `{text}` {_where_to_add(file)}, and run `apparmor_parser -r {file}`"
 
 
-def _allows(profile: str, path: Path) -> bool:
+def _allows(profile: str, path: Path, access: str) -> bool:
     """Query the kernel as aa_query_file_path(2) does. Raises OSError."""
     descriptor = os.open(SECURITY_FS / ".access", os.O_RDWR | os.O_CLOEXEC)
     try:
@@ -93,7 +108,8 @@ def _allows(profile: str, path: Path) -> bool:
     masks = {name: int(value, 16) for name, value in re.findall(r"(\w+) (0x[0-9a-f]+)", reply)}
     if "allow" not in masks:
         raise OSError(f"unexpected reply from AppArmor: {reply!r}")
-    return masks["allow"] & ~masks.get("deny", 0) & _READ_AND_WRITE == _READ_AND_WRITE
+    wanted = _READ | _WRITE if "w" in access else _READ
+    return masks["allow"] & ~masks.get("deny", 0) & wanted == wanted
 
 
 def _profile_file(program: Path) -> Path:
@@ -102,9 +118,12 @@ def _profile_file(program: Path) -> Path:
 
 
 def _where_to_add(file: Path) -> str:
-    """Name the profile's file for local additions. Some profiles, such as Kea's in Debian 12, include none."""
+    """Name the profile's file for local additions. Some profiles, such as Kea's in Debian 12, include none.
+
+    Samba's includes several, and all but the last are generated.
+    """
     try:
-        local = re.search(r"^\s*#?include\b.*<(local/[^>]+)>", file.read_text("utf-8", errors="replace"), re.MULTILINE)
+        local = re.findall(r"^\s*#?include\b.*<(local/[^>]+)>", file.read_text("utf-8", errors="replace"), re.MULTILINE)
     except OSError:
-        local = None
-    return f"to {PROFILE_DIRECTORY / local[1]}" if local else f"before the last brace of {file}"
+        local = []
+    return f"to {PROFILE_DIRECTORY / local[-1]}" if local else f"before the last brace of {file}"

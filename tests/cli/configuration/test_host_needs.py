@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from clussvc.admin.server import AdminServer
 from clussvc.insight.host.needs import node_needs
 from cluster_cli.lab.cluster import run_cli
@@ -21,3 +23,21 @@ def test_a_database_needs_its_default_port_and_its_floating_address(tmp_path):
 
     assert (needs.floating, list(needs.servers)) == (("10.77.0.9",), ["PostgreSQL"])
     assert {(each.protocol, each.number) for each in needs.ports} == {("udp", 7400), ("tcp", 7400), ("tcp", 5432)}
+
+
+def test_the_directories_of_a_share_are_resolved_against_its_disk(tmp_path):
+    access, socket = FakeAccess(), tmp_path / "admin.sock"
+    with AdminServer(access, str(socket)):
+        for line in (
+            "group G /create",
+            "res D /create /group:G '/type:Physical Disk' /priv Disk=/dev/disk/by-id/wwn-7 MountPoint=/srv/g",
+            "res S /create /group:G '/type:File Share' /priv ShareName=docs Path=data",
+            "res S /adddep:D",
+        ):
+            done = run_cli(socket, shlex.split(line))
+            assert done.returncode == 0, done.stdout + done.stderr
+    config = access.config()
+
+    needs = node_needs(config, next(iter(config.nodes.values())), admin_port=0, watchdog="", self_fence=False)
+
+    assert [(each.server, each.path) for each in needs.files] == [("Samba", "/srv/g/.samba"), ("Samba", "/srv/g/data")]

@@ -21,13 +21,14 @@ def policy(tmp_path, monkeypatch):
     ("profile", "where"),
     [
         ("  #include if exists <local/opt.served>\n}", "to {}/local/opt.served"),
+        ("  include <local/generated>\n  include <local/opt.served>\n}", "to {}/local/opt.served"),
         ("}", "before the last brace of {}/opt.served"),
     ],
 )
 def test_only_missing_rules_are_printed_with_their_file(policy, monkeypatch, profile, where):
     (policy / "profiles").write_text("served (enforce)\n")
     (policy / "opt.served").write_text(profile)
-    monkeypatch.setattr(apparmor, "_allows", lambda _, path: path != DATA.example)
+    monkeypatch.setattr(apparmor, "_allows", lambda _, path, access: path != DATA.example)
 
     assert apparmor.denial("/opt/served", RULES) == (
         r'AppArmor denies served access to its files: add the rules `"/srv/a \[b\]/{,**}" rwk, '
