@@ -25,6 +25,7 @@ RETURN = """
 release: {description: The installed release., type: str, returned: success}
 """
 
+import json
 import os
 
 from ..module_utils import machine
@@ -32,7 +33,7 @@ from ..module_utils.command import CHANGE_OPTIONS, RUNNING, ClusterModule, Comma
 
 OPTIONS = {"timeout": {"type": "int", "default": 600}, **CHANGE_OPTIONS}
 MARKER = f"{machine.DATA_DIRECTORY}/ansible-upgrade"
-"""Exists from the start of an upgrade to its end. It contains "resume" if the upgrade has paused the node."""
+"""Exists from the start of an upgrade to its end. It records the state to which the node and the groups must return."""
 
 
 def releases(module, name):
@@ -64,8 +65,12 @@ def check_stop(module, name):
 def claim_turn(module, name, paused):
     """Pause the node. The pause is a lock: of two nodes that passed the checks together, one sees the other now."""
     if not os.path.exists(MARKER):
-        with open(MARKER, "w") as file:
-            file.write("" if paused else "resume")
+        before = {"paused": paused, "groups": {each["name"]: each for each in module.cluster("group")}}
+        with open(f"{MARKER}.new", "w") as file:
+            json.dump(before, file)
+            file.flush()
+            os.fsync(file.fileno())
+        os.rename(f"{MARKER}.new", MARKER)
     if paused:
         return
     module.change("node", "pause", name)
@@ -103,17 +108,18 @@ def setback(group, before):
     return health if before.get("health") == "ok" and health != "ok" else ""
 
 
-def finish(module, name, groups_before):
+def finish(module, name):
     """Resume the node if the upgrade paused it, and wait until the groups have recovered."""
     with open(MARKER) as file:
-        resume = file.read() == "resume"
+        before = json.load(file)
+    resume, groups_before = not before["paused"], before["groups"]
     if resume and any(each["name"] == name and each["state"] == "Paused" for each in module.cluster("node")):
         module.change("node", "resume", name)
 
     def find_obstacle():
         found = {each["name"]: setback(each, groups_before.get(each["name"], {})) for each in module.cluster("group")}
         listed = ", ".join(f"{group} is {state}" for group, state in found.items() if state)
-        return f"{listed}. Run 'cluster status'." if listed else ""
+        return f"{listed}. Run 'cluster status'. If that is intended, delete {MARKER}." if listed else ""
 
     module.wait_until(find_obstacle, "The groups did not recover")
     os.remove(MARKER)
@@ -140,12 +146,10 @@ def run(module):
     module.result["changed"] = True
     if module.check_mode:
         return
-    groups_before = {}
     if runs != installed:
-        groups_before = {each["name"]: each for each in module.cluster("group")}
         claim_turn(module, name, paused)
         restart(module, name, installed)
-    finish(module, name, groups_before)
+    finish(module, name)
 
 
 if __name__ == "__main__":
