@@ -242,3 +242,13 @@ copy_clone() {
             [[ ! -e $root/$file ]] || (cd "$root" && cp -a --parents --no-preserve=ownership -- "$file" "$copy")
         done
 }
+
+install_ansible() { # Installs ansible-core below build/, once, and exports the directory of its programs.
+    local series=${CLUSSVC_ANSIBLE_CORE:-2.19}
+    export CLUSSVC_ANSIBLE_BIN=$root/build/ansible-core-$series/bin
+    if [[ ! -x $CLUSSVC_ANSIBLE_BIN/ansible-playbook ]]; then
+        "$venv/bin/python" -m venv --clear "${CLUSSVC_ANSIBLE_BIN%/bin}"
+        "$CLUSSVC_ANSIBLE_BIN/pip" install -qq --disable-pip-version-check "ansible-core==$series.*" ||
+            fail "cannot install ansible-core $series; see pip's errors above"
+    fi
+}

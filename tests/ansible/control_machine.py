@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 import sys
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -33,12 +34,13 @@ class Run:
     @property
     def changed(self) -> set[str]:
         """The hosts on which a task reported a change."""
-        return set(re.findall(r"^(NODE\d) +: ok=\d+ +changed=[1-9]", self.output, re.MULTILINE))
+        return set(re.findall(r"^(\w+) +: ok=\d+ +changed=[1-9]", self.output, re.MULTILINE))
 
 
 class ControlMachine:
-    def __init__(self, directory: Path) -> None:
-        self.directory = directory
+    def __init__(self, directory: Path, inside: Sequence[str] = ()) -> None:
+        """``inside`` is a command prefix that enters the network of the nodes."""
+        self.directory, self._inside = directory, inside
         self.environment = {
             **{name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")},
             "LC_ALL": "C.UTF-8",
@@ -53,7 +55,7 @@ class ControlMachine:
 
     def ansible(self, program: str, *arguments: str | Path) -> Run:
         done = subprocess.run(
-            [Path(os.environ["CLUSSVC_ANSIBLE_BIN"], f"ansible-{program}"), *arguments],
+            [*self._inside, Path(os.environ["CLUSSVC_ANSIBLE_BIN"], f"ansible-{program}"), *arguments],
             env=self.environment,
             cwd=self.directory,
             stdin=subprocess.DEVNULL,

@@ -4,12 +4,16 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import pytest
+
 from cluster_cli.lab.lab import eventually
+from tests.systemd.packages.conftest import minimal_root
 from tests.systemd.packages.network import CREATE_GROUP, PROFILE, enable_ssh, three_machines
 
 
-def test_four_commands_lead_to_a_service_that_fails_over(minimal_debian, dist, deb, tmp_path):
-    with three_machines(tmp_path, minimal_debian, dist) as network:
+@pytest.mark.parametrize("release", ["bookworm", "trixie"])
+def test_four_commands_lead_to_a_service_that_fails_over(release, dist, deb, tmp_path):
+    with three_machines(tmp_path, minimal_root(release), dist) as network:
         enable_ssh(network, tmp_path / "key")
         first = network.hosts["node1"]
         first.sh(f"for each in cc gcc python3; do ! command -v $each || exit 1; done; cp /srv/dist/{deb.name} .")

@@ -1,10 +1,13 @@
 """The .deb and the RPM on one machine: system integration, bad input, upgrade in place and removal."""
 
+import shutil
 from pathlib import Path
 
 import pytest
 
 from cluster_cli.lab.lab import eventually
+from tests.systemd.packages.archive import Archive
+from tests.systemd.packages.conftest import minimal_root
 from tests.systemd.packages.network import PROFILE, host
 
 PYTHON = "/usr/lib/clussvc/current/bin/python"
@@ -14,6 +17,17 @@ ctypes.CDLL("libiscsi.so.7")
 curses.setupterm("xterm-256color")
 zoneinfo.ZoneInfo("Europe/Berlin")
 print(open("/proc/self/maps").read())
+"""
+BASE_SYSTEM = """
+Name: base
+Version: 1
+Release: 1
+License: none
+Summary: Declares what the base packages of an RPM distribution provide
+Provides: /bin/sh /usr/sbin/groupadd coreutils findutils grep iproute util-linux
+Provides: libc.so.6(GLIBC_2.34)(64bit) libgcc_s.so.1()(64bit)
+%description
+%files
 """
 TRUSTED = f"{PYTHON} -c 'import ssl; print(len(ssl.create_default_context().get_ca_certs()))'"
 
@@ -56,13 +70,10 @@ def test_deb_uses_system_libraries_and_certificates(machine):
         assert count == int(machine.sh(TRUSTED))
 
 
-def test_failed_installations_leave_the_node_running(machine):
+def test_failed_installations_leave_the_node_running(machine, next_deb):
     machine.sh("dpkg -i /srv/dist/*.deb")
     before = start_node(machine)
-    machine.sh(
-        "dpkg-deb -R /srv/dist/*.deb next; old=$(readlink /usr/lib/clussvc/current);"
-        'sed -i "s/$old/99-1/" next/DEBIAN/control next/DEBIAN/postinst; dpkg-deb -Znone -b next next.deb; rm -r next'
-    )
+    shutil.copy(next_deb, f"/proc/{machine.pid}/root/root")
 
     assert "needs Linux 5.3 or newer" in machine.sh("setarch --uname-2.6 dpkg -i next.deb", fails=True)
     read_only = "unshare --mount sh -ec 'mount --bind -o ro /usr /usr; dpkg -i next.deb'"
@@ -81,14 +92,42 @@ def test_failed_installations_leave_the_node_running(machine):
     machine.sh("dpkg --purge clussvc; test ! -e /usr/lib/clussvc; test -e /var/lib/clussvc/keys; ! pgrep -x sleep")
 
 
-def test_rpm_scriptlets(machine):
-    # The machine is a Debian, whose RPM database knows none of the dependencies.
-    machine.sh("rpm --force-debian --nodeps -i /srv/dist/*.rpm; rpm --nodeps -V clussvc")
-    before = start_node(machine)
+def test_deb_survives_an_upgrade_from_debian_12_to_13(dist, tmp_path):
+    with host(tmp_path, minimal_root("bookworm"), dist) as machine:
+        Archive(tmp_path, "bookworm").run_on(machine, "install", "python3")
+        assert "3.11" in machine.sh("dpkg -i /srv/dist/*.deb >/dev/null; python3 --version")
+        before = start_node(machine)
 
-    machine.sh("rpm --force-debian --nodeps --reinstall /srv/dist/*.rpm")
-    assert before == processes(machine)
-    assert "Online" in machine.sh("cluster group G")
+        Archive(tmp_path, "trixie").run_on(machine, "full-upgrade", "--auto-remove")
 
-    machine.sh("rpm --force-debian -e clussvc; test ! -e /usr/lib/clussvc; test -e /var/lib/clussvc/keys")
-    machine.sh("pgrep -x sleep", fails=True)
+        assert "3.13" in machine.sh("python3 --version; test ! -e /usr/bin/python3.11")
+        assert before == processes(machine)
+        machine.sh("systemctl restart clussvc")
+        eventually(lambda: "Online" in machine.run("cluster", "group", "G").stdout, "it runs again", timeout_s=120)
+
+
+@pytest.mark.parametrize(
+    ("manager", "install", "reinstall"),
+    [
+        ("dnf -y --releasever=9 --setopt=clean_requirements_on_remove=0", "install", "reinstall"),
+        ("zypper --non-interactive", "install --allow-unsigned-rpm", "install --force --allow-unsigned-rpm"),
+    ],
+    ids=["dnf", "zypper"],
+)
+def test_rpm_with_debians_build_of_a_package_manager(manager, install, reinstall, dist, tmp_path):
+    with host(tmp_path, minimal_root("trixie"), dist) as machine:
+        Archive(tmp_path, "trixie").run_on(machine, "install", "rpm", manager.split()[0])
+        machine.write("/etc/rpm/macros", "%_dbpath /var/lib/rpm\n")
+        assert "nothing provides" in machine.sh(f"{manager} {install} /srv/dist/*.rpm", fails=True)
+        machine.write("/root/base.spec", BASE_SYSTEM)
+        machine.sh("rpmbuild -bb base.spec; rpm -i rpmbuild/RPMS/*/*.rpm")
+
+        machine.sh(f"{manager} {install} /srv/dist/*.rpm; rpm -V clussvc")
+        before = start_node(machine)
+
+        assert "still runs the old version" in machine.sh(f"{manager} {reinstall} /srv/dist/*.rpm")
+        assert before == processes(machine)
+        assert "Online" in machine.sh("cluster group G")
+
+        machine.sh(f"{manager} remove clussvc; test ! -e /usr/lib/clussvc; test -e /var/lib/clussvc/keys")
+        machine.sh("pgrep -x sleep", fails=True)

@@ -8,8 +8,18 @@ from pathlib import Path
 import pytest
 
 from cluster_cli.lab.lab import REPOSITORY
+from tests.systemd.packages.archive import MIRROR
 
 PREVIOUS_RELEASE = "9b6ec63"
+RENUMBER = """
+dpkg-deb -R "$1" next
+sed -i "s/$(dpkg-deb -f "$1" Version)/99-1/" next/DEBIAN/control next/DEBIAN/postinst
+site=$(echo next/usr/lib/clussvc/shipped/lib/python*/site-packages)
+sed -i 's/^__version__ = .*/__version__ = "99"/' "$site/clussvc/__init__.py"
+sed -i 's/^Version: .*/Version: 99/' "$site"/clussvc-*/METADATA
+dpkg-deb -Znone -b next next.deb
+rm -r next
+"""
 
 
 @pytest.fixture(scope="session")
@@ -40,17 +50,23 @@ def previous_deb(dist, tmp_path_factory):
     return next(made.glob("*.deb"))
 
 
-@pytest.fixture(scope="session", params=["bookworm", "trixie"])
-def minimal_debian(request):
-    """The root directory of a minimal Debian with systemd and ssh."""
-    root = Path(os.environ.get("CLUSSVC_TEST_ROOTS", "/var/cache/clussvc-tests/minimal"), request.param)
+@pytest.fixture(scope="session")
+def next_deb(deb, tmp_path_factory):
+    """The same package under the version 99."""
+    directory = tmp_path_factory.mktemp("next")
+    subprocess.run(["sh", "-ec", RENUMBER, "sh", deb], cwd=directory, check=True)
+    return directory / "next.deb"
+
+
+def minimal_root(release):
+    """Return the root directory of a minimal Debian with systemd and ssh."""
+    root = Path(os.environ.get("CLUSSVC_TEST_ROOTS", "/var/cache/clussvc-tests/minimal"), release)
     if not root.exists():
         partial = root.with_suffix(".partial")
         shutil.rmtree(partial, ignore_errors=True)
         partial.mkdir(parents=True)
         packages = "systemd,systemd-sysv,dbus,openssh-server,iproute2,procps,ca-certificates,tzdata"
-        mirror = os.environ.get("CLUSSVC_MIRROR", "http://deb.debian.org/debian")
-        debootstrap = ["debootstrap", "--variant=minbase", f"--include={packages}", request.param, partial, mirror]
+        debootstrap = ["debootstrap", "--variant=minbase", f"--include={packages}", release, partial, MIRROR]
         subprocess.run(["unshare", "--mount", "--pid", "--fork", "--kill-child", *debootstrap], check=True)
         partial.rename(root)
     return root

@@ -56,6 +56,8 @@ class Network:
 
     hosts: dict[str, Host]
     log: Path
+    at_switch: list[str]
+    """The command prefix that enters the client's network namespace."""
 
     def replies(self) -> list[str]:
         """Return the replies so far. Each is ``HOST PID`` or ``failed``."""
@@ -66,10 +68,11 @@ class Network:
         return ["failed", *self.replies()][-1].split()[0]
 
 
-def host(directory: Path, system: Path, dist: Path) -> Host:
+def host(directory: Path, system: Path, dist: Path, *options: str) -> Host:
     """Return a machine that has the artifacts in ``/srv/dist``."""
     directory.mkdir(exist_ok=True)
-    return Host(directory, system=system, options=["--capability=CAP_NET_ADMIN", f"--bind-ro={dist}:/srv/dist"])
+    options = ("--capability=CAP_NET_ADMIN", f"--bind-ro={dist}:/srv/dist", *options)
+    return Host(directory, system=system, options=options)
 
 
 @contextlib.contextmanager
@@ -82,10 +85,12 @@ def three_machines(directory: Path, system: Path, dist: Path) -> Iterator[Networ
         )
         assert switch.stdout.readline()
         at_switch = ["nsenter", f"--target={switch.pid}", "--net"]
-        network = Network({}, directory / "replies")
+        network = Network({}, directory / "replies", at_switch)
         for number in (1, 2, 3):
             name = f"node{number}"
-            machine = network.hosts[name] = stack.enter_context(host(directory / name, system, dist))
+            machine = network.hosts[name] = stack.enter_context(
+                host(directory / name, system, dist, f"--bind={directory}")
+            )
             cable = f"ip link add {name} up master lan type veth peer name eth0 netns {machine.pid}"
             subprocess.run([*at_switch, *cable.split()], check=True)
             machine.sh(f"hostname {name}; ip address add 192.0.2.{number}/24 dev eth0; ip link set eth0 up")
