@@ -211,6 +211,7 @@ def drain_a_node(database, page):
     assert database.query(database.primary, "table orders") == "42"
     open_page(page, "Validation")
     expect_text(page, "NODE1 syncs a write")
+    expect_text(page, "firewall")
     expect_text(page, "Group SQL was requested to come online")
     open_page(page, "Nodes")
     press(page, "Resume NODE1")
