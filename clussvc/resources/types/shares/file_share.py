@@ -35,6 +35,8 @@ from clussvc.resources.types.shares.smb_server import (
 )
 
 CONTROL_TIMEOUT_MS: Final = 3_000
+RELOAD_TIMEOUT_MS: Final = 20_000
+"""Longer than the timeout for stopping, because a slow smbcontrol on a busy node must not make the share fail."""
 NAME_TAKEN: Final = "another share has that name"
 WARNINGS_MAX: Final = 6
 WARNING_LENGTH_MAX: Final = 500
@@ -284,7 +286,7 @@ class FileShare(ResourceType):
         server.set_shares(self.resource.id, written)
         self._shared_subdirectories = names
         try:
-            server.reload(self._run_control)
+            server.reload(lambda argv: self.resource.run(argv, limit_ms=RELOAD_TIMEOUT_MS))
         finally:
             if self._server is None:
                 # The resource was terminated meanwhile, perhaps before the share was added.
