@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import os
-import shutil
 
 import pytest
 
 from tests.guides.catalog import GUIDES
 from tests.guides.runner import Runner
+from tests.programs import usable
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.skipif(os.geteuid() != 0, reason="the lab needs root")]
 
@@ -23,7 +23,7 @@ def runner(pytestconfig):
 @pytest.mark.parametrize("guide", GUIDES, ids=lambda guide: guide.path.stem)
 def test_guide_works_as_written(runner, guide):
     path = f"{os.environ['PATH']}:/usr/sbin:/sbin"
-    if missing := [name for name in guide.all_needs if not (shutil.which(name, path=path) or os.path.exists(name))]:
+    if missing := [name for name in guide.all_needs if not (usable(name, path=path) or os.path.exists(name))]:
         pytest.skip(f"not found: {', '.join(missing)}")
 
     runner.run(guide)

@@ -4,13 +4,14 @@
 
 from __future__ import annotations
 
-import shutil
 import socket
 import subprocess
 import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
+
+from tests.programs import usable
 
 SECRET: Final = "bm90IGEgc2VjcmV0IGF0IGFsbCwgb25seSBhIHRlc3Q="
 KEY: Final = f"cluster:{SECRET}"
@@ -59,8 +60,8 @@ class NameServer:
 
     @staticmethod
     def missing() -> bool:
-        """Return whether the required programs (packages bind9 and bind9-dnsutils) are missing."""
-        return shutil.which("named") is None or shutil.which("dig") is None
+        """Return whether the required programs (packages bind9 and bind9-dnsutils) are missing or confined."""
+        return not (usable("named") and usable("dig"))
 
     def __enter__(self) -> NameServer:
         self.start()

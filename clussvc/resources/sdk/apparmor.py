@@ -114,16 +114,22 @@ def _allows(profile: str, path: Path, access: str) -> bool:
 
 def _profile_file(program: Path) -> Path:
     candidates = [PROFILE_DIRECTORY / name for name in (".".join(program.parts[1:]), program.name)]
-    return next((each for each in candidates if each.exists()), candidates[0])
+    # Older packages of MariaDB leave a file that contains only comments.
+    return next((each for each in candidates if re.search(r"(?m)^\s*[^#\s]", _text(each))), candidates[0])
+
+
+def _text(file: Path) -> str:
+    try:
+        return file.read_text("utf-8", errors="replace")
+    except OSError:
+        return ""
 
 
 def _where_to_add(file: Path) -> str:
     """Name the profile's file for local additions. Some profiles, such as Kea's in Debian 12, include none.
 
-    Samba's includes several, and all but the last are generated.
+    Others include several, for generated rules or for the profiles of helper programs.
     """
-    try:
-        local = re.findall(r"^\s*#?include\b.*<(local/[^>]+)>", file.read_text("utf-8", errors="replace"), re.MULTILINE)
-    except OSError:
-        local = []
-    return f"to {PROFILE_DIRECTORY / local[-1]}" if local else f"before the last brace of {file}"
+    local = re.findall(r"(?m)^\s*#?include\b.*<(local/[^>]+)>", _text(file))
+    local.sort(key=lambda each: each != f"local/{file.name}")
+    return f"to {PROFILE_DIRECTORY / local[0]}" if local else f"before the last brace of {file}"

@@ -21,7 +21,7 @@ def policy(tmp_path, monkeypatch):
     ("profile", "where"),
     [
         ("  #include if exists <local/opt.served>\n}", "to {}/local/opt.served"),
-        ("  include <local/generated>\n  include <local/opt.served>\n}", "to {}/local/opt.served"),
+        ("include <local/shares>\ninclude <local/opt.served>\ninclude <local/helper>\n}", "to {}/local/opt.served"),
         ("}", "before the last brace of {}/opt.served"),
     ],
 )
@@ -43,3 +43,12 @@ def test_a_kernel_that_cannot_be_queried_blocks_nothing(policy):
     assert not apparmor.denial("/opt/served", RULES)
     (policy / "profiles").write_text("served (enforce)\n")
     assert not apparmor.denial("/opt/served", RULES)
+
+
+def test_a_file_that_holds_no_profile_is_passed_over(policy, monkeypatch):
+    (policy / "profiles").write_text("served (enforce)\n")
+    (policy / "opt.served").write_text("# Empty on purpose.\n\n")
+    (policy / "served").write_text("profile served {\n}")
+    monkeypatch.setattr(apparmor, "_allows", lambda *_: False)
+
+    assert apparmor.remedy("/opt/served", RULES).endswith(f"-r {policy}/served`")

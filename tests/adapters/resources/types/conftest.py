@@ -5,7 +5,6 @@ as a disk.
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import tempfile
 from dataclasses import dataclass, replace
@@ -21,10 +20,11 @@ from clussvc.resources.types.catalogue import TypeCatalogue
 from clussvc.resources.types.config_check import ConfigCheck, run_check
 from clussvc.service.resource_types.standalone_monitor import COMMAND, StandaloneMonitor
 from cluster_cli.lab.lab import Holder
-from tests.adapters.resources.conftest import Driver, spec
+from tests.adapters.resources.conftest import SLOWNESS, Driver, spec
+from tests.programs import usable
 
 FIRST, SECOND = "10.77.0.51", "10.77.0.52"
-TIMEOUT_S = 180
+TIMEOUT_S = 180 * min(SLOWNESS, 4)
 MACHINE = f"""
 ip link set lo up; ip link add eth0 up type veth peer name client; ip link set client up
 ip address add {FIRST}/24 dev eth0; ip address add {SECOND}/24 dev eth0
@@ -35,8 +35,8 @@ for each in /run /dev/shm /var/lib/containers; do [ ! -d $each ] || mount -t tmp
 
 def needs(**programs):
     """Skip unless these programs are installed. Each keyword is a program, and its value the package."""
-    lacking = [package for program, package in programs.items() if not shutil.which(program.replace("_", "-", 2))]
-    return pytest.mark.skipif(bool(lacking), reason=f"needs the packages {', '.join(lacking)}")
+    lacking = [package for program, package in programs.items() if not usable(program.replace("_", "-", 2))]
+    return pytest.mark.skipif(bool(lacking), reason=f"needs the packages {', '.join(lacking)}, unconfined")
 
 
 def refusal(type_name, **values):
@@ -120,11 +120,6 @@ def run_directory():
     """The monitor's directory, if a module needs a particular one."""
 
 
-@pytest.fixture
-def disk_parent():
-    """The directory above the disk, if a module needs a particular one."""
-
-
 @pytest.fixture(scope="module")
 def machine(tmp_path_factory, run_directory):
     if os.geteuid():
@@ -142,8 +137,8 @@ def machine(tmp_path_factory, run_directory):
 
 
 @pytest.fixture
-def site(machine, disk_parent):
-    with tempfile.TemporaryDirectory(prefix="disk-", dir=disk_parent) as name:
+def site(machine):
+    with tempfile.TemporaryDirectory(prefix="disk-") as name:
         os.chmod(name, 0o755)
         made = Site(*machine, Path(name), [])
         yield made

@@ -1,37 +1,39 @@
 """Real servers under the distribution's enforcing AppArmor profiles, with the rules that their readiness checks print.
 
-These tests change the kernel's policy, so they run only in the virtual machine of ``script/test-kernels``.
+These tests change the kernel's policy, so they run only in the virtual machine of ``script/test-kernels --apparmor``.
 """
 
 import os
 import re
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
+from clussvc.insight.host.server_files import server_files
 from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import ProviderSpec
 from clussvc.resources.type_info import complete_private
 from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.setup.host_check import missing_rules
 from tests.adapters.resources.types.conftest import FIRST, TIMEOUT_S, rejected
+from tests.adapters.resources.types.container import test_container as containers
+from tests.adapters.resources.types.messaging import test_message_queuing as messaging
 from tests.adapters.resources.types.network import test_dhcp_service as dhcp
 from tests.adapters.resources.types.printing import test_print_spooler as printing
+from tests.adapters.resources.types.script import test_ready_scripts as scripts
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.skipif("CLUSSVC_APPARMOR" not in os.environ, reason="runs only in script/test-kernels")
 REMEDY = re.compile(r"add the rules `(.*)` (to|before the last brace of) (\S+), and run `(.*)`")
 PROFILES = Path("/etc/apparmor.d")
+image = containers.image
 
 
 @pytest.fixture(scope="module")
 def run_directory():
     return Path("/var/lib/clussvc/run/default")
-
-
-@pytest.fixture
-def disk_parent():
-    """Some profiles allow everything below /tmp."""
-    return "/srv"
 
 
 @pytest.fixture(autouse=True)
@@ -55,6 +57,7 @@ def follow(problems):
     """Do what the messages say."""
     for problem in problems:
         rules, where, name, command = REMEDY.search(problem).groups()
+        Path(name).touch()
         text = Path(name).read_text()
         at = len(text) if where == "to" else text.rindex("}")
         Path(name).write_text(f"{text[:at]}{rules}\n{text[at:]}")
@@ -125,3 +128,62 @@ def test_special_characters_in_a_directory_are_escaped():
     follow(ready("DHCP Service", **values)[:1])
     assert "denies kea-dhcp4" not in str(ready("DHCP Service", **values))
     assert "denies kea-dhcp4" in str(ready("DHCP Service", **{**values, "DatabasePath": '/srv/a b,[c]{d}x"'}))
+
+
+def allow(site, run_directory, server, **values):
+    """Add the rules that host validation prints for a server, and return the programs that needed some."""
+    files = list(server_files(server, values, str(site.disk)))
+    found = missing_rules(files, run_directory.parent)
+    follow(found.values())
+    assert not missing_rules(files, run_directory.parent)
+    return list(found)
+
+
+def test_samba_under_profiles_that_debian_only_logs_but_suse_enforces(site, run_directory):
+    names = ["usr.sbin.smbd", "samba-dcerpcd", "samba-rpcd", "samba-rpcd-classic"]
+    for file in (PROFILES / name for name in names):
+        file.write_text(file.read_text().replace(" flags=(complain)", ""))
+    load(*names)
+    (site.disk / "data").mkdir()
+    (site.disk / "data/file").write_text("shared")
+    share = site.resource("File Share", ShareName="docs", Path="data")
+    site.fails(share)
+
+    assert ["smbd", *names[1:]] == allow(site, run_directory, "Samba", Path="data")
+
+    subprocess.run(["dmesg", "--clear"], check=True)
+    site.online(share)
+    site.run("smbpasswd", "-c", site.disk / ".samba/smb.conf", "-s", "-a", "root", input="word\nword\n")
+    client = ("smbclient", "--timeout=120", "-U", "root%word")
+    site.run(*client, f"//{FIRST}/docs", "-c", f"put {site.disk}/data/file copy")
+    assert (site.disk / "data/copy").read_text() == "shared"
+    assert "Disk|docs" in site.run(*client, "-gL", FIRST)
+    site.offline(share)
+    assert not denied(site)
+
+
+@pytest.mark.parametrize("server", ["MariaDB", "Mosquitto"])
+def test_scripts_whose_servers_newer_distributions_confine(site, run_directory, server):
+    allow(site, run_directory, server, ConfigFile=f"{server.lower()}.conf")
+    getattr(scripts, f"test_{server.lower()}")(site)
+
+
+def test_container(site, image):
+    containers.test_a_container_serves_and_leaves_nothing_after_a_kill_or_stop(site, image)
+
+    line = "/busybox sh -c '/busybox cat /proc/self/attr/current; exit 4'"
+    prints_label = site.resource("Container", Image=image, CommandLine=line, Port=80)
+    assert re.search(r"containers-default\S* \(enforce\)", site.fails(prints_label))
+
+
+def test_message_queuing_and_trigger(site):
+    """The type's own test starts three brokers, which takes too long under emulation."""
+    broker = site.online(site.resource("Message Queuing", Password=messaging.PASSWORD))
+    site.run(sys.executable, "-c", messaging.CLIENT + messaging.SEND)
+    (done := site.disk / "done").touch()
+    done.chmod(0o666)
+    upon = [ProviderSpec(name="B", type="Message Queuing", private={"Port": 5672})]
+    values = {"Queue": "orders", "CommandLine": f"tee -a {done}", "Password": messaging.PASSWORD}
+    site.online(site.resource("Message Trigger", upon=upon, **values))
+    wait_until(lambda: done.read_text().endswith("two"), "the last message is handled", limit_s=TIMEOUT_S)
+    site.kill(broker)

@@ -1,7 +1,6 @@
 """The servers' own configuration checkers, which run when a property is set."""
 
 import platform
-import shutil
 import tempfile
 from pathlib import Path
 
@@ -11,6 +10,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.types.script.generic_script import GenericScript
 from cluster_cli.templates import SCRIPTS
 from tests.adapters.resources.types.conftest import needs, rejected
+from tests.programs import usable
 
 SCOPE = "10.77.0.0/24 10.77.0.120-10.77.0.129"
 GUEST = {"Disks": ("a.qcow2",), "Accelerator": "tcg"}
@@ -62,7 +62,7 @@ def disk():
 
 @pytest.mark.parametrize(("program", "type_name", "good", "bad", "said"), TYPES, ids=[each[-1] for each in TYPES])
 def test_types(program, type_name, good, bad, said):
-    if not shutil.which(program):
+    if not usable(program):
         pytest.skip(f"needs {program}")
     assert rejected(type_name, **good) == ""
     assert said in rejected(type_name, **{**good, **bad})
@@ -72,7 +72,7 @@ def test_types(program, type_name, good, bad, said):
     ("program", "name", "good", "bad", "said"), SCRIPT_FILES, ids=[each[1] for each in SCRIPT_FILES]
 )
 def test_scripts(disk, program, name, good, bad, said):
-    if not shutil.which(program):
+    if not usable(program):
         pytest.skip(f"needs {program}")
     values = {"ScriptFilepath": f"{SCRIPTS}/{name}.py", "ConfigFile": "my.conf"}
     assert rejected("Generic Script", disk=disk, **values) == "", "the disk may not be mounted"

@@ -70,7 +70,7 @@ def offline(driver: Driver, resource: ResourceSpec, reason: StateChangeReason) -
 def test_the_name_aliases_and_services_are_published(driver: Driver, server: NameServer) -> None:
     """A move keeps the records, so that no client caches a negative answer. An administrator's offline removes them."""
     offer = {"PublishPTRRecords": 1, "Aliases": ("files", "www"), "Services": ("_smb._tcp 445 path=/x",)}
-    name = named(where(server), **offer)
+    name = named(where(server), RequireDNS=1, **offer)
 
     assert ResourceState.ONLINE is driver.online(name).state
 
