@@ -86,6 +86,8 @@ add_product() {
     find "$site" -name '*.so' -exec strip {} +
     find "$site" \( -name '*.[ch]' -o -name '*.pyx' -o -name '*.pxd' \) -delete
     echo /usr/local/lib/clussvc/python >"$site/local.pth"
+    # PYTHONPATH can add modules, but must not replace the bundled ones.
+    echo 'import sys; sys.path.sort(key=lambda each: not each.startswith("/usr/lib/clussvc/"))' >"$site/bundled-first.pth"
     # Cluster configurations store this path, so it must not change with the release.
     ln -s "../../lib/clussvc/current/lib/python$python_version/site-packages/resource_scripts" "$share/clussvc/scripts"
 }

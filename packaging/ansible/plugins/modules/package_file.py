@@ -46,7 +46,9 @@ class Deb:
     def install(self, downgrade):
         os.environ["DEBIAN_FRONTEND"] = "noninteractive"
         options = ["--yes", "--no-remove", "-oDPkg::Lock::Timeout=120", "-oDpkg::Options::=--force-confold"]
-        self._module.checked("apt-get", "install", *options, *["--allow-downgrades"] * downgrade, self._path)
+        # Without --reinstall, apt leaves an interrupted installation of the same version as it is.
+        options += ["--reinstall", *["--allow-downgrades"] * downgrade]
+        self._module.checked("apt-get", "install", *options, self._path)
 
 
 class Rpm:
@@ -80,6 +82,8 @@ def run(module):
     kind = {".deb": Deb, ".rpm": Rpm}.get(os.path.splitext(path)[1])
     if kind is None:
         raise CommandError(f"{path} is not a package file; its name must end in .deb or .rpm.")
+    if not module.get_bin_path("apt-get" if kind is Deb else "rpm"):
+        raise CommandError(f"This machine cannot install {path}; give it the {'RPM' if kind is Deb else '.deb'} file.")
     package = kind(module, path)
     name, version = package.offered()
     if name != PACKAGE:
