@@ -18,6 +18,7 @@ from cluster_cli.session import CommandFailed
 SSH: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
 TIMEOUT_S: Final = 300.0
 LINE_MAX: Final = 1 << 20
+COMMAND_NOT_FOUND: Final = 127
 
 SurveyQuery = Callable[[Mapping[str, Any]], dict[str, Any]]
 
@@ -51,6 +52,8 @@ def open_survey(host: str) -> Iterator[SurveyQuery]:
                     nearest_ms = min(max(output["clock_ms"], sent_ms), time.time() * 1000)
                     return {**output, "ahead_ms": int(output["clock_ms"] - nearest_ms)}
                 other.append(line)  # A login banner, or an error message.
+            if process.wait() == COMMAND_NOT_FOUND:
+                raise _failed(host, "clussvc is not installed, or not on the PATH. Install the package, and try again.")
             raise _failed(host, "".join(other))
 
         yield query

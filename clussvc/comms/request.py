@@ -62,8 +62,8 @@ def request_join(
         )
     raise ClusterError(
         "join-unreachable",
-        f"no member of the cluster responded: {', '.join(failures)}; check the network and that the service is "
-        "running there",
+        f"no member of the cluster responded: {', '.join(failures)}; check that the service is running there,"
+        " and that the network and the firewalls allow its port",
         retryable=True,
     )
 

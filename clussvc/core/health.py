@@ -124,7 +124,7 @@ class HealthSupervisor:
         labels = {peer: NodeLabel(name=each.name, port=each.port) for peer, each in self._network.peers.items()}
         me = context.member
         port = me.port if me else next((each.port for each in labels.values()), 0)
-        labels[context.node] = NodeLabel(name=context.name, port=port)
+        labels[context.node] = NodeLabel(name=context.name if context.config else "this node", port=port)
         own = diagnose_self(labels[context.node], self.fault, probe, context.leader.node)
         self.diagnosis.evaluate(labels, context.node, own, context.table, probe, context.timing, context.now_ms)
         if not context.leader.here and context.phase is NodePhase.MEMBER:

@@ -153,7 +153,8 @@ def node_problems(situation: Situation) -> Iterator[Problem]:
 def _down(situation: Situation, node: Node) -> Problem:
     name, start, since_ms = node.name, "Start the service on it: systemctl start clussvc", node.down_ms
     if node.joining:
-        code, summary, cause, step = "node-joining", "is joining", "it is not a member yet", start
+        code, summary, cause = "node-joining", "is joining", "it is not a member yet"
+        step = f"Check that its firewall allows UDP and TCP port {node.port}. {start}"
     elif situation.config.quarantined(node, situation.now_ms):
         code, summary = "node-quarantined", f"is quarantined until {format_time(node.quarantined_until_ms)}"
         cause, step = "it failed too often", f"Fix the cause, then run: {command('node', name, '/clearquarantine')}"

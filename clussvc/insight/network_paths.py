@@ -34,7 +34,7 @@ def path_findings(paths: Sequence[NetworkPath], lease_ms: int) -> Iterator[Findi
                 WARNING,
                 [each for each in own if "ms" not in each and "stream" not in each],
                 "nothing could be measured",
-                "This is expected if a firewall allows only the cluster's ports.",
+                "MTU and packet loss are measured on temporary UDP ports. To check them, allow UDP between the nodes.",
             ),
             (
                 WARNING,

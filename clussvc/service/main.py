@@ -381,8 +381,16 @@ def _create(options: argparse.Namespace) -> int:
     if note := loopback_note(addresses):
         print(note)
     print("Start the service of this node with:")
-    print(f"  clussvc run --config {options.config}")
+    print(f"  {_start_command(options.config)}")
     return 0
+
+
+def _start_command(config: Path) -> str:
+    """Return the command that starts the service: by its unit, if systemd has one for this configuration file."""
+    units = (Path(each, "systemd/system/clussvc.service") for each in ("/etc", "/usr/lib"))
+    if config == DEFAULT_FILE and Path("/run/systemd/system").is_dir() and any(each.exists() for each in units):
+        return "systemctl enable --now clussvc"
+    return f"clussvc run --config {config}"
 
 
 def _join(options: argparse.Namespace) -> int:
@@ -398,7 +406,7 @@ def _join(options: argparse.Namespace) -> int:
     print(
         f"{joined.node} is admitted to the cluster {joined.cluster} as node {joined.node_id}. Start its service with:"
     )
-    print(f"  clussvc run --config {options.config}")
+    print(f"  {_start_command(options.config)}")
     return 0
 
 

@@ -460,7 +460,7 @@ class Runtime:
             reason = f": {self._view.note}" if self._view.note else ""
             raise ClusterError(
                 "no-configuration",
-                f"this node has not received the cluster's configuration yet{reason}",
+                f"this node is not ready yet{reason}",
                 retryable=True,
             )
         return config

@@ -215,11 +215,11 @@ def refuse_second_cluster(path: Path, data: Path, wanted: str = "") -> None:
             name = ""
             with contextlib.suppress(ClusterError, OSError, ValueError):
                 name = f" {read_node_config(path).cluster!r}"
-            target = f" {wanted!r}" if wanted else ""
+            target = f", so it cannot be set up again for {wanted!r}" if wanted else ""
             raise ClusterError(
                 "already-a-node",
-                f"this machine is already a node of the cluster{name} ({sign} exists), so it cannot become a node of "
-                f"a cluster{target}; to reset it, run 'cluster node /stop' and then 'cluster node /forcecleanup'",
+                f"this machine is already a node of the cluster{name} ({sign} exists){target};"
+                " to reset it, run 'cluster node /stop' and then 'cluster node /forcecleanup'",
             )
 
 

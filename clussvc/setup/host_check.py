@@ -48,7 +48,7 @@ def check_candidate(peers: Mapping[str, Sequence[str]], port: int) -> dict[str, 
 
 def missing_rules(files: Sequence[ServerFile], run_directory: Path) -> dict[str, str]:
     """Return the programs whose AppArmor profiles deny them their files, each with the remedy."""
-    found = {}
+    found: dict[str, str] = {}
     for server in dict.fromkeys(each.server for each in files):
         programs, rules = SERVERS[server].programs, [_rule(each) for each in files if each.server == server]
         if server == "Samba":

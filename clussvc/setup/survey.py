@@ -95,7 +95,9 @@ def survey() -> None:
 
 def _facts(cluster: str) -> dict[str, Any]:
     if os.geteuid():
-        raise ClusterError("access-denied", "only root can make this machine a node; write root@HOST")
+        raise ClusterError(
+            "access-denied", "only root can make this machine a node; write root@HOST, or join it with a token and sudo"
+        )
     name = platform.node().split(".")[0]
     refuse_second_cluster(DEFAULT_FILE, DEFAULT_DATA)
     call_extensions(DEFAULT_FILE, "check", cluster, name)

@@ -40,7 +40,7 @@ def service_program(args: Sequence[str], *, quiet: bool = False) -> list[str]:
     import subprocess
 
     finished = subprocess.run(
-        [sys.executable, "-m", "clussvc.service.main", *args, *(("--config", config) if config else ())],
+        [sys.executable, "-P", "-m", "clussvc.service.main", *args, *(("--config", config) if config else ())],
         check=False,
         text=True,
         capture_output=quiet,

@@ -129,7 +129,11 @@ def _created_screen(session: Session, name: str, other_groups: Sequence[str]) ->
     resources = [one for one in session.call("Resource", "status") if one["group"].casefold() == name.casefold()]
     rows = render.RESOURCES.lines((one["name"], one["group"], one["node"], one["state"]) for one in resources)
     found = session.call("Insight", "validate", [name, *other_groups]) if session.has_insight else []
-    session.advise(f'Bring it online with: cluster group "{name}" /online. Check again with: cluster validate "{name}"')
+    start, check = f'cluster group "{name}" /online', f'cluster validate "{name}"'
+    if any(each["level"] == "fail" for each in found):
+        session.advise(f"Fix the problems above, and check again with: {check}. Then bring it online with: {start}")
+    else:
+        session.advise(f"Bring it online with: {start}. Check again with: {check}")
     text = "\n".join([group.text, "", *rows, "", *(each["text"] for each in found)]).rstrip()
     return Screen(text=text, data=[{**group.data[0], "made": resources, "findings": found}])
 

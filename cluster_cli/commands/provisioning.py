@@ -24,9 +24,11 @@ def create(invocation: Invocation, session: Session, name: str) -> Screen:
         raise CommandFailed(bad.status, bad.message, bad.code)
     directory = certificate_folder(name)
     if (directory / "key.pem").exists():
-        raise CommandFailed(
-            87, f"{directory} holds the certificate of another cluster; move it away first.", "bad-argument"
+        message = (
+            f"A cluster named {name} was created before; {directory} holds your certificate for it. To add machines,"
+            f" run 'cluster {name} /addnodes /nodes:HOST'. If that cluster no longer exists, delete the directory."
         )
+        raise CommandFailed(87, message, "bad-argument")
     found = _validated(invocation, session, name)
     (first, host), *others = found.hosts.items()
     session.progress(
@@ -35,7 +37,7 @@ def create(invocation: Invocation, session: Session, name: str) -> Screen:
     args = [f"--quorum={invocation.argument('quorumresource') or 'majority'}", *["--force"] * invocation.has("force")]
     args += [f"--max-log-size={invocation.argument('maxlogsize') or 0}", f"--profile={found.profile}"]
     ssh.run(host, "clussvc", "create", f"--cluster={name}", *args, *found.node_arguments(first))
-    _start(host)
+    _start(host, f"run there: cluster /addnodes /nodes:{','.join(each for _, each in others)}" if others else "")
     output = ssh.run(
         host,
         "cluster",
@@ -81,22 +83,31 @@ def _validated(invocation: Invocation, session: Session, cluster: str, subnets: 
 def _join(session: Session, found: Survey, hosts: dict[str, str]) -> Screen:
     for at, (name, host) in enumerate(hosts.items()):
         session.progress(f"Adding {name}...")
+        add_command, rest = f"cluster {session.target or '.'} /addnodes /nodes:", [*hosts.values()][at:]
         try:
             token = session.call("Cluster", "make_join_token", name, 600)
             ssh.run(host, "clussvc", "join", "-", *found.node_arguments(name), stdin_text=token)
         except CommandFailed as failed:
-            rest = f"cluster {session.target or '.'} /addnodes /nodes:{','.join([*hosts.values()][at:])}"
-            raise CommandFailed(
-                failed.report.status, f"{failed}\nFix that, then continue with: {rest}", failed.report.code
-            ) from failed
-        _start(host)
+            raise _with_advice(failed, f"Fix that, then continue with: {add_command}{','.join(rest)}") from failed
+        _start(host, f"continue with: {add_command}{','.join(rest[1:])}" if rest[1:] else "")
         _wait_up(session, name)
         certificates.update_addresses(session)
     return node.status(session, None)
 
 
-def _start(host: str) -> None:
-    ssh.run(host, "systemctl", "enable", "--now", "clussvc")
+def _start(host: str, next_step: str) -> None:
+    try:
+        ssh.run(host, "systemctl", "enable", "--now", "clussvc")
+    except CommandFailed as failed:
+        advice = (
+            f"{host} is a node now, but its service did not start. Fix that, and run 'systemctl enable --now clussvc'"
+            " there."
+        )
+        raise _with_advice(failed, f"{advice} Then {next_step}" if next_step else advice) from failed
+
+
+def _with_advice(failed: CommandFailed, advice: str) -> CommandFailed:
+    return CommandFailed(failed.report.status, f"{failed}\n{advice}", failed.report.code)
 
 
 def _wait_up(session: Session, name: str) -> None:

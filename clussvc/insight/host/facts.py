@@ -76,6 +76,8 @@ class Firewall:
     """The output of ``iptables-save`` by IP version."""
     readable: bool = True
     """False if none of these programs is installed, or if the service may not use them."""
+    lacks_nft: bool = False
+    """True if firewalld runs although ``nft`` is missing. iptables does not show its rules."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

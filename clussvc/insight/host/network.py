@@ -18,6 +18,10 @@ _AREA = "firewall"
 def firewall_findings(facts: HostFacts, needs: Needs) -> Iterator[Finding]:
     """Report each port that the firewall closes, with the command that opens it."""
     incomplete = any(each.startswith(("'nft", "'iptables", "'ip6tables")) for each in facts.failures)
+    if facts.firewall.lacks_nft and not incomplete:
+        text = "firewalld is running, but its rules cannot be read without the program nft."
+        yield Finding(WARNING, _AREA, text, "Install the package nftables, and validate again.")
+        return
     if not facts.firewall.readable and not incomplete:
         yield Finding(PASS, _AREA, "The firewall was not examined, because that needs root and nft or iptables.")
         return
@@ -94,7 +98,7 @@ def _remedy(name: str, command: str, option: str, ports: Sequence[Port]) -> str:
     return (
         f"Run: {commands}"
         if name == "ufw"
-        else f"Add the same to the rules that are loaded at boot, and run: {commands}"
+        else f"Allow these ports in the file that {name} loads at boot. To open them now, run: {commands}"
     )
 
 

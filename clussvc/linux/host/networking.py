@@ -15,6 +15,8 @@ from clussvc.linux.host.reading import HostReader, ini_value
 from clussvc.linux.net import rtnetlink
 
 _NETWORKD_DIRECTORIES: Final = ("/etc", "/run", "/usr/local/lib", "/usr/lib")
+_FIREWALLD_DOWN = (36, 251, 252)
+"""The exit codes of firewall-cmd without D-Bus, and for a firewalld that has failed or does not run."""
 _CAP_NET_ADMIN: Final = 1 << 12
 
 
@@ -27,7 +29,13 @@ def read_firewall(host: HostReader) -> Firewall:
     # With "-t filter", the legacy programs would load the table into the kernel.
     saved = {4: host.run("iptables-save"), 6: host.run("ip6tables-save")}
     iptables = {version: text for version, text in saved.items() if text is not None}
-    return Firewall(nftables=objects or (), iptables=iptables, readable=objects is not None or bool(iptables))
+    return Firewall(
+        nftables=objects or (),
+        iptables=iptables,
+        readable=objects is not None or bool(iptables),
+        lacks_nft=objects is None
+        and host.run("firewall-cmd", "--state", accepted=(0, *_FIREWALLD_DOWN)) == "running\n",
+    )
 
 
 def _nftables(host: HostReader) -> tuple[Mapping[str, Any], ...] | None:

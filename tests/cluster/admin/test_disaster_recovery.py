@@ -52,9 +52,10 @@ def test_validate_create_back_up_and_recover(directory):
         refusal = sh(create, code=13)
         assert "large packets do not arrive from NODE1 to NODE2" in refusal
         assert "NODE2: nftables blocks TCP port 3344" in refusal
-        sh(refusal.partition("at boot, and run: ")[2].splitlines()[0], two)
+        sh(refusal.partition("To open them now, run: ")[2].splitlines()[0], two)
         lab.switch_ip(f"link set {two.port} mtu 1500")
         assert sh(create).count(" Up") == 2
+        assert "cluster SHOP /addnodes /nodes:" in sh(create, code=87)
         assert "joined SHOP NODE2" in sh("cat /etc/told", two)
 
         (directory / "g.yaml").write_text(

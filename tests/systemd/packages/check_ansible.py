@@ -31,6 +31,11 @@ def test_a_database_survives_an_interrupted_upgrade(dist, deb, next_deb, tmp_pat
         assert set(network.hosts) == control.succeed("playbook", "site.json").changed
         assert set() == control.succeed("playbook", "site.json").changed
 
+        # This is the state in which dpkg leaves a package if it is killed while unpacking.
+        second.sh("sed -i '/^Package: clussvc$/{n;s/ok installed/reinstreq half-installed/}' /var/lib/dpkg/status")
+        assert {"node2"} == control.succeed("playbook", "site.json", "--limit", "node2").changed
+        assert "ok installed" in second.sh("dpkg --status clussvc")
+
         first.sh(f"cluster group create SQL --template postgresql-ha address={ADDRESS}/24")
         first.sh("cluster group start SQL --on node2 --timeout 3min")
         second.sh("psql -h /var/lib/postgresql/SQL -U postgres -c \"create user shop superuser password 'word'\"")

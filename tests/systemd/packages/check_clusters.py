@@ -32,6 +32,27 @@ def test_four_commands_lead_to_a_service_that_fails_over(release, dist, deb, tmp
         eventually(lambda: network.serving() not in ("failed", owner), "another node replies", timeout_s=90)
 
 
+def test_a_creation_that_fails_names_the_next_step(dist, tmp_path):
+    with three_machines(tmp_path, minimal_root("trixie"), dist) as network:
+        enable_ssh(network, tmp_path / "key")
+        first, second, third = network.hosts.values()
+        create = f"cluster DEMO /create /nodes:node1,node2,node3 {PROFILE}"
+        for machine in (first, second):
+            machine.sh("dpkg -i /srv/dist/*.deb; systemctl mask clussvc")
+        assert "node3: clussvc is not installed" in first.sh(create, fails=True)
+        third.sh("dpkg -i /srv/dist/*.deb")
+
+        command = create
+        for count, machine in enumerate((first, second), 1):
+            advice = first.sh(command, fails=True)
+            repair, command = re.search(r"and run '(.*)' there\. Then .*?: (.*)", advice).groups()
+            machine.sh(f"systemctl unmask clussvc; {repair}")
+            _wait_until_up(first, count)
+        first.sh(command)
+
+        _wait_until_up(first, 3)
+
+
 def test_upgrade_under_load_restarts_resources_only_in_planned_moves(dist, deb, previous_deb, tmp_path):
     # The previous package needs the Python of the machine that built it.
     with three_machines(tmp_path, Path("/"), dist) as network:

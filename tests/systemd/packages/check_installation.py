@@ -92,6 +92,31 @@ def test_failed_installations_leave_the_node_running(machine, next_deb):
     machine.sh("dpkg --purge clussvc; test ! -e /usr/lib/clussvc; test -e /var/lib/clussvc/keys; ! pgrep -x sleep")
 
 
+def test_deb_ignores_a_foreign_python_environment(machine):
+    for name in ("yaml", "json", "click", "argparse"):
+        machine.write(f"/root/{name}.py", "raise SystemExit('foreign')")
+    machine.write("/root/own.py", "print('own')")
+    machine.sh("dpkg -i /srv/dist/*.deb")
+
+    created = machine.sh("PYTHONHOME=/none PYTHONPATH=/root cluster ONE /create /ipaddr:127.0.0.1 /quorum:local")
+
+    assert "systemctl enable --now clussvc" in created
+    assert "own\n" == machine.sh(f"PYTHONPATH=/root {PYTHON} -Pc 'import own'")
+
+
+def test_firewalld_is_reported_and_survives_the_removal(dist, tmp_path):
+    with host(tmp_path, minimal_root("trixie"), dist) as machine:
+        Archive(tmp_path, "trixie").run_on(machine, "install", "firewalld")
+        machine.sh("dpkg -i /srv/dist/*.deb; systemctl restart firewalld")
+        machine.sh("firewall-cmd --permanent --add-service=clussvc; firewall-cmd --reload")
+        start_node(machine)
+        assert "Install the package nftables" in machine.run("cluster", "validate").stdout
+
+        machine.sh("dpkg --purge clussvc; firewall-cmd --reload; firewall-cmd --query-service=clussvc")
+
+        assert "its service is not enabled" in machine.sh("dpkg -i /srv/dist/*.deb")
+
+
 def test_deb_survives_an_upgrade_from_debian_12_to_13(dist, tmp_path):
     with host(tmp_path, minimal_root("bookworm"), dist) as machine:
         Archive(tmp_path, "bookworm").run_on(machine, "install", "python3")

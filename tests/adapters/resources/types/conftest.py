@@ -24,7 +24,7 @@ from tests.adapters.resources.conftest import SLOWNESS, Driver, spec
 from tests.programs import usable
 
 FIRST, SECOND = "10.77.0.51", "10.77.0.52"
-TIMEOUT_S = 180 * min(SLOWNESS, 4)
+TIMEOUT_S = 180 * SLOWNESS
 MACHINE = f"""
 ip link set lo up; ip link add eth0 up type veth peer name client; ip link set client up
 ip address add {FIRST}/24 dev eth0; ip address add {SECOND}/24 dev eth0

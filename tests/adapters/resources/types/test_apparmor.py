@@ -176,6 +176,7 @@ def test_container(site, image):
     assert re.search(r"containers-default\S* \(enforce\)", site.fails(prints_label))
 
 
+@pytest.mark.timeout(2400)
 def test_message_queuing_and_trigger(site):
     """The type's own test starts three brokers, which takes too long under emulation."""
     broker = site.online(site.resource("Message Queuing", Password=messaging.PASSWORD))
