@@ -11,6 +11,7 @@ relative path is resolved against the disk on which the resource depends.
 import contextlib
 import glob
 import os
+import re
 import shlex
 import shutil
 import socket
@@ -66,7 +67,11 @@ def check_config(values: Any, trial: Any) -> str:
     if (path := _config_file(values, trial)) is None:
         return ""
     program, user = (str(values.get(name, DEFAULTS[name])) for name in ("Program", "User"))
-    output = trial.run([program, path, f"--{END}", "1"], user=user, folder="/").output
+    # Redis 8 reports unknown directives only after it has begun to start, so it must touch no file of the real server.
+    isolated = ["--daemonize", "no", "--logfile", "", "--pidfile", "", "--port", "0", "--cluster-enabled", "no"]
+    output = trial.run([program, path, *isolated, f"--{END}", "1"], user=user, folder="/").output
+    if unknown := [each for each in re.findall(r"# +>>> '([^\s']+)", output) if each != END]:
+        return f"Redis rejects ConfigFile: it does not know {', '.join(unknown)}"
     if END in output or (not trial.online and "No such file" in output):
         return ""
     # The line itself may hold a password.

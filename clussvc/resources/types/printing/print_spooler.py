@@ -95,8 +95,9 @@ class PrintSpooler(ServerType):
         settings = trial.write("cupsd.conf", _settings(values, ["127.0.0.1"], trial.folder))
         files = trial.write("cups-files.conf", _files(trial.folder, trial.folder))
         done = trial.run(["cupsd", "-t", "-c", str(settings), "-s", str(files)], environment={"LC_ALL": "C"})
-        if done.status:
-            return rejection(trial, "CUPS", re.sub(r" on line \d+( of \S+)?", "", done.output))
+        # Newer versions of CUPS report an unknown directive, but succeed.
+        if done.status or "Unknown directive" in done.output:
+            return rejection(trial, "CUPS", re.sub(r' on line \d+( of \S+)?|".*" is OK\.', "", done.output))
         return missing_directory(trial, "DefaultSpoolDirectory", str(values["DefaultSpoolDirectory"]), is_created=True)
 
     def start(self) -> None:

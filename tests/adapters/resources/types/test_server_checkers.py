@@ -41,7 +41,7 @@ NGINX = "pid {0}/pid; events {{}} http {{ access_log {0}/log; server {{ listen 1
 SCRIPT_FILES = [
     ("nginx", "nginx", NGINX, "evnts {{}}", "evnts"),
     ("haproxy", "haproxy", 'listen web\n bind "${{CLUSSVC_ADDRESS}}:80"\n', "frontent web\n", "frontent"),
-    ("redis-server", "redis", "requirepass word", "requirepas word", "requirepas"),
+    ("redis-server", "redis", "requirepass word\ndaemonize yes\nlogfile /dev/null", "requirepas word", "requirepas"),
     (
         "mariadbd",
         "mariadb",
