@@ -11,6 +11,7 @@ from __future__ import annotations
 import argparse
 import faulthandler
 import gc
+import io
 import os
 import signal
 import socket
@@ -75,6 +76,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
         os.close(options.lease_fd)
     run_directory: Path = options.run_folder.resolve()
     run_directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+    if isinstance(sys.stdout, io.TextIOWrapper):  # What scripts print would otherwise stay in the buffer.
+        sys.stdout.reconfigure(line_buffering=True)
     catalogue = TypeCatalogue()
     with socket.socket(fileno=options.fd) as connection:
         monitor = ResourceMonitor(

@@ -53,7 +53,8 @@ def test_an_undetected_crash_is_reported(tmp_path) -> None:
     assert any("No failure was detected" in remark for remark in outcome.remarks)
 
 
-def test_a_failed_start_is_reported_with_its_cause(tmp_path) -> None:
+def test_a_failed_start_is_reported_with_its_cause(tmp_path, monkeypatch) -> None:
+    monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
     text = BLIND + "def online(resource):\n    print('looking')\n    raise OSError('no license')\n"
 
     outcome = tried(tmp_path, text)
