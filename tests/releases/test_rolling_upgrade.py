@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -86,7 +87,7 @@ def test_a_rolling_upgrade_under_load(cluster: Cluster, old: Path, release: Rele
         if replaced is lab[2]:
             assert f"supports only level {release.level}" in lab[2].cluster("/upgrade").stderr
             report = lab[2].cluster("--output=json", "validate").stdout
-            assert f"{lab[3].name}: The host was not checked: it runs an earlier release" in report
+            assert re.search(f"{lab[3].name}: The host was not checked: .*runs an earlier release", report)
     cluster.command("group", GROUP, f"/moveto:{lab[2].name}", "/wait:60")
     probe.wait_answered(since_s=time.monotonic())
     gap = longest_gap(probe.stop(), since_s=start_s)

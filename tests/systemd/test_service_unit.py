@@ -38,7 +38,8 @@ def test_systemd_keeps_restarting_after_repeated_start_failures(installed: Machi
     """
     starts, room = installed.directory / "starts", installed.directory / "room"
     program = f"sh -c 'echo >>{starts}; test -e {room} && exec sleep 1000'"
-    installed.write(f"{UNIT}.d/refusal.conf", f"[Service]\nRestartSec=10ms\nExecStart=\nExecStart={program}\n")
+    delay = "RestartSec=10ms\nRestartMaxDelaySec=20ms"
+    installed.write(f"{UNIT}.d/refusal.conf", f"[Service]\n{delay}\nExecStart=\nExecStart={program}\n")
     installed.run("systemctl", "daemon-reload", check=True)
     try:
         installed.run("systemctl", "start", "clussvc")

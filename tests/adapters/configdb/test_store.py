@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 from alembic.autogenerate import compare_metadata
 from alembic.runtime.migration import MigrationContext
-from sqlalchemy import Engine, Table, create_engine, event, inspect, select
+from sqlalchemy import Engine, NullPool, Table, create_engine, event, inspect, select
 
 from clussvc import codec
 from clussvc.configdb import tables
@@ -133,7 +133,7 @@ def test_the_parts_of_a_group_have_columns() -> None:
 
 
 def engine_on(path: Path) -> Engine:
-    return create_engine("sqlite://", creator=lambda: sqlite3.connect(path))
+    return create_engine("sqlite://", creator=lambda: sqlite3.connect(path), poolclass=NullPool)
 
 
 def test_migrations_produce_the_declared_schema(path: Path) -> None:

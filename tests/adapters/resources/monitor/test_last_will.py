@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import signal
 import socket
@@ -116,7 +117,8 @@ def test_a_monitor_that_was_killed_keeps_the_will_unsent(dying: Dying) -> None:
     wait_until(lambda: not any(alive(pid) for pid in dying.monitors), "both monitors to end")
     assert dirty_monitors(dying.run) == ("own",)
     assert dying.nothing_is_said()
-    os.kill(dying.applications[1], signal.SIGKILL)
+    with contextlib.suppress(ProcessLookupError):  # It may have died with its monitor.
+        os.kill(dying.applications[1], signal.SIGKILL)
 
 
 def test_no_will_is_sent_while_the_service_is_alive(tmp_path: Path) -> None:

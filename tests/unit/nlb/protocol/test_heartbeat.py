@@ -264,7 +264,8 @@ def test_the_analyser_reads_every_field(tmp_path: Path) -> None:
     assert seen[1] == ""
     assert numbers == [ETHERTYPE, 0xC0DE01BF, 0x0204, 3, 3, 1, ConvergenceState.STABLE, 2, 0xDEADBEEF, 12_345]
     assert seen[5:7] == ["192.0.2.10", "192.0.2.3"]
-    assert [int(each, 0) for each in seen[13:18]] == [1, 0, 1, 2, 0x1234]
+    assert seen[13:16] in (["1", "0", "1"], ["True", "False", "True"])  # This depends on the version of tshark.
+    assert [int(each, 0) for each in seen[16:18]] == [2, 0x1234]
     for column, row_sent in enumerate(
         (SAMPLE.codes, SAMPLE.current, SAMPLE.new, SAMPLE.idle, SAMPLE.ready, SAMPLE.weights), 18
     ):

@@ -26,8 +26,8 @@ from tests.adapters.resources.types.disk.test_layers import (
 )
 from tests.adapters.resources.types.disk.test_suspension import (
     ONLINE,
-    PARTITION_AT,
     Group,
+    add_partition,
     attached,
     blank,
     checksum,
@@ -118,7 +118,7 @@ def test_a_reserved_disk_resumes_only_with_its_reservation(machine: Machine) -> 
     image = blank(machine, 17)
     with KernelTarget(Path(image)) as target:
         for node in (1, 2):
-            run("addpart", target.place(node), "1", str(PARTITION_AT // 512), str(16 << 11))
+            add_partition(target.place(node), 16)
         here, there = target.place(1) + "1", elsewhere(machine, target.place(2) + "1")
         run("mkfs.ext4", "-q", here)
         group = Group(machine, here)

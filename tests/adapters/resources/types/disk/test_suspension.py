@@ -6,11 +6,13 @@ Every file system that is frozen here was made by the test, and is thawed when t
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import errno
 import fcntl
 import hashlib
 import os
 import signal
+import struct
 import sys
 from collections.abc import Iterator
 from dataclasses import replace
@@ -30,6 +32,7 @@ from tests.adapters.resources.types.disk.test_layers import another_node, run
 __all__ = ["machine"]
 pytestmark = [needs_loops, needs_freezer]
 ONLINE, FAILED, OFFLINE = ResourceState.ONLINE, ResourceState.FAILED, ResourceState.OFFLINE
+BLKPG = 0x1269
 PARTITION_AT = 1 << 20
 ZEROS = bytes(1 << 16)
 
@@ -151,6 +154,13 @@ def blank(machine: Machine, size_mb: int) -> str:
     return str(path)
 
 
+def add_partition(disk, size_mb):
+    """Give the kernel a partition 1 without writing a partition table. Debian 13 has no addpart(8)."""
+    partition = ctypes.create_string_buffer(struct.pack("qqi132x", PARTITION_AT, size_mb << 20, 1))
+    with open(disk, "rb") as device:
+        fcntl.ioctl(device, BLKPG, struct.pack("iiiP", 1, 0, len(partition), ctypes.addressof(partition)))
+
+
 @contextlib.contextmanager
 def storage(machine: Machine, kind: str, shape: str) -> Iterator[tuple[str, str]]:
     """Yield the value of Disk, and the file that holds its data."""
@@ -160,7 +170,7 @@ def storage(machine: Machine, kind: str, shape: str) -> Iterator[tuple[str, str]
     with contextlib.ExitStack() as stack:
         disk = image if shape == "file" else stack.enter_context(attached(image, "--partscan"))
         if shape == "partition":
-            run("addpart", disk, "1", str(PARTITION_AT // 512), str(size_mb << 11))
+            add_partition(disk, size_mb)
             disk += "p1"
             run(*maker, disk)
         yield disk, image
