@@ -16,6 +16,7 @@ from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, WaitStat
 from cluster_cli.survey import Survey, survey
 
 UP_WITHIN_S = 120.0
+SUBNETS_WITHIN_S = 30.0
 
 
 def create(invocation: Invocation, session: Session, name: str) -> Screen:
@@ -56,14 +57,21 @@ def create(invocation: Invocation, session: Session, name: str) -> Screen:
 
 def add(invocation: Invocation, session: Session) -> Screen:
     """Add the machines to the cluster, with addresses on its existing networks in their order."""
-    networks = [each for each in session.call("Network", "status") if each["address"]]
-    subnets = tuple(str(ipaddress.ip_network(f"{each['address']}/{each['mask']}")) for each in networks)
+    # A new cluster learns its subnets a few seconds after its first node is up.
+    session.wait(lambda: WaitState.DONE if _subnets(session) else WaitState.PENDING, SUBNETS_WITHIN_S)
+    if not (subnets := _subnets(session)):
+        raise CommandFailed(87, "The cluster's subnets are not known; add the machines with /join.", "bad-argument")
     found = _validated(invocation, session, session.call("Cluster", "version")["cluster"], subnets)
     if tuple(found.networks) != subnets:
         raise CommandFailed(
             87, f"Each machine needs an address in {', '.join(subnets)}; or use /join there.", "bad-argument"
         )
     return _join(session, found, found.hosts)
+
+
+def _subnets(session: Session) -> tuple[str, ...]:
+    networks = [each for each in session.call("Network", "status") if each["address"]]
+    return tuple(str(ipaddress.ip_network(f"{each['address']}/{each['mask']}")) for each in networks)
 
 
 def _validated(invocation: Invocation, session: Session, cluster: str, subnets: tuple[str, ...] = ()) -> Survey:
