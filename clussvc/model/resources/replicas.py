@@ -9,6 +9,7 @@ from typing import Final
 
 PROMOTION_SCORE_MAX: Final = 2**63 - 1
 STATUS_TEXT_MAX: Final = 400
+JOB_TOPIC: Final = "database job"
 NOT_STREAMING: Final = "is not streaming from the primary"
 """How the status text of a disconnected replica begins."""
 

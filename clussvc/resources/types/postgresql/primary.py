@@ -20,6 +20,7 @@ import os
 import shutil
 import signal
 from collections.abc import Callable, Mapping
+from pathlib import Path
 from typing import Any, ClassVar, Final, TypeVar
 
 from clussvc.linux.process.tree import started_at
@@ -28,12 +29,15 @@ from clussvc.model.errors import ClusterError
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Copies, Resource, ResourceType
 from clussvc.resources.types.postgresql.replication import promotion
+from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster
 from clussvc.resources.types.postgresql.replication.sync import SyncStandbyManager, create_slot_sql
 from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, SqlSession, driver_problems
+from clussvc.resources.types.postgresql.server.data_sets import make_directory
 from clussvc.resources.types.postgresql.server.health import STALL_TIMEOUT_S, WriteProbe, free_connections
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin, origin_of, record_origin
+from clussvc.resources.types.postgresql.server.shutdown import only_archiver_remains
 from clussvc.resources.types.postgresql.server.timelines import fill_gaps, newest_timeline
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 
@@ -93,6 +97,8 @@ class PostgreSQLPrimary(ResourceType):
         self._sync: SyncStandbyManager | None = None
         self._probe: WriteProbe | None = None
         self._record: dict[str, Any] = {}
+        self._standby: ReplicaLayout | None = None
+        """In a standby cluster: the local replica, which is only watched."""
         self._pidfd = -1
 
     def open(self) -> None:
@@ -102,6 +108,10 @@ class PostgreSQLPrimary(ResourceType):
     def online(self) -> None:
         """Promote the local replica, in an order that loses no acknowledged commit."""
         layout = ReplicaLayout.of(self.resource.provider(REPLICA_TYPE).properties)
+        self._standby = layout if is_standby_cluster(self.resource.provider(REPLICA_TYPE).properties) else None
+        if self._standby:
+            wait_for(self.resource, layout.responds, "the standby did not answer", limit_ms=NO_LIMIT_MS)
+            return
         copies = self.resource.tell_copies(None)
         if not copies.nodes and not layout.has_data:
             self._make_data(layout)
@@ -199,6 +209,8 @@ class PostgreSQLPrimary(ResourceType):
 
     def prepare_offline(self) -> None:
         """Run a checkpoint while clients are still served, and wait for synchronous replicas that are reconnecting."""
+        if self._standby:
+            return
         with self._layout.connect(self.resource.pending_timeout_ms / 2_000) as session:
             session.query("checkpoint")
             if self._sync is not None:
@@ -217,11 +229,15 @@ class PostgreSQLPrimary(ResourceType):
                 limit_ms = self.resource.pending_timeout_ms * 3 // 4
                 wait_for(
                     self.resource,
-                    lambda: started_at(server) != self._record["started"],
+                    lambda: started_at(server) != self._record["started"] or only_archiver_remains(layout.data),
                     "the primary did not stop",
                     limit_ms=limit_ms,
                     every_ms=5,
                 )
+                if only_archiver_remains(layout.data):
+                    # The server can no longer write. The replica resource ends it, and archives the remaining WAL.
+                    self._record = {}
+                    self.resource.forget()
         self.terminate()
 
     def terminate(self) -> None:
@@ -247,6 +263,8 @@ class PostgreSQLPrimary(ResourceType):
 
     def resume(self) -> None:
         """Check that the promoted server has survived, and do not count the suspension as a stalled disk."""
+        if self._standby:
+            return
         if not self._record or started_at(self._record["server"]) != self._record["started"]:
             raise ClusterError("not-alive", "the database server was stopped during the suspension")
         if self._probe is not None:
@@ -254,6 +272,8 @@ class PostgreSQLPrimary(ResourceType):
 
     def looks_alive(self) -> bool:
         """Check that the promoted server runs and, if another replica could take over, that it has disk space."""
+        if self._standby:
+            return self._standby.responds()
         if (
             (sync := self._sync)
             and sync.has_sync_standby
@@ -266,6 +286,9 @@ class PostgreSQLPrimary(ResourceType):
 
     def is_alive(self) -> bool:
         """Check that the server answers as a primary. Waits for one that is in crash recovery after a backend died."""
+        if self._standby:
+            problem = "the standby did not answer"
+            return wait_for(self.resource, self._standby.responds, problem, limit_ms=QUERY_TIMEOUT_MS)
         problem = "the server did not answer as a primary"
         return self.looks_alive() and bool(
             wait_for(self.resource, self.answers_as_primary, problem, limit_ms=QUERY_TIMEOUT_MS)
@@ -294,6 +317,7 @@ class PostgreSQLPrimary(ResourceType):
                 "them, or set Initialize=1 to create a new database",
             )
         programs = data.find_programs(str(self.resource.provider(REPLICA_TYPE).ProgramFolder))
+        wal = self.resource.provider(REPLICA_TYPE).properties.get("WalFolder")
         # Small segments: a new primary copies its last WAL segment and sends all of it to each replica while clients
         # wait.
         data.initdb(
@@ -302,6 +326,7 @@ class PostgreSQLPrimary(ResourceType):
             programs,
             layout.user,
             "--wal-segsize=4",
+            *([f"--waldir={make_directory(layout, Path(str(wal)))}"] if wal else []),
             mark=lambda new: record_origin(layout, Origin.MADE, new),
         )
         self.resource.log_information(f"a new database was created in {layout.data}")

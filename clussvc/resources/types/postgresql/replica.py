@@ -40,10 +40,14 @@ from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, Process, Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
+from clussvc.resources.types.postgresql.backup.scheduler import BackupWorker
 from clussvc.resources.types.postgresql.config.checks import check_properties
 from clussvc.resources.types.postgresql.config.effects import remark_on_replica
 from clussvc.resources.types.postgresql.config.manager import IS_PRIMARY, ConfigManager
 from clussvc.resources.types.postgresql.config.settings import PENDING, settings_problems
+from clussvc.resources.types.postgresql.monitoring.figures import FigureWorker
+from clussvc.resources.types.postgresql.replication.durability import DurabilityWorker
+from clussvc.resources.types.postgresql.replication.slots import SlotWorker
 from clussvc.resources.types.postgresql.replication.sync import node_of, priorities_in
 from clussvc.resources.types.postgresql.replication.upstream import ReplayProgress, Upstream
 from clussvc.resources.types.postgresql.server import data_directory as data
@@ -55,14 +59,17 @@ from clussvc.resources.types.postgresql.server.connection import (
     driver_problems,
     literal,
 )
+from clussvc.resources.types.postgresql.server.data_sets import finish_exchange
 from clussvc.resources.types.postgresql.server.layout import DUMMY_STANDBY, ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin, discard_code, settle_origin, unlogged_tables
 from clussvc.resources.types.postgresql.server.probe import find_server
 from clussvc.resources.types.postgresql.server.replay import Replay
 from clussvc.resources.types.postgresql.server.timelines import newest_timeline, remove_diverged_histories
 from clussvc.resources.types.postgresql.server.waiting import wait_for
+from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
 from clussvc.resources.value_rules import check_absolute
 
+WORKERS: Final[tuple[type[Worker], ...]] = (DurabilityWorker, SlotWorker, BackupWorker, FigureWorker)
 SETTINGS_EVERY_S: Final = 2.0
 RESTARTS_APART_S: Final = 2 * SETTINGS_EVERY_S
 """Replicas that need a restart are staggered by their instance numbers."""
@@ -153,9 +160,15 @@ class PostgreSQLReplica(ResourceType):
                 doc="The code from the error message of a failed replica. It discards exactly the data that the "
                 "message names.",
             ),
+            PropertyInfo(
+                name="WalFolder",
+                kind="S",
+                doc="A directory for the WAL of new replicas, usually on a separate disk. By default it is pg_wal.",
+            ),
+            *(each for worker in WORKERS for each in worker.properties),
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",), everywhere=True),),
-        version=3,
+        version=4,
     )
     processes_only: ClassVar[bool] = True
     suspension_limits: ClassVar[str] = "Not while it is being restarted, rewound or replaced by a base backup."
@@ -185,6 +198,7 @@ class PostgreSQLReplica(ResourceType):
         """Check the rules that do not depend on the node."""
         directory = str(values.get("Folder") or "")
         problems = [*check_absolute(values, "ProgramFolder", "Folder"), *settings_problems(values)]
+        problems += [each for worker in WORKERS for each in worker.check(values)]
         return problems + data.property_problems({**values, "DataFolder": directory, "StopMode": "fast"})
 
     @classmethod
@@ -199,7 +213,7 @@ class PostgreSQLReplica(ResourceType):
             users=[str(values["User"])],
             ports=[] if runs else [layout.port],
         )
-        return (*problems, *driver_problems())
+        return (*problems, *driver_problems(), *(each for worker in WORKERS for each in worker.ready(values)))
 
     def find_running(self) -> str | Activity:
         """Report a server that runs on this node's data directory."""
@@ -215,14 +229,25 @@ class PostgreSQLReplica(ResourceType):
             {name: self.resource.properties[name] for name in self.resource.properties}
         )
         self._upstream = Upstream(self.resource, layout, self._programs)
+        self._stopping = threading.Event()
+        self._local = LocalServer(
+            resource=self.resource,
+            layout=layout,
+            programs=self._programs,
+            upstream=self._upstream,
+            stopping=self._stopping,
+        )
+        self._workers = [worker(self._local) for worker in WORKERS]
         self._prepare()
+        finish_exchange(layout)
+        for worker in self._workers:
+            worker.start()
         self._get_data()
         data.check(layout.data, layout.user)
         data.refuse_second_server(layout.data)
         self._upstream.refuse_restore()
-        self._configuration = ConfigManager(self.resource, layout, self._programs())
+        self._configuration = ConfigManager(self.resource, layout, self._programs(), self._managed_settings)
         self._settings = self._configuration.settings
-        self._stopping = threading.Event()
         self._start(self._stopping)
         self._await_server()
         if not self._settings.origin.is_own and self._upstream.is_listening():
@@ -267,7 +292,7 @@ class PostgreSQLReplica(ResourceType):
         """
         names = {name.casefold() for name in changed}
         self._prepare()
-        if names & {"settings", "access"} and not self._repair_attempts and (rejected := self._configure(names)):
+        if not self._repair_attempts and (rejected := self._configure(names)):
             raise ClusterError("bad-property", "; ".join(rejected))
         return not needing_restart(PostgreSQLReplica.info.name, changed)
 
@@ -301,6 +326,11 @@ class PostgreSQLReplica(ResourceType):
         self._layout.prepare(
             str(values["Password"]).strip(), listed(values.get("Access")), readable=bool(values.get("Readable"))
         )
+        for worker in self._workers:
+            worker.prepare()
+
+    def _managed_settings(self) -> dict[str, str]:
+        return {name: value for worker in self._workers for name, value in worker.settings().items()}
 
     def _get_data(self) -> None:
         """Take a base backup of the primary if there are no data, or if an administrator has discarded them."""
@@ -376,6 +406,9 @@ class PostgreSQLReplica(ResourceType):
         layout.refuse_if_promoted()
         if origin is Origin.FOREIGN:
             self._protect_unlogged_tables()
+        self._local.is_primary = self._local.is_streaming = False
+        for worker in self._workers:
+            worker.before_start()
         self._settings.diverged = origin.is_own and self._forget_diverged_timelines()
         self._configuration.prepare_start(origin, is_restart=self._server is not None)
         self._restart_s: float | None = None
@@ -586,6 +619,7 @@ class PostgreSQLReplica(ResourceType):
             self._sent = timeline or self._sent
         # A diverged replica is repeatedly sent WAL that it already has.
         self._steady = self._steady + 1 if timeline and timeline == self._timeline else 0
+        self._local.is_primary, self._local.is_streaming = is_primary == "t", self._steady > STEADY_POLLS
         self._progress.update(replayed, sent=bool(timeline))
         if is_primary == "t" or (
             self._steady > STEADY_POLLS and not self._progress.is_diverged(timeline, self._upstream.timeline)

@@ -26,6 +26,7 @@ from clussvc.resources.types.postgresql.server.conf_files import (
     STOP_TARGETS,
     conf_text,
     listed,
+    quoted,
     read_settings,
 )
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout, slot_of
@@ -49,7 +50,6 @@ AT_LEAST_PRIMARY: Final = {
 """Settings that must be at least the primary's, each with its name in the control file."""
 FIXED: Final = {
     "hot_standby": "on",
-    "synchronous_commit": "on",
     "fsync": "on",
     "wal_log_hints": "on",
     "wal_retrieve_retry_interval": "100ms",
@@ -58,6 +58,7 @@ FIXED: Final = {
     "wal_sender_timeout": "5s",
 }
 RESERVED: Final = frozenset(FIXED) | {
+    "synchronous_commit",
     *("data_directory", "config_file", "hba_file", "listen_addresses", "port", "unix_socket_directories"),
     *("primary_conninfo", "primary_slot_name", "synchronous_standby_names", "wal_keep_size", "max_slot_wal_keep_size"),
 }
@@ -90,6 +91,8 @@ class ServerSettings:
         self._configured: dict[str, int] = {}
         self.raised: dict[str, int] = {}
         """Settings that are raised above their configured values to match the primary."""
+        self.managed: dict[str, str] = {}
+        """Settings that follow from other properties. They override the configured ones."""
         self.origin = Origin.MADE
         """The origin of the data, which decides how the server recovers."""
         self.diverged = False
@@ -230,6 +233,11 @@ class ServerSettings:
             if value != self._running[name] and (name in self._altered or name in self._pinned)
         )
 
+    @property
+    def altered_managed(self) -> list[str]:
+        """The managed settings that ALTER SYSTEM overrides."""
+        return sorted(self.managed.keys() & self._altered.keys())
+
     def _stored(self, name: str) -> str:
         path = self._layout.directory / name
         return path.read_text() if path.exists() else ""
@@ -244,6 +252,7 @@ class ServerSettings:
         needed = {name: int(control.get(f"{known} setting", 0)) for name, known in AT_LEAST_PRIMARY.items()}
         self.raised = {name: value for name, value in needed.items() if value > self._configured[name]}
         text = self._text + "".join(f"{name} = {value}\n" for name, value in self.raised.items())
+        text += "".join(f"{name} = {quoted(value)}\n" for name, value in self.managed.items())
         if text == self._written:
             return False
         self._layout.write(FILE, text)

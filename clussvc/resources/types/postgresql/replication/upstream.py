@@ -100,7 +100,7 @@ class Upstream:
         """
         slot = literal(slot_of(self._resource.node_name))
         lost = f"from pg_replication_slots where slot_name = {slot} and wal_status = 'lost' and not active"
-        return self._query(
+        return self.query(
             f"select pg_drop_replication_slot(slot_name) {lost}",
             create_slot_sql(self._resource.node_name),
             "show synchronous_standby_names",
@@ -108,7 +108,7 @@ class Upstream:
 
     def refuse_other_database(self, identifier: str) -> None:
         """Raise ClusterError(``data-unusable``) unless the local version and system identifier match the primary's."""
-        version, _, theirs = self._query(IDENTITY).partition("|")
+        version, _, theirs = self.query(IDENTITY).partition("|")
         own = data.version_of(self._layout.data)
         if (version, theirs) != (own, identifier):
             raise self.unusable_error(
@@ -138,7 +138,7 @@ class Upstream:
         """
         with self._layout.connect() as session:
             ((mark,),) = session.query(FORCED_START)
-            if self._query(FORCED_START, limit_ms=QUERY_TIMEOUT_MS) in ("", mark):
+            if self.query(FORCED_START, limit_ms=QUERY_TIMEOUT_MS) in ("", mark):
                 return
             ours = Replay(self._layout).wait(self._resource, session).lineage
         if not self.lineage().continues(ours):
@@ -183,17 +183,15 @@ class Upstream:
         """Return the end of the primary's WAL and its history."""
         timeline = self.timeline()
         path = literal(f"pg_wal/{history_name(timeline)}")
-        system, offset, history = self._query(LINEAGE.format(path), limit_ms=QUERY_TIMEOUT_MS).split("|")
+        system, offset, history = self.query(LINEAGE.format(path), limit_ms=QUERY_TIMEOUT_MS).split("|")
         ancestors = parse_history(bytes.fromhex(history).decode(errors="replace"))
         return Lineage(end=WalPosition(system=system, timeline=timeline, offset=int(offset)), ancestors=ancestors)
 
     def timeline(self) -> int:
         """Return the primary's current timeline."""
-        return int(
-            self._query("select pg_walfile_name(pg_current_wal_insert_lsn())", limit_ms=QUERY_TIMEOUT_MS)[:8], 16
-        )
+        return int(self.query("select pg_walfile_name(pg_current_wal_insert_lsn())", limit_ms=QUERY_TIMEOUT_MS)[:8], 16)
 
-    def _query(self, *queries: str, limit_ms: int = CHECKPOINT_TIMEOUT_MS) -> str:
+    def query(self, *queries: str, limit_ms: int = CHECKPOINT_TIMEOUT_MS) -> str:
         """Run queries on the primary with psql, and return the last line of the output."""
         argv = [str(self._programs() / "psql"), "-XAtqw", "-d", f"{self._client_conninfo()} dbname=postgres"]
         argv += [arg for query in queries for arg in ("-c", query)]
@@ -298,6 +296,7 @@ class Upstream:
             "host": text_property(self._resource, "LeaderAddress"),
             "port": self._layout.port,
             "user": ROLE,
+            "dbname": "postgres",
             "passfile": self._layout.directory / "password",
             "application_name": application_name(self._resource.node_name, timeline),
             "connect_timeout": 2,

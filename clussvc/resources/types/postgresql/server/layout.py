@@ -12,6 +12,7 @@
 - ``password``: the replication password.
 - ``made``: the inode number of a data directory that the cluster created, and may therefore replace.
 - ``stopped``: the process id of a server that the primary's resource stopped. It is restarted as a standby.
+- ``data.LABEL`` and ``exchanging``: see :mod:`.data_sets`.
 - ``rewinding``: a rewind is in progress, and no server may use the data until it has finished.
 
 A server always starts as a standby: with ``standby.signal``, and with a dummy synchronous standby that never connects.
@@ -50,6 +51,7 @@ SLOT_PREFIX: Final = "clussvc_"
 KILL_TIMEOUT_S: Final = 5.0
 MARK_TIMEOUT_S: Final = 0.2
 ACCEPTED_RULES: Final = "access.good"
+EXCHANGING: Final = "exchanging"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -73,7 +75,8 @@ class ReplicaLayout:
     @property
     def has_data(self) -> bool:
         """Whether there are data that a server can use."""
-        return bool(data_directory.version_of(self.data)) and not (self.directory / "rewinding").exists()
+        changing = any((self.directory / name).exists() for name in ("rewinding", EXCHANGING))
+        return bool(data_directory.version_of(self.data)) and not changing
 
     def connect(self, limit_s: float = 3.0) -> SqlSession:
         """Open a session as the server's own user."""

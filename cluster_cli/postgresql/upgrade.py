@@ -1,0 +1,9 @@
+"""The commands for upgrades."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from cluster_cli.verbs.parameters import Subject
+
+commands: Final = Subject("postgresql", "")
