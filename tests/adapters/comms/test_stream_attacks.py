@@ -21,6 +21,7 @@ from tests.adapters.comms.test_stream_tcp import (
     TIMEOUT_S,
     Member,
     free_port,
+    introduce,
     is_closed,
     raw_client,
     stranger_context,
@@ -48,12 +49,6 @@ def make(tmp_path: Path, authority: Authority) -> Iterator[Callable[[int], Membe
     yield start
     for member in members:
         member.transport.stop()
-
-
-def introduce(one: Member, two: Member) -> None:
-    one.know(two)
-    two.know(one)
-    wait_until(lambda: one.connected == {two.node_id} and two.connected == {one.node_id})
 
 
 def count(member: Member, what: str) -> int:
@@ -103,17 +98,16 @@ def test_an_evicted_node_is_refused_and_backs_off(
     one, two, three = make(1), make(2), make(3)
     introduce(one, two)
     monkeypatch.setattr(stream_tcp, "DIAL_PAUSE_S", (10_000.0, 10_000.0))
-    one.know(three)
-    three.know(one)
-    wait_until(lambda: one.connected == {3} and three.connected == {1})
+    introduce(one, three)
     two.transport.send(1, FrameKind.RAFT, b"am I still a member?")
     wait_until(lambda: count(one, "refused.unknown-member") == 1)
-    wait_until(lambda: not two.connected)
+    wait_until(lambda: count(two, "connection.closed") + count(two, "connection.lost") == 1)
     for turn in range(200):
         assert three.transport.send(1, FrameKind.RAFT, b"%d" % turn)
         assert one.heard.get(timeout=TIMEOUT_S) == (3, FrameKind.RAFT, b"%d" % turn)
 
     assert count(one, "refused.unknown-member") == 1
+    assert not two.connected
     assert "closed" in two.transport.statistics().last_errors[1] or "lost" in two.transport.statistics().last_errors[1]
 
 

@@ -96,6 +96,21 @@ class Member:
         self.transport.set_peers({other.node_id: (("127.0.0.1", other.port),) for other in others})
 
 
+def introduce(*members: Member) -> None:
+    """Make started members each other's only peers, and wait until all are connected.
+
+    Their loops are held until each has been given its peers. Otherwise a member could dial one that does not know it
+    yet. That connection would count as established until it is refused, and a backoff would follow.
+    """
+    gate = threading.Event()
+    for member in members:
+        member.transport._loop.call_soon_threadsafe(gate.wait, TIMEOUT_S)
+        member.know(*(other for other in members if other is not member))
+    gate.set()
+    node_ids = {member.node_id for member in members}
+    wait_until(lambda: all(member.connected == node_ids - {member.node_id} for member in members))
+
+
 @pytest.fixture
 def authority() -> Authority:
     return Authority.create(cluster_id="cid", cluster_name="TEST")
@@ -104,10 +119,9 @@ def authority() -> Authority:
 @pytest.fixture
 def pair(tmp_path: Path, authority: Authority) -> Iterator[tuple[Member, Member]]:
     one, two = Member(tmp_path / "1", authority, 1), Member(tmp_path / "2", authority, 2)
-    for member, other in ((one, two), (two, one)):
-        member.transport.start()
-        member.know(other)
-    wait_until(lambda: one.connected == {2} and two.connected == {1})
+    one.transport.start()
+    two.transport.start()
+    introduce(one, two)
     yield one, two
     one.transport.stop()
     two.transport.stop()
@@ -155,8 +169,8 @@ def test_a_restarted_peer_is_reconnected(pair: tuple[Member, Member], tmp_path: 
     two.transport.stop()
     wait_until(lambda: not one.connected)
     again = Member(tmp_path / "2b", authority, 2, port=two.port)
-    again.transport.start()
     again.know(one)
+    again.transport.start()
     try:
         wait_until(lambda: one.connected == {2})
         assert one.transport.send(2, FrameKind.RAFT, b"hello again")
@@ -171,10 +185,8 @@ def test_idle_clients_do_not_delay_a_member(pair: tuple[Member, Member], tmp_pat
     silent = [socket.create_connection(("127.0.0.1", one.port)) for _ in range(20)]
     three = Member(tmp_path / "3", authority, 3)
     three.transport.start()
-    one.know(three)
-    three.know(one)
     try:
-        wait_until(lambda: three.connected == {1})
+        introduce(one, three)
     finally:
         three.transport.stop()
         for connection in silent:
