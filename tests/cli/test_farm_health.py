@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 
 import pytest
@@ -98,8 +99,12 @@ def test_a_node_without_quorum_does_not_claim_that_hosts_serve(run, access):
 
 @pytest.mark.parametrize("command", ["display", "params", "reload"])
 def test_local_queries_accept_all_local(run, access, command):
+    def shown(target):
+        code, text = run(f"nlb {command} {target}")
+        return code, re.sub(r"(Current time +=) .*", r"\1 NOW", text)
+
     access.balancer = BALANCING["converged"]
-    assert run(f"nlb {command} all local") == run(f"nlb {command} FARM")
+    assert shown("all local") == shown("FARM")
     assert "'nlb health' shows all hosts" in run(f"nlb {command} all global")[1]
 
 
