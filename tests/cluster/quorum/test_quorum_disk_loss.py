@@ -119,7 +119,7 @@ def test_one_of_two_owners_stops_when_they_meet_and_rejoins_with_the_other_histo
     owner.wait_service_exit()
     assert "so they use different copies of it" in owner.log.read_text()
     owner.start_service()
-    formed.wait_all_up(on=rival)
+    formed.wait_all_up()
     assert {name for name in groups(formed, owner) if name.startswith("OF-")} == {f"OF-{rival.name}"}
     assert (owner.data / "lost" / "cluster.db").exists()
     eventually(lambda: "it is a copy" in output(rival, "/quorum"), "the former owner reports its disk")
