@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.admin.client import CommandRefused
-from cluster_cli.session import CommandFailed
+from cluster_cli.session import STATUS_PENDING, CommandFailed
 from cluster_cli.verbs.call import Call
 
 POLL_INTERVAL_S: Final = 0.1
@@ -71,6 +71,23 @@ class Database:
         ]
         removed = [name for name, value in values.items() if value is None]
         self.call.session.change("Resource", "set_private", resource or self.replica, assigned, removed)
+
+    def change_group(self, operation: str, group: str, *arguments: str) -> None:
+        """Bring a group ``online`` or ``offline``, and wait for that however long it takes."""
+        self.call.session.change("Group", operation, group, *arguments)
+        self.await_group(operation, group)
+
+    def await_group(self, operation: str, group: str, *, optional: bool = False) -> bool:
+        """Wait for an operation, and return whether it is done. If ``optional``, --timeout and --no-wait apply."""
+        limit_s = self.call.wait_limit_s if optional else None
+        self.call.watch(f"group {operation}", group)
+        self.call.busy(f"Waiting for {group} to be {operation}...")
+        answer = self.call.session.client.wait_for(f"group {operation}", group, limit_s=limit_s)
+        if answer["progress"] == "failed" and answer["final"]:
+            raise failure(f"{group} did not get {operation}: {answer['why']}")
+        if answer["progress"] != "done" and limit_s:
+            raise CommandFailed(STATUS_PENDING, f"{group} is not {operation} yet: {answer['why']}", "pending")
+        return bool(answer["progress"] == "done")
 
     def job(self, node: str, name: str, /, **arguments: Any) -> Any:
         """Run a job on a node, and return its result."""

@@ -19,6 +19,7 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.replicas import JOB_TOPIC
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.resources.known_types import find_type
+from clussvc.resources.replicas.exclusions import exclusions
 
 PRIMARY_TYPE: Final = "PostgreSQL Leader"
 _STATUS_NOT_SUPPORTED: Final = 50
@@ -48,7 +49,14 @@ class PostgreSQLHandler(Handler):
             "owner": "" if own.owned is None else config.node_name(own.owned),
             "level": config.level,
             "nodes": [
-                {"name": each.node.name, "up": each.node.up, "role": each.role, "in_sync": bool(each.in_sync)}
+                {
+                    "name": each.node.name,
+                    "up": each.node.up,
+                    "role": each.role,
+                    "in_sync": bool(each.in_sync),
+                    "excluded": exclusions(config, primary).get(each.node.id, ""),
+                    "group": config.groups[each.resource.group].name if each.resource else "",
+                }
                 for each in service.replicas
             ],
         }

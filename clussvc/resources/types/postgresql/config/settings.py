@@ -29,7 +29,7 @@ from clussvc.resources.types.postgresql.server.conf_files import (
     quoted,
     read_settings,
 )
-from clussvc.resources.types.postgresql.server.layout import ReplicaLayout, slot_of
+from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin
 
 FILE: Final = "settings.conf"
@@ -38,7 +38,7 @@ GOOD: Final = "settings.good"
 STARTED: Final = "settings.started"
 FAILED: Final = "settings.failed"
 ALTER_SYSTEM_SWITCH_VERSION: Final = 17
-REWRITTEN: Final = ("primary_conninfo", "synchronous_standby_names")
+REWRITTEN: Final = ("primary_conninfo", "synchronous_standby_names", "synchronized_standby_slots")
 """Settings that the cluster itself changes frequently with ALTER SYSTEM. Changes to them trigger no check."""
 AT_LEAST_PRIMARY: Final = {
     "max_connections": "max_connections",
@@ -52,13 +52,12 @@ FIXED: Final = {
     "hot_standby": "on",
     "fsync": "on",
     "wal_log_hints": "on",
-    "wal_retrieve_retry_interval": "100ms",
     "wal_receiver_status_interval": "1s",
     "wal_receiver_timeout": "5s",
     "wal_sender_timeout": "5s",
 }
 RESERVED: Final = frozenset(FIXED) | {
-    "synchronous_commit",
+    *("synchronous_commit", "wal_retrieve_retry_interval"),
     *("data_directory", "config_file", "hba_file", "listen_addresses", "port", "unix_socket_directories"),
     *("primary_conninfo", "primary_slot_name", "synchronous_standby_names", "wal_keep_size", "max_slot_wal_keep_size"),
 }
@@ -115,12 +114,14 @@ class ServerSettings:
             "unix_socket_directories": layout.directory,
             "config_file": layout.directory / file,
             "hba_file": layout.directory / "access.conf",
-            "primary_slot_name": slot_of(self._resource.node_name),
             "wal_keep_size": keep,
             "max_slot_wal_keep_size": keep,
             **self._recovery(),
             **({} if first else self._pinned),
         }
+        ident = "" if first else read_settings(layout.directory / file).get("ident_file")
+        if ident and not Path(ident).exists():
+            settings["ident_file"] = layout.data / "pg_ident.conf"  # The configured file is on another machine.
         if int(data.version_of(layout.data).partition(".")[0]) >= ALTER_SYSTEM_SWITCH_VERSION:
             settings["allow_alter_system"] = "on"
         args = (arg for name, value in settings.items() for arg in ("-c", f"{name}={value}"))

@@ -61,6 +61,11 @@ def contents(location: Path, version: str, *, is_wal: bool) -> list[Path]:
     return [each for each in found if each.name != "lost+found" and not each.name.startswith(MARK)]
 
 
+def kept_inside(layout: ReplicaLayout) -> list[Path]:
+    """Return the parts of labelled sets that lie inside the tablespace and WAL locations in use."""
+    return [each for location in links_in(layout.data).values() for each in location.glob(f"{MARK}*")]
+
+
 def exchange(layout: ReplicaLayout, *, use: str, keep_as: str) -> None:
     """Keep the present data under the label ``keep_as``, and put the set ``use`` in their place.
 

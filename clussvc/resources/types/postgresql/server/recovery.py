@@ -25,13 +25,13 @@ def wait_while_recovering(
         try:
             return wait_for(resource, question, problem, every_ms=every_ms)
         except ClusterError as error:
-            if error.code != "not-in-time" or (state := _recovery_state(data)) is None or state in seen:
+            if error.code != "not-in-time" or (state := recovery_state(data)) is None or state in seen:
                 raise
             seen.add(state)
             resource.log_information(f"the recovery of {data} continues{state[0] and f' at WAL segment {state[0]}'}")
 
 
-def _recovery_state(data: Path) -> tuple[str, int] | None:
+def recovery_state(data: Path) -> tuple[str, int] | None:
     """Return the segment being replayed and the MB that the last checkpoint has written, or None without a recovery."""
     segment, written = None, 0
     for pid in processes_in(data) if data.exists() else ():

@@ -75,6 +75,9 @@ class Worker:
     def before_start(self) -> None:
         """Act on the data directory of the stopped server, before each start."""
 
+    def finish(self) -> None:
+        """Do the last work when the replica goes offline. The server has stopped."""
+
     def poll(self) -> None:
         """Do the periodic work. The server may be down. After an error, the call is simply repeated."""
 

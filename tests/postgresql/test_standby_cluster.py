@@ -1,0 +1,76 @@
+"""Standby clusters: a migration from a running Patroni, and a second database that follows only an archive."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from benchmarks.peers.patroni import SETTINGS, Patroni
+from cluster_cli.lab.lab import NETWORK, PREFIX, Lab
+from tests.lab.commit_client import PROGRAMS, as_postgres
+from tests.lab.replicated_database import MOUNT_POINT
+from tests.postgresql.support import await_result, run, shared_directory, sql
+
+NEW = {"directory": "/var/lib/postgresql/SQL", "port": 5433}
+FAR = {"directory": "/var/lib/postgresql/FAR", "port": 5434}
+SYNCHRONOUS = "select count(*) from pg_stat_replication where sync_state = 'sync'"
+
+
+@pytest.fixture(scope="module")
+def patroni(directory):
+    with Lab(directory=directory, nodes=2, own_files=True) as lab:
+        patroni = Patroni(lab, {"ttl": 30, "loop_wait": 1, "retry_timeout": 10})
+        patroni.create()
+        patroni.cluster.form("vm")
+        yield patroni
+
+
+def test_a_migration_from_patroni_loses_no_commit(patroni):
+    node = patroni.lab[1]
+    follow = ("postgresql", "follow", "SQL", "--address", f"{NETWORK}.201/{PREFIX}", "--port", "5433", "--source")
+    assert "Nothing was created" in run(node, *follow, f"host={patroni.address} user=nobody", status=1)
+    client = patroni.client()
+    try:
+        run(node, *follow, f"host={patroni.address} user=copies")
+        assert "read-only" in sql(node, "create table early ()", **NEW)
+        assert "still running" in run(node, "postgresql", "promote", "SQL", status=1)
+        patroni.move(patroni.primary)
+        patroni.settle()
+        source = patroni.primary
+        sql(source, "create table moved as select 5")
+        for each in patroni.lab.nodes:
+            await_result(each, "table moved", "5", **NEW)
+
+        assert not source.run("patronictl", "-c", SETTINGS, "pause", "--wait").returncode
+        with ThreadPoolExecutor() as pool:
+            promoted = pool.submit(run, node, "postgresql", "promote", "SQL", "--when-source-stops")
+            as_postgres(source, f"{PROGRAMS}/pg_ctl", "stop", "-D", f"{MOUNT_POINT}/data")
+            assert "has every commit" in promoted.result()
+    finally:
+        client.stop()
+
+    acknowledged = {str(number) for number, _, _ in client.acknowledged()}
+    assert len(acknowledged) > 100 and acknowledged <= set(sql(node, "table commits", **NEW).split())
+    await_result(node, SYNCHRONOUS, "1", **NEW)
+    assert "not a standby cluster" in run(node, "postgresql", "promote", "SQL", status=1)
+    again = ("resource", "set", "SQL Replica", "Standby=1", f"Source=host={source.address} user=copies")
+    assert "database of its own" in run(node, *again, status=1)
+
+
+def test_a_standby_cluster_follows_an_archive_and_never_writes_to_it(patroni):
+    node, repository = patroni.lab[1], shared_directory(patroni.lab, "repository")
+    run(node, "postgresql", "setup-backups", "SQL", "--repository", str(repository), "--force")
+    stanza = run(node, "resource", "get", "SQL Replica", "BackupStanza")
+    follow = ("postgresql", "follow", "FAR", "--address", f"{NETWORK}.202/{PREFIX}", "--port", "5434")
+    follow += ("--repository", str(repository), "--stanza")
+    assert "no usable backup" in run(node, *follow, "other", status=1)
+    run(node, *follow, stanza)
+    (primary,) = (each for each in patroni.lab.nodes if sql(each, "select pg_is_in_recovery()", **NEW) == "f")
+    sql(primary, "create table archived as select 6", "select pg_switch_wal()", **NEW)
+    await_result(node, "table archived", "6", **FAR)
+
+    assert "would be lost" in run(node, "postgresql", "promote", "FAR", status=1)
+    promoted = run(node, "postgresql", "promote", "FAR", "--force")
+
+    (primary,) = (each for each in patroni.lab.nodes if each.name in promoted)
+    await_result(primary, SYNCHRONOUS, "1", **FAR)
+    assert sql(primary, "insert into archived values (7) returning *", "show archive_mode", **FAR) == "7\noff"
