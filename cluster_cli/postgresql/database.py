@@ -38,6 +38,7 @@ class Database:
         self.started_groups: list[str] = found["started_groups"]
         """The groups that are meant to be online, in the order in which to start them."""
         self.owner: str = found["owner"]
+        self.term: int = found["term"]
         self.level: int = found["level"]
         self.nodes: list[dict[str, Any]] = found["nodes"]
         """Each has ``name``, ``up``, ``in_sync`` and ``role``: primary, replica, or empty if no server is online."""

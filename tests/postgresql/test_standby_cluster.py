@@ -22,6 +22,8 @@ def patroni(directory):
         patroni.create()
         patroni.cluster.form("vm")
         yield patroni
+    for process in patroni._started:
+        process.wait()
 
 
 def test_a_migration_from_patroni_loses_no_commit(patroni):

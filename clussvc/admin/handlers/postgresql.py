@@ -47,6 +47,7 @@ class PostgreSQLHandler(Handler):
             "reader_groups": [each.name for each in readers],
             "started_groups": [each.name for each in (service.group, own, *readers) if each.persistent_state],
             "owner": "" if own.owned is None else config.node_name(own.owned),
+            "term": primary.term,
             "level": config.level,
             "nodes": [
                 {

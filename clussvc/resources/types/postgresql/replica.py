@@ -141,6 +141,8 @@ class PostgreSQLReplica(ResourceType):
                 "message names.",
             ),
             LOG_FILE,
+            PropertyInfo(name="State.Adoption", kind="S", doc="The progress of an adoption. Set automatically."),
+            PropertyInfo(name="State.Upgrade", kind="S", doc="The progress of a major upgrade. Set automatically."),
             *(each for worker in WORKERS for each in worker.properties),
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",), everywhere=True),),
