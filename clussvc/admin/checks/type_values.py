@@ -13,6 +13,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from clussvc.admin.checks.change_effects import effect_notes
+from clussvc.admin.checks.postgresql import postgresql_refusal
 from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.list_values import FREE_TEXT_LISTS, how_to_quote
 from clussvc.admin.many import DryRun
@@ -60,6 +61,9 @@ def _first_objection(
     notes: list[str],
     remarks: dict[ResourceId, dict[Remark, str]],
 ) -> Report | None:
+    for resource, names in _changed_resources(config, update):
+        if (refusal := postgresql_refusal(config, resource, names)) is not None:
+            return refusal
     if not config.types:
         return None  # Functional level 0: every node validates as release 0.1.0 did.
     for resource, names in _changed_resources(config, update):

@@ -9,6 +9,7 @@ from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 
 PRIMARY_TYPE: Final = "PostgreSQL Leader"
+DELAYED: Final = "is delayed"
 DELAY_MAX_S: Final = 2_147_483
 """The limit of recovery_min_apply_delay."""
 
@@ -42,7 +43,7 @@ class NodeOptions:
     def promotion_ban(self) -> str:
         """Why the node is not promoted in any mode, as words that follow "the replica on NODE". Empty if it may be."""
         if self.delay_s:
-            return f"is delayed by {self.delay_s} s"
+            return f"{DELAYED} by {self.delay_s} s"
         return "is never promoted" if self.never_promoted else ""
 
 
