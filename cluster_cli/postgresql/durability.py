@@ -27,7 +27,7 @@ def _switch(names: str, help_: str) -> Callable[[Callable[..., Screen]], Callabl
 @flag("--all", "A commit waits for all in-sync replicas. This is the default mode.", "all_")
 @click.option("--any", "any_", type=click.IntRange(1, 63), metavar="N", help="A commit waits for any N replicas.")
 @flag("--async", "A commit waits for no replica.", "async_")
-@option("--max-lag", Amount("size", "MB", 1, 10_000_000), "The lag beyond which a replica is not in sync.")
+@option("--max-lag", Amount("size", "MiB", 1, 10_000_000), "The lag beyond which a replica is not in sync.")
 @_switch("--strict/--no-strict", "Block commits while too few replicas are available.")
 @_switch("--remote-apply/--no-remote-apply", "A commit also waits until the replicas have replayed it.")
 def durability(
@@ -107,6 +107,13 @@ def configure_node(
     return Screen(text=printable(f"{node}: {_options_text(options) or 'no restrictions'}"), data=options)
 
 
+def wait_limit_s(call: Call, default_s: float) -> float:
+    """Return how long to wait for a change to take effect."""
+    if call.wait_limit_s is not None:
+        return call.wait_limit_s
+    return float("inf") if call.waits else default_s
+
+
 def preview(call: Call) -> Screen:
     """Show what the changes that --dry-run has collected would do."""
     from cluster_cli.commands import configuration
@@ -168,7 +175,7 @@ def _await_mode(database: Database, values: Mapping[str, Any]) -> None:
     if not database.primary_node or values.get("Standby"):
         return
     call.busy("Waiting for the primary to apply the mode...")
-    deadline_s = time.monotonic() + call.wait_limit_s(APPLY_TIMEOUT_S)
+    deadline_s = time.monotonic() + wait_limit_s(call, APPLY_TIMEOUT_S)
     while not _is_effective(database, values) and time.monotonic() < deadline_s:
         time.sleep(POLL_INTERVAL_S)
     database.refresh()

@@ -9,7 +9,7 @@ import click
 
 from clussvc.admin.client import CommandRefused
 from cluster_cli.postgresql.database import POLL_INTERVAL_S, Database, failure
-from cluster_cli.postgresql.durability import preview
+from cluster_cli.postgresql.durability import preview, wait_limit_s
 from cluster_cli.render import Screen, printable
 from cluster_cli.session import CommandFailed
 from cluster_cli.verbs import terminal
@@ -59,7 +59,7 @@ def slot_create(call: Call, group: str, name: str) -> Screen:
     database.set({"PhysicalSlots": sorted({*(values.get("PhysicalSlots") or ()), name})})
     if call.dry_run:
         return preview(call)
-    limit_s = call.wait_limit_s(CREATE_TIMEOUT_S)
+    limit_s = wait_limit_s(call, CREATE_TIMEOUT_S)
     deadline_s = time.monotonic() + limit_s
     while runs and limit_s and not _primary_slot(database, name):
         if time.monotonic() > deadline_s:

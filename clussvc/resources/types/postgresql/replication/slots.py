@@ -232,7 +232,8 @@ class SlotWorker(Worker):
                 )
             elif synchronizes and slot.failover and not slot.synced:
                 # It is left from this node's time as the primary, and would stop the synchronization of all slots.
-                if _drop(session, slot.name, only_on_standby=True) and original is None:
+                dropped = _drop(session, slot.name, only_on_standby=True)
+                if dropped and original is None:
                     server.resource.report_event(f"the logical slot {slot.name} was dropped, as the primary lacks it")
         expected = [each for each in theirs.values() if each.name in wanted or (synchronizes and each.failover)]
         if any(each.logical for each in expected):

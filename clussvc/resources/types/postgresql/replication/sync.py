@@ -472,7 +472,8 @@ class SyncStandbyManager:
         slots = self._slots_for(replicas)
         if slots != self._standby_slots:
             self._standby_slots = None
-            self.query(f"alter system set {STANDBY_SLOTS} = {literal(slots) if slots else 'default'}")
+            value = ", ".join(map(literal, slots.split(","))) if slots else "default"
+            self.query(f"alter system set {STANDBY_SLOTS} = {value}")
             self._standby_slots = slots
 
     def _require(self, rule: CommitRule) -> None:
