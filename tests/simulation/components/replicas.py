@@ -246,6 +246,7 @@ class SimDatabase:
                 can_supply=self._data[each][: len(mine)] == mine,
             )
             for name, each in peers.items()
+            if self._rng.random() < 0.5  # Some answers are late.
         }
         verdict, source = read_quorum.decide(_end(mine), primary.agreed, reports)
         if verdict is Verdict.CATCH_UP:

@@ -55,7 +55,7 @@ def _lowered_before_caught_up(primary, mode, agreed, proposed, rule, view):
     return next_durable_step(primary, mode, agreed, proposed, rule, view)
 
 
-def _mutation(name, description, *changes, mode="all", seeds_max=20):
+def _mutation(name, description, *changes, mode="all"):
     draw = focused({"crash": 3.0, "isolation": 3.0, "failing resource": 1.0}, rate_per_s=0.7)
     return Mutation(
         name=name,
@@ -64,7 +64,7 @@ def _mutation(name, description, *changes, mode="all", seeds_max=20):
         caught_as=frozenset({"commits"}),
         broken=broken_by(*changes),
         scenario=lambda seed: replace(draw(seed), copies=True, durability=mode),
-        seeds_max=seeds_max,
+        seeds_max=20,
     )
 
 
@@ -94,7 +94,6 @@ REPLICA_MUTATIONS = (
         "A promotion compares one node fewer than the read quorum.",
         (read_quorum, "decide", _too_few_compared),
         mode="any 1",
-        seeds_max=200,
     ),
     _mutation(
         "promoted without catching up",
