@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
+from dataclasses import asdict
 from typing import Any, Final
 
 import click
 
+from clussvc.model.resources.durability import REMARK_PREFIX, Durability, NodeOptions
 from cluster_cli.postgresql.database import POLL_INTERVAL_S, Database, failure
 from cluster_cli.render import Screen, printable
+from cluster_cli.verbs import terminal
 from cluster_cli.verbs.call import Call
 from cluster_cli.verbs.parameters import GROUP, NODE, Amount, Subject, argument, flag, option
 
@@ -122,9 +125,6 @@ def preview(call: Call) -> Screen:
 
 
 def _node(values: Mapping[str, Any], name: str) -> dict[str, Any]:
-    from dataclasses import asdict
-
-    from clussvc.resources.replicas.exclusions import NodeOptions
 
     return {"name": name, **asdict(NodeOptions.of(values, name))}
 
@@ -162,8 +162,6 @@ def _check_mode(database: Database, before: Mapping[str, Any], after: Mapping[st
 
 def _is_effective(database: Database, values: Mapping[str, Any]) -> bool:
     """Return whether the primary's status shows this mode."""
-    from clussvc.resources.replicas.durability import REMARK_PREFIX, Durability
-
     (resource,) = database.call.session.call("Resource", "status", database.primary)
     text = "".join(each["words"] for each in resource.get("copies", ()) if each["node"] == resource["node"])
     shown = "".join(each for each in text.split("; ") if each.startswith(REMARK_PREFIX))
@@ -182,9 +180,6 @@ def _await_mode(database: Database, values: Mapping[str, Any]) -> None:
 
 
 def _show(database: Database, values: Mapping[str, Any]) -> Screen:
-    from clussvc.resources.replicas.durability import Durability
-    from cluster_cli.verbs import terminal
-
     mode = Durability.of(values)
     applies, lag_mb = bool(values.get("RemoteApply")) and not mode.asynchronous, mode.lag_bytes_max >> 20
     if mode.asynchronous:

@@ -7,9 +7,8 @@ from typing import Final
 
 from clussvc.model.config import Config, Resource
 from clussvc.model.reports import Report, bad_property
+from clussvc.model.resources.durability import node_entries
 from clussvc.resources.known_types import find_type
-from clussvc.resources.replicas.exclusions import node_entries
-from clussvc.resources.types.catalogue import built_in_declarations
 
 _OF_LEVEL_1: Final[Mapping[str, str]] = {
     "PostgreSQL": "DataFolder Port User StopMode HealthQuery HealthDatabase ProgramFolder Version Initialize",
@@ -30,8 +29,7 @@ def postgresql_refusal(config: Config, resource: Resource, names: Iterable[str])
     owner, before = f"resource {resource.name!r}", config.resources.get(resource.id)
     given = {name.casefold(): resource.private.get(name) for name in names}
     known = (*_OF_LEVEL_1[info.name].split(), *_HARMLESS_IF_IGNORED)
-    # The registered declaration may be that of an older release.
-    for each in next(one for one in built_in_declarations() if one.name == info.name).private:
+    for each in info.private:
         value = given.get(each.name.casefold())
         if each.name in known or value in (None, "", (), each.default, str(each.default)):
             continue

@@ -15,56 +15,10 @@ This module is pure.
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import Final
 
+from clussvc.model.resources.durability import Durability
 from clussvc.resources.replicas import sync_set
-from clussvc.resources.replicas.exclusions import Values
-from clussvc.resources.replicas.replica_lag import LAG_BYTES_MAX
 from clussvc.resources.replicas.sync_set import Names, ReplicationView, SetPromotable, SetRequired
-
-REMARK_PREFIX: Final = "commits wait for "
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Durability:
-    """The mode that an administrator has chosen."""
-
-    count: int = 0
-    """How many replicas a commit waits for. 0 means all that are in sync."""
-    strict: bool = False
-    asynchronous: bool = False
-    lag_bytes_max: int = LAG_BYTES_MAX
-
-    @classmethod
-    def of(cls, values: Values) -> Durability:
-        """Read the properties of a primary resource. If they contradict each other, the safer one wins."""
-        count, strict = int(str(values.get("SynchronousCount") or 0)), bool(values.get("Strict"))
-        return cls(
-            count=count,
-            strict=strict,
-            asynchronous=bool(values.get("Asynchronous")) and not (count or strict),
-            lag_bytes_max=int(str(values.get("MaxLagMB") or 0)) << 20 or LAG_BYTES_MAX,
-        )
-
-    @property
-    def minimum(self) -> int:
-        """The number of replicas without which no commit is acknowledged."""
-        return max(self.count, 1) if self.strict else 0
-
-    @property
-    def remark(self) -> str:
-        """The mode as the primary's status shows it. Empty for the default mode."""
-        if self.asynchronous:
-            loss = "a failover loses the commits that the next primary lacks"
-            return f"{REMARK_PREFIX}no replica (Asynchronous=1): {loss}"
-        if not self.count and not self.strict:
-            return ""
-        which = f"any {self.count} of the" if self.count else "all"
-        return f"{REMARK_PREFIX}{which} in-sync replicas{' (strict)' if self.strict else ''}"
-
-    def read_quorum(self, nodes: Names) -> int:
-        """Return the read quorum that this mode needs for a synchronous set, which includes the primary."""
-        return max(len(nodes) - self.count, 1) if self.count else 1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

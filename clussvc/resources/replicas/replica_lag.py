@@ -13,14 +13,13 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.model.resources.durability import LAG_BYTES_MAX
 from clussvc.resources.replicas.sync_set import Names, ReplicationView
 
 DISCONNECTED_TIMEOUT_MS: Final = 400
 """How long a replica may be disconnected."""
 STALLED_TIMEOUT_MS: Final = 700
 """How long a connected replica may acknowledge nothing while writes are outstanding."""
-LAG_BYTES_MAX: Final = 16 * 1024 * 1024
-"""A replica with a larger replication lag is not added to the synchronous set yet, and so cannot be promoted."""
 REPLAY_TIMEOUT_MS: Final = 30_000
 """How long a replica may take to replay what it has received. PostgreSQL lets a query delay the replay that long by
 default, and an idle primary may leave the end of a record unsent for 15 s.

@@ -15,9 +15,10 @@ from dataclasses import dataclass, field, replace
 
 from clussvc.global_update.updates import MoveGroup
 from clussvc.model.monitor_messages import SyncSetAnswered, SyncSetRequested
+from clussvc.model.resources.durability import Durability
 from clussvc.model.states import MoveCause
 from clussvc.resources.replicas import durability, read_quorum
-from clussvc.resources.replicas.durability import CommitRule, Durability, SyncSet
+from clussvc.resources.replicas.durability import CommitRule, SyncSet
 from clussvc.resources.replicas.read_quorum import PeerReport, Verdict
 from clussvc.resources.replicas.replica_lag import ReplicaConnection, ReplicaTracker
 from tests.simulation.checker import Violation

@@ -6,8 +6,9 @@ from dataclasses import replace
 
 from clussvc.global_update.checks import eligibility
 from clussvc.groups.planning import placement
+from clussvc.model.resources.durability import Durability
 from clussvc.resources.replicas import durability, read_quorum, sync_set
-from clussvc.resources.replicas.durability import CommitRule, Durability, commit_rule, eligible
+from clussvc.resources.replicas.durability import CommitRule, commit_rule, eligible
 from clussvc.resources.replicas.durability import next_step as next_durable_step
 from clussvc.resources.replicas.read_quorum import Verdict, decide
 from clussvc.resources.replicas.replica_lag import ReplicaConnection

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from clussvc.resources.replicas.exclusions import DELAYED
+from clussvc.model.resources.durability import DELAYED
 from clussvc.resources.replicas.replica_lag import REPLAY_TIMEOUT_MS, ReplayWatch, ReplicationProgress
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.postgresql.replication.status import describe_replica

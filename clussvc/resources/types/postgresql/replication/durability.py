@@ -6,8 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.replicas.exclusions import DELAY_MAX_S, NodeOptions, node_entries, parse_delay
-from clussvc.resources.replicas.replica_lag import LAG_BYTES_MAX
+from clussvc.model.resources.durability import DELAY_MAX_S, LAG_BYTES_MAX, NodeOptions, node_entries, parse_delay
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.replication.switches import Switch
 from clussvc.resources.types.postgresql.server.origin import origin_of

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.resources.replicas.exclusions import NodeOptions
+from clussvc.model.resources.durability import NodeOptions
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster
 from clussvc.resources.types.postgresql.replication.switches import Switch

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Final
 
+from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
-from clussvc.resources.replicas.durability import Durability
 from clussvc.resources.replicas.replica_lag import ReplicationProgress
 from clussvc.resources.types.postgresql.config.settings import AT_LEAST_PRIMARY, PENDING
 from clussvc.resources.types.postgresql.server.connection import Row

@@ -35,8 +35,9 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
-from clussvc.resources.replicas.durability import CommitRule, Durability, SyncSet, commit_rule, eligible, next_step
+from clussvc.resources.replicas.durability import CommitRule, SyncSet, commit_rule, eligible, next_step
 from clussvc.resources.replicas.replica_lag import ReplicaConnection, ReplicationProgress, ReplicaTracker
 from clussvc.resources.replicas.sync_set import Names, ReplicationView
 from clussvc.resources.types.base import Copies, Resource
