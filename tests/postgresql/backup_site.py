@@ -4,15 +4,30 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 import shutil
+import subprocess
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from cluster_cli.lab.lab import Lab, Node
 from tests.lab.commit_client import PROGRAMS
 from tests.lab.replicated_database import MOUNT_POINT, Database
+
+
+def _version(*argv: str) -> float:
+    output = subprocess.run(argv, capture_output=True, text=True, check=True).stdout if shutil.which(argv[0]) else "0.0"
+    return float(re.findall(r"\d+\.\d+", output)[0])
+
+
+_FIRST_RELEASE = {15: 2.41, 16: 2.46, 17: 2.52}.get(int(_version(f"{PROGRAMS}/postgres", "--version")), 2.55)
+needs_pgbackrest = pytest.mark.skipif(
+    _version("pgbackrest", "version") < _FIRST_RELEASE, reason="needs a pgBackRest that knows this PostgreSQL version"
+)
 
 
 class Site(Database):

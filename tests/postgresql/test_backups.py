@@ -5,9 +5,9 @@ import pytest
 from cluster_cli.lab.lab import eventually
 from tests.lab.commit_client import PROGRAMS, as_postgres
 from tests.lab.replicated_database import MOUNT_POINT
-from tests.postgresql.backup_site import running_site
+from tests.postgresql.backup_site import needs_pgbackrest, running_site
 
-pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.xdist_group("backups")]
+pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.xdist_group("backups"), needs_pgbackrest]
 KEY = 'a key, with="quotes" #1'
 
 
@@ -47,7 +47,7 @@ def test_one_command_archives_and_backs_up(site):
 def test_export_has_the_options_without_the_secrets(site):
     path = site.shared / "cluster.yaml"
     site.run(f"/export:{path}")
-    site.run(f"/apply:{path}")
+    assert "Nothing needs to be changed" in site.lab[1].cluster(f"/apply:{path}").stdout
 
     assert "repo1-retention-full=1" in path.read_text()
     assert all("a key" not in each.read_text() for each in (path, *(node.log for node in site.lab.nodes)))
