@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from pathlib import PurePosixPath
 from typing import Any, Final
 
 import click
@@ -30,6 +31,9 @@ def create_group(source: Database, name: str, node: str, given: Mapping[str, Any
         if each["up"]:
             source.job(each["name"], "restore.check_directory", directory=directory)
     values = {"address": given["address"], "port": str(given["port"]), "folder": directory, "new": "0"}
+    if log := source.properties().get("LogFile"):
+        log = str(PurePosixPath(log).with_name(f"postgresql-{name.replace('/', '_')}.log"))
+    values["log"] = log or ""
     assignments = tuple(Assignment(name=key, text=text, parts=(text,)) for key, text in values.items())
     template = Option(name="", argument="postgresql-ha", assignments=assignments)
     source.call.run("group", name, create=True, node=node, template=template)

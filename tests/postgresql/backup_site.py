@@ -42,7 +42,7 @@ class Site(Database):
     def run(self, *words: object) -> str:
         """Run a command that must succeed, and return its output."""
         done = self._member().cluster(*map(str, words), timeout_s=150)
-        assert not done.returncode, "\n".join([done.stdout, done.stderr, *(each.tail() for each in self.lab.nodes)])
+        assert not done.returncode, "\n".join([done.stdout, done.stderr, self.lab[1].tail()])
         return done.stdout
 
     def do(self, verb: str, *words: object, group: str = "SQL") -> Any:

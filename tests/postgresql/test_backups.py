@@ -17,6 +17,10 @@ def site(directory):
         yield made
 
 
+def warnings(site):
+    return " ".join(site.command("res", "SQL Copy").split())
+
+
 def test_an_unusable_repository_changes_nothing(site):
     other, foreign = site.shared / "other", site.shared / "foreign"
     as_postgres(site.lab[1], f"{PROGRAMS}/initdb", "--no-sync", str(other))
@@ -58,12 +62,12 @@ def test_a_failed_backup_is_reported_and_made_up(site):
     before = {each["label"] for each in site.do("backups")["backups"]}
     (site.repository / "backup/SQL").chmod(0o500)
     site.command("res", "SQL Copy", "/priv", "BackupFullSchedule=every 5s")
-    eventually(lambda: "full backup failed" in site.command("res", "SQL Copy"), "the failure shows", timeout_s=60)
+    eventually(lambda: "full backup failed" in warnings(site), "the failure shows", timeout_s=30)
     assert before == {each["label"] for each in site.do("backups")["backups"]}
 
     (site.repository / "backup/SQL").chmod(0o750)
 
-    eventually(lambda: "backup failed" not in site.command("res", "SQL Copy"), "the warning ends", timeout_s=60)
+    eventually(lambda: "backup failed" not in warnings(site), "the warning ends", timeout_s=60)
     site.command("res", "SQL Copy", "/priv", "BackupFullSchedule=@yearly")
     assert not before & {each["label"] for each in site.do("backups")["backups"]}, "the old backups have expired"
 

@@ -14,6 +14,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.base import Finished
 from clussvc.resources.types.postgresql.backup import pgbackrest
+from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveSpool
 from clussvc.resources.types.postgresql.backup.catalog import History
 from clussvc.resources.types.postgresql.backup.repository import FAILED, Run, opened
 from clussvc.resources.types.postgresql.backup.schedule import LastBackups, due_times
@@ -141,6 +142,10 @@ def archive_now(context: Job) -> None:
                 remedy = "Check that the archive is reachable and has free space; the server log has the cause"
                 raise ClusterError("archive-failed", f"the WAL segment {segment} was not archived. {remedy}")
             time.sleep(POLL_INTERVAL_S)
+    spool = ArchiveSpool(context.layout)
+    _wait(
+        lambda: not spool.files(), f"the WAL in {spool.directory} was not archived. Check the archive", ARCHIVE_STALL_S
+    )
 
 
 @job(exclusive=False)
@@ -200,8 +205,8 @@ def _directory(options: Mapping[str, str]) -> Path | None:
     return Path(options["repo1-path"]) if options.get("repo1-type", "posix") in ("posix", "cifs") else None
 
 
-def _wait(condition: Callable[[], bool], problem: str) -> None:
-    deadline_s = time.monotonic() + SETTINGS_TIMEOUT_S
+def _wait(condition: Callable[[], bool], problem: str, limit_s: float = SETTINGS_TIMEOUT_S) -> None:
+    deadline_s = time.monotonic() + limit_s
     while time.monotonic() < deadline_s:
         with contextlib.suppress(ClusterError):
             if condition():
