@@ -54,8 +54,7 @@ def inherit(source: Database, copy: Database, *, same_version: bool) -> None:
     for group in (copy.group, copy.replica_group):
         copy.change_group("offline", group)
     theirs, own = source.properties(), copy.properties()
-    names = ("Settings", "Access", *(["ProgramFolder"] if same_version else []))
+    names = ("Settings", "Access", "User", *(["ProgramFolder"] if same_version else []))
     values = {name: own.get(name) or theirs.get(name) or None for name in names}
     values["Settings"] = [each for each in values["Settings"] or () if not _NOT_INHERITED.match(each)] or None
-    values["User"] = theirs["User"]
     copy.set({name: value for name, value in values.items() if value or own.get(name)})

@@ -18,7 +18,7 @@ def site(directory):
 
 
 def warnings(site):
-    return " ".join(site.command("res", "SQL Copy").split())
+    return site.lab[1].cluster("res", "SQL Copy").stderr
 
 
 def test_an_unusable_repository_changes_nothing(site):
@@ -70,6 +70,14 @@ def test_a_failed_backup_is_reported_and_made_up(site):
     eventually(lambda: "backup failed" not in warnings(site), "the warning ends", timeout_s=60)
     site.command("res", "SQL Copy", "/priv", "BackupFullSchedule=@yearly")
     assert not before & {each["label"] for each in site.do("backups")["backups"]}, "the old backups have expired"
+
+
+def test_a_backup_follows_a_new_tablespace(site):
+    for node in site.lab.nodes:
+        as_postgres(node, "mkdir", f"{MOUNT_POINT}/space")
+    site.sql(f"create tablespace space location '{MOUNT_POINT}/space'")
+
+    eventually(lambda: list(site.repository.glob("backup/SQL/*I/backup.manifest")), "a backup follows", timeout_s=60)
 
 
 def test_the_next_primary_repeats_an_interrupted_command(site):

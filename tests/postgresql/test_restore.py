@@ -146,3 +146,21 @@ def test_a_restore_by_hand_is_recognised(site):
     site.command("res", "SQL Leader", "/forceleader:NODE1", "/yes")
 
     assert_everywhere(site, rows)
+
+
+def test_a_new_group_continues_the_archive_after_everything_else_is_lost(site):
+    insert(site, 9)
+    rows, timeline = site.sql(ROWS), site.do("backups")["timeline"]
+    stop(site)
+    for name in ("SQL", "SQL Copies"):
+        site.run("group", "delete", name, "--force")
+    for node in site.lab.nodes:
+        node.run("find", MOUNT_POINT, "-mindepth", "1", "-delete")
+    values = f"address={site.address}/24", f"folder={MOUNT_POINT}", "new=0"
+    site.run("group", "create", "SQL", "--template", "postgresql-copies", *values)
+
+    site.do("restore", "--latest", "--repository", site.repository)
+
+    assert_everywhere(site, rows)
+    assert "has WAL already" in site.refusal("setup-backups", "--repository", site.repository)
+    assert site.do("setup-backups", "--repository", site.repository, "--force")["backup"]["timeline"] > timeline
