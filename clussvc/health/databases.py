@@ -35,8 +35,8 @@ def _describe_mode(service: Replication) -> str:
     if mode in (STANDBY, ASYNCHRONOUS):
         return "standby cluster" if mode == STANDBY else mode
     count = f"any {values['SynchronousCount']}" if mode == QUORUM else "all in sync"
-    options = [text for name, text in (("Strict", "strict"), ("RemoteApply", "remote_apply")) if values.get(name)]
-    return f"synchronous ({', '.join([count, *options])})"
+    options = {count: True, "strict": values.get("Strict"), "remote_apply": service.properties.get("RemoteApply")}
+    return f"synchronous ({', '.join(text for text, applies in options.items() if applies)})"
 
 
 def database_report(config: Config, service: Replication, now_ms: int) -> dict[str, Any]:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import re
 import signal
 import subprocess
 from contextlib import contextmanager
 
 import pytest
 
-from cluster_cli.lab.lab import NETWORK, Lab, signal_all
+from cluster_cli.lab.lab import NETWORK, REPOSITORY, Lab, signal_all
 from tests.lab.commit_client import PROGRAMS
 from tests.lab.metrics import METRICS_PORT, metric
 from tests.lab.replicated_database import Database
@@ -99,6 +100,24 @@ def test_paused_replay_is_shown_and_loses_the_readers(database):
     assert "MaxReplayLag (2000 ms) because its replay is paused" in database.command("events")
     database.query(lab[2], "select pg_wal_replay_resume()")
     wait_until(lambda: answer(database, 2, "replica?lag=0") == 200, "NODE2 has caught up")
+
+
+def test_the_documented_haproxy_configuration_routes_by_role_and_lag(database):
+    def served(port):
+        target = f"host=127.0.0.1 port={port} user=postgres"
+        return {on_client(database, f"{PROGRAMS}/psql", "-XAtc", "select inet_server_addr()", target) for _ in range(3)}
+
+    lab, page = database.lab, (REPOSITORY / "docs/postgresql/monitoring.md").read_text()
+    (path := lab.directory / "haproxy.cfg").write_text(re.search("```haproxy\n(.*?)```", page, re.DOTALL)[1])
+    with subprocess.Popen(lab.enter_client("haproxy", "-q", "-n", "50", "-f", str(path))) as haproxy:
+        try:
+            wait_until(lambda: served(5000) == {lab[1].address}, "only the primary serves writers")
+            wait_until(lambda: served(5001) == {lab[2].address, lab[3].address}, "both replicas serve readers")
+            with frozen(lab[2], "startup"):
+                database.query(lab[1], "update counter set n = 2")
+                wait_until(lambda: served(5001) == {lab[3].address}, "the stale replica is left out")
+        finally:
+            haproxy.kill()
 
 
 def test_a_replica_that_hangs_fails_its_health_check(database):

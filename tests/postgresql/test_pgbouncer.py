@@ -122,7 +122,7 @@ def bench_during(database, *steps):
 def test_clients_see_no_error_during_a_move_and_a_drain(database, files):
     code, output = bench_during(
         database,
-        lambda: cluster(database, "group", "move", "SQL", "--to", "NODE2", "--wait"),
+        lambda: cluster(database, "group", "move", "SQL", "NODE2", "--wait"),
         database.settle,
         lambda: cluster(database, "node", "drain", "NODE2", "--wait"),
     )

@@ -26,7 +26,7 @@ def assess(config: Config, view: LiveView) -> Assessment:
 
 
 def assess_with_history(access: ClusterAccess, config: Config, group: Group | None = None) -> Assessment:
-    """Assess the cluster now, with replicas' figures, and facts from the history for the first problems or for one group."""
+    """Assess the cluster now, with replicas' figures and the history of the first problems or of one group."""
     history = RecordedHistory(config, lambda only, limit: access.history(after=0, limit=limit, only=only), group)
     figures = access.figures(nodes) if (nodes := database_nodes(config, group)) else {}
     return Assessment(config, access.view(), time.time_ns() // 1_000_000, history, figures)
