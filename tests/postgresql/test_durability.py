@@ -43,7 +43,7 @@ def run(database, verb, *words):
 
 def refusal(database, *words):
     done = database.primary.cluster(*words)
-    assert done.returncode, done.stdout
+    assert done.returncode and "Traceback" not in done.stderr, done.stdout + done.stderr
     return done.stdout + done.stderr
 
 
@@ -119,9 +119,7 @@ def test_a_slow_replica_delays_no_quorum_commit_and_is_promoted_only_with_proof_
 def test_quorum_commit_loses_nothing_in_repeated_failovers(database):
     choose(database, "--any", "1", "--strict")
     for fault in ("move", "silence", "server"):
-        result = database.run_fault(fault)
-        assert 0 == result.lost, fault
-        print(fault, result)
+        assert 0 == database.run_fault(fault).lost, fault
 
 
 def test_strict_mode_blocks_commits_until_a_replica_returns(database):
@@ -174,6 +172,9 @@ def test_excluded_nodes_leave_the_synchronous_set(database):
     run(database, "configure-node", other.name, "--never-promoted", "--dry-run")
     run(database, "configure-node", one.name.lower(), "--never-synchronous")
     wait_out_of_sync(database, one)
+    shown = primary.cluster("postgresql", "durability", "SQL").stdout
+    assert "all in-sync replicas\n" in shown and "never synchronous" in shown and "never promoted" not in shown
+    wait_until(lambda: "out of sync" not in primary.cluster("/health").stdout)
     assert "no replica that can take over" in refusal(database, *configure, other.name, "--never-promoted")
     database.command("res", "SQL Leader", f"/removeowner:{other.name}")
     wait_out_of_sync(database, one, other)

@@ -35,7 +35,7 @@ def wait_ready(database):
 
 
 def warnings(database):
-    return str([each.get("warnings") for each in database.cluster.query("res")])
+    return str(database.cluster.query("res", "SQL Copy", on=database.primary))
 
 
 @contextmanager
