@@ -134,9 +134,7 @@ def test_the_check_lists_all_problems_while_the_database_serves(database, upgrad
     shell(two, f"rmdir {SPACE}/PG_18_1; umount {NEW.parent}/share/extension")
     shell(three, f"sed -i /^force_parallel_mode/d {MOUNT_POINT}/data/postgresql.conf")
     if old_pgbackrest:
-        database.command("res", "SQL Copy", "/priv", "BackupStanza", "/usedefault")
-        for node in database.lab.nodes:
-            wait_until(lambda node=node: database.query(node, "show archive_command") in ("(disabled)", ""), "it stops")
+        run(one, "setup-backups", "SQL", "--off", "--force")
         database.settle()
 
 
