@@ -172,8 +172,13 @@ class MajorUpgrade:
         # A start by hand before the exchange would have recorded a position that these data lack.
         record.update(self._only_candidate(node), phase="start")
 
-    def _exchange_on(self, node: str, use: str, *, is_primary: bool) -> str:
-        arguments = {"version": self._target["version"], "use": use, "keep_as": self._record["keep_as"]}
+    def _exchange_on(self, node: str, use: str, *, is_primary: bool, system: int = 0) -> str:
+        arguments = {
+            "version": self._target["version"],
+            "use": use,
+            "keep_as": self._record["keep_as"],
+            "system": system,
+        }
         return str(run_when_free(self._database, node, "upgrade.exchange", **arguments, is_primary=is_primary))
 
     def _start(self) -> None:
@@ -212,6 +217,7 @@ class MajorUpgrade:
 
     def _rebuild_replicas(self) -> None:
         database, record = self._database, self._record
+        system = run_when_free(database, database.primary_node, "upgrade.inspect_data")["system"]
         database.refresh()
         for node in [each["name"] for each in database.nodes if each["up"] and each["role"] != "primary"]:
             if node in record.values.get("rebuilt", ()):
@@ -220,7 +226,7 @@ class MajorUpgrade:
             procedure.stop(database, instance)
             # pg_upgrade has written WAL to the old data on its node, which a primary elsewhere lacks.
             usable = record["back"] and node != record["converted_on"]
-            self._exchange_on(node, record["use"] if usable else "", is_primary=False)
+            self._exchange_on(node, record["use"] if usable else "", is_primary=False, system=system)
             procedure.request_start(database, instance)
             record.update(rebuilt=[*record.values.get("rebuilt", ()), node])
         if down := [each["name"] for each in database.nodes if not each["up"]]:

@@ -169,7 +169,7 @@ def _await_online(database: Database, group: str, node: str) -> None:
 
 def await_replicas(database: Database, in_sync: Collection[str]) -> None:
     """Wait until all replicas run, and those on the given nodes are in sync. --timeout and --no-wait limit this."""
-    session, options = database.call.session, click.get_current_context().params
+    session = database.call.session
 
     def poll() -> tuple[WaitState, str]:
         database.refresh()
@@ -186,7 +186,7 @@ def await_replicas(database: Database, in_sync: Collection[str]) -> None:
         return WaitState.PENDING if late else WaitState.DONE, reason
 
     database.call.busy("Waiting for the replicas...")
-    _require(*common.poll_for_outcome(session, poll, 0 if options.get("no_wait") else options.get("timeout")))
+    _require(*common.poll_for_outcome(session, poll, database.call.wait_limit_s))
 
 
 def _require(state: WaitState, reason: str) -> None:

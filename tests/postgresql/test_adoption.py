@@ -17,7 +17,7 @@ from tests.waiting import wait_until
 pytestmark = pytest.mark.xdist_group("adoption")
 
 VERSION = PROGRAMS.parent.name
-POSTGRES = "setpriv --reuid postgres --regid postgres --init-groups"
+POSTGRES = "setpriv --reuid postgres --regid postgres --init-groups env HOME=/var/lib/postgresql"
 PRIVATE = "/etc/postgresql /var/lib/postgresql /var/log/postgresql /etc/ssl/certs /etc/ssl/private /mnt"
 SNAKEOIL = """
 key=/etc/ssl/private/ssl-cert-snakeoil.key

@@ -76,10 +76,19 @@ def database(site):
     if OLD == "18":
         pytest.skip("there is no newer major version")
     values = f"address={ADDRESS}/24", f"folder={MOUNT_POINT}", f"read={NETWORK}.202/24"
-    create(site, "SQL", values, f"WalFolder={WAL}", "Settings=shared_preload_libraries=pg_stat_statements")
+    create(
+        site,
+        "SQL",
+        values,
+        f"WalFolder={WAL}",
+        "Settings=shared_preload_libraries=pg_stat_statements,wal_level=logical",
+    )
     site.command("group", "SQL Read", "/online", "/wait:60")
     for node in site.lab.nodes:
-        shell(node, f"install -d -o postgres {SPACE}; echo 'work_mem = 7MB' >> {MOUNT_POINT}/data/postgresql.conf")
+        shell(
+            node,
+            f"install -d -o postgres {SPACE}; echo 'work_mem = {node.number}MB' >> {MOUNT_POINT}/data/postgresql.conf",
+        )
     sql(site, f"create tablespace space location '{SPACE}'")
     sql(site, f"{TABLE}; create extension pg_stat_statements")
     sql(
@@ -98,7 +107,8 @@ def assert_everywhere(database, version, orders):
     )
     for node in database.lab.nodes:
         wait_until(
-            lambda node=node: database.query(node, query) == f"{version}|7MB|{orders}", f"{node.name} is current"
+            lambda node=node: database.query(node, query) == f"{version}|{node.number}MB|{orders}",
+            f"{node.name} is current",
         )
         assert [f"PG_{version}"] == [each.rpartition("_")[0] for each in shell(node, f"ls {SPACE}").split()]
         assert WAL == shell(node, f"readlink {MOUNT_POINT}/data/pg_wal")
@@ -223,6 +233,18 @@ def test_commits_between_two_attempts_survive_and_a_replica_has_the_way_back(dat
     other = next(node for node in database.lab.nodes if node is not first)
     run(one, "upgrade", "SQL", "--rollback", "--force", "--node", other.name)
     assert_everywhere(database, OLD, 101)
+
+
+def test_a_logical_slot_is_kept_or_reported_as_lost(database, upgrade):
+    sql(database, "select pg_create_logical_replication_slot('changes', 'test_decoding')")
+
+    output = run(database.lab[1], *upgrade, "--force")
+
+    assert_backed_up(database, "18")
+    assert ("slots changes no longer exist" in output) == (int(OLD) < 17), output
+    if int(OLD) >= 17:
+        sql(database, "insert into orders values (4711)")
+        assert "4711" in sql(database, "select data from pg_logical_slot_get_changes('changes', null, null)")
 
 
 @pytest.mark.skipif(not OLDER_MINOR.exists(), reason="needs two minor versions of PostgreSQL 18")

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.backup import pgbackrest
+from clussvc.resources.types.postgresql.config.node_files import save_node_files
 from clussvc.resources.types.postgresql.jobs.job import Job, job
 from clussvc.resources.types.postgresql.migration import catalog, pg_upgrade, prerequisites
 from clussvc.resources.types.postgresql.migration.tools import installed_version, output_of, scratch_directory
@@ -181,10 +182,11 @@ def clean(context: Job) -> None:
 
 @job(exclusive=True)
 def inspect_data(context: Job) -> dict[str, Any]:
-    """Return the major version of the data, which is empty during an exchange, and whether the cluster made them."""
+    """Return the major version of the data, which is empty during an exchange, their origin and their identifier."""
     layout = context.layout
     version = "" if (layout.directory / EXCHANGING).exists() else version_of(layout.data)
-    return {"version": version, "made": bool(version) and origin_of(layout) is Origin.MADE}
+    made = bool(version) and origin_of(layout) is Origin.MADE
+    return {"version": version, "made": made, "system": data_directory.system_identifier(layout.data)}
 
 
 @job(exclusive=False)
@@ -206,11 +208,12 @@ def _shared_settings(context: Job) -> dict[str, str]:
 
 
 @job(exclusive=True)
-def exchange(context: Job, version: str, use: str, keep_as: str, is_primary: bool) -> str:
+def exchange(context: Job, version: str, use: str, keep_as: str, is_primary: bool, system: int) -> str:
     """Keep data of another major version under the label ``keep_as``, and put the set ``use`` in their place.
 
-    A replica without that set is left empty. Return the value of Discard that unlogged tables need. Raises
-    ClusterError(``data-outdated``) if the old data have been used since the conversion.
+    A replica without that set is left empty, and gets its own configuration files back with a base backup of the
+    database ``system``. Return the value of Discard that unlogged tables need. Raises ClusterError(``data-outdated``)
+    if the old data have been used since the conversion.
     """
     layout = context.layout
     data_sets.finish_exchange(layout)
@@ -225,6 +228,10 @@ def exchange(context: Job, version: str, use: str, keep_as: str, is_primary: boo
             use = ""
         if present:
             _close(layout, keep_as)
+        if present and not use and not (carried := layout.directory / f"node-files.{system}").exists():
+            save_node_files(layout)
+            for saved in layout.directory.glob(f"node-files.{data_directory.system_identifier(layout.data)}"):
+                saved.rename(carried)
         if present or use:
             data_sets.exchange(layout, use=use, keep_as=keep_as)
     if not version_of(layout.data):

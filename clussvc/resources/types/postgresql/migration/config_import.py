@@ -18,6 +18,7 @@ TLS_FILES: Final = ("ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_fil
 DISABLED: Final = (
     *("data_directory", "external_pid_file", "stats_temp_directory", *RULE_FILES, *STOP_TARGETS),
     *("primary_conninfo", "primary_slot_name", "synchronous_standby_names", "recovery_target_timeline"),
+    "synchronized_standby_slots",
 )
 """Settings that tie the data to their former location or their former role."""
 _VALUE: Final = re.compile(r"\s*[\w.]+\s*=?\s*(?:'((?:[^'\\]|\\.|'')*)'|([^\s#]*))")
