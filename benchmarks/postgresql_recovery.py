@@ -34,6 +34,7 @@ from benchmarks.postgresql import RESULTS, table
 from benchmarks.support.machine import machine
 from benchmarks.support.wal_archive import Archive, run_command, switch_segment, temporary_archive
 from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, Node, eventually
+from tests import preloaded
 from tests.lab.commit_client import PROGRAMS, CommitClient, PgbenchLoad, as_postgres
 from tests.lab.replicated_database import MOUNT_POINT, Database
 
@@ -247,6 +248,7 @@ def main() -> None:
     """Run the benchmark. A failed check raises AssertionError."""
     arguments = parse_arguments()
     rng = random.Random(arguments.seed)
+    Node.starter = preloaded.Started  # This shortens every boot.
     RESULTS.mkdir(exist_ok=True)
     path = RESULTS / f"recovery-{time.strftime('%Y%m%dT%H%M%S')}"
     with temporary_archive() as archive, tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name:
