@@ -52,6 +52,8 @@ RECONNECT_AFTER_S: Final = 0.3
 NAME_AFTER_S: Final = 0.3
 REPAIR_AFTER_S: Final = 2.0
 """Time without replication from a reachable primary after which a repair begins."""
+FIRST_REPAIR_AFTER_S: Final = 0.6
+"""The first step only creates the slot, which a returning node always lacks on a new primary."""
 ARCHIVE_PATIENCE_S: Final = 30.0
 """How long a replica that lacks WAL may get none from the archive before it is replaced."""
 STEADY_POLLS: Final = 5
@@ -144,7 +146,8 @@ class Follower:
         Returns the new LeaderAddress when that has changed, or "" when the thread must end.
         """
         mac, session = primary.mac_address(), None
-        self._followed_s = settings_s = time.monotonic()
+        settings_s = time.monotonic()
+        self._followed_s = settings_s - REPAIR_AFTER_S + FIRST_REPAIR_AFTER_S
         while self._pause(stopping, primary, in_session=session is not None):
             self.disrupting = False
             if not self._may_act():

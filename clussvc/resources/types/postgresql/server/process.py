@@ -27,7 +27,7 @@ from clussvc.resources.types.postgresql.server.origin import (
 )
 from clussvc.resources.types.postgresql.server.recovery import wait_while_recovering
 from clussvc.resources.types.postgresql.server.server_log import ServerLog
-from clussvc.resources.types.postgresql.server.shutdown import only_archiver_remains
+from clussvc.resources.types.postgresql.server.shutdown import end_unfinished_connections, only_archiver_remains
 from clussvc.resources.types.postgresql.server.timelines import newest_timeline, remove_diverged_histories
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
@@ -80,7 +80,10 @@ class ServerProcess:
     def end_archiver(self) -> None:
         """End a primary that has shut down except for its archiver. The spool takes over the backlog."""
         server = self.postmaster
-        if server is None or server.ended is not None or not only_archiver_remains(self._layout.data):
+        if server is None or server.ended is not None:
+            return
+        end_unfinished_connections(self._layout.data, server.pid)
+        if not only_archiver_remains(self._layout.data):
             return
         if self._quit_at_s is None:
             self._quit_at_s = time.monotonic()

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import os
+import signal
 import struct
 from pathlib import Path
 from typing import Final
@@ -16,11 +18,26 @@ _SHUT_DOWN: Final = 1
 
 def only_archiver_remains(data: Path) -> bool:
     """Return whether a stopping primary has written its last checkpoint, and has sent all WAL to its replicas."""
-    if _STATE.unpack_from((data / "global" / "pg_control").read_bytes()) != (_SHUT_DOWN,):
-        return False
-    titles = b""
-    for pid in processes_in(data):
-        with contextlib.suppress(OSError):
-            if (title := Path(f"/proc/{pid}/cmdline").read_bytes()).startswith(b"postgres: "):
-                titles += title
+    titles = b"".join(each for each in _titles_after_shutdown(data).values() if each.startswith(b"postgres: "))
     return b" archiver" in titles and b" walsender " not in titles
+
+
+def end_unfinished_connections(data: Path, postmaster: int) -> None:
+    """End the processes of a stopped primary that wait for a client's first message.
+
+    The postmaster waits for them until authentication_timeout, and no message arrives once the address has moved.
+    """
+    titles = _titles_after_shutdown(data)
+    inherited = titles.pop(postmaster, None)  # Such a process has not set a title of its own yet.
+    for pid in (pid for pid, title in titles.items() if title == inherited):
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGTERM)
+
+
+def _titles_after_shutdown(data: Path) -> dict[int, bytes]:
+    titles = {}
+    if _STATE.unpack_from((data / "global" / "pg_control").read_bytes()) == (_SHUT_DOWN,):
+        for pid in processes_in(data):
+            with contextlib.suppress(OSError):
+                titles[pid] = Path(f"/proc/{pid}/cmdline").read_bytes()
+    return titles
