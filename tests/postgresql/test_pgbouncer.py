@@ -109,7 +109,7 @@ def bench_during(database, *steps):
     def commits():
         return int(database.query(database.primary, "select count(*) from pgbench_history"))
 
-    with running(database.lab, f"{PROGRAMS}/pgbench", "-n", "-c4", "-T600", SHOP) as bench:
+    with running(database.lab, f"{PROGRAMS}/pgbench", "-n", "-c4", "-R300", "-T600", SHOP) as bench:
         for step in (lambda: None, *steps):
             step()
             goal = commits() + 20
@@ -125,11 +125,12 @@ def test_clients_see_no_error_during_a_move_and_a_drain(database, files):
         lambda: cluster(database, "group", "move", "SQL", "NODE2", "--wait"),
         database.settle,
         lambda: cluster(database, "node", "drain", "NODE2", "--wait"),
+        lambda: database.wait_in_sync(*database.lab.nodes),
+        lambda: cluster(database, "node", "resume", "NODE2"),
+        lambda: wait_until(lambda: database.primary is database.lab[2], "the group returns"),
     )
-    assert database.primary is not database.lab[2]
-    database.command("node", "NODE2", "/resume")
     assert code == 0 and "number of failed transactions: 0 " in output, output
-    assert (files / "log").read_text().count("PAUSE 'shop'") == 2
+    assert (files / "log").read_text().count("PAUSE 'shop'") == 3
 
 
 def test_without_the_resource_clients_do_see_errors(database):
