@@ -11,7 +11,7 @@ from typing import Final
 from clussvc.global_update.instances import replicas_of, resource_instances
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
-from clussvc.resources.replicas.exclusions import NodeOptions
+from clussvc.model.resources.durability import NodeOptions
 
 READER_TYPE: Final = "PostgreSQL Reader"
 _REPLICA_TYPE: Final = "PostgreSQL Copy"
