@@ -36,7 +36,7 @@ from benchmarks.support.wal_archive import Archive, run_command, switch_segment,
 from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, Node, eventually
 from tests import preloaded
 from tests.lab.commit_client import PROGRAMS, CommitClient, PgbenchLoad, as_postgres
-from tests.lab.replicated_database import MOUNT_POINT, Database
+from tests.lab.replicated_database import GROUP, MOUNT_POINT, Database
 
 MODES: Final = {
     "all": ("--all", "--no-strict", "--no-remote-apply"),
@@ -102,6 +102,16 @@ class CountedDatabase(Database):
             shutil.rmtree(node.directory / "sql")
             (node.directory / "sql").mkdir()
         super().boot(node)
+
+    def wait_in_sync(self, *nodes: Node) -> None:
+        """Also wait until the replicas alone form a read quorum. Until then, a promotion would wait for the primary."""
+
+        def can_fail_over() -> bool:
+            found = self.cluster.query("res", f"{GROUP} Leader", on=nodes[0])
+            return bool(found) and found[0].get("read_quorum", 1) < len(found[0]["in_step"])
+
+        super().wait_in_sync(*nodes)
+        eventually(can_fail_over, "the replicas form a read quorum")
 
     def checked_contents(self) -> Contents:
         """Return the primary's rows, which must include every commit that was ever acknowledged."""
