@@ -30,8 +30,11 @@ def check_replicas(database: Database, findings: Findings) -> list[str]:
     """Return the nodes whose servers run, and add a problem for each other one. Fail if there is no primary."""
     if not database.primary_node:
         raise failure(f"{database.group} has no primary. Bring it online first.", "not-running")
+    paused = {each["name"] for each in database.call.session.call("Node", "status") if each["state"] == "Paused"}
     for each in database.nodes:
-        if not each["role"]:
+        if each["name"] in paused:
+            findings.add(each["name"], {"problems": ["the node is paused. Resume it"]})
+        elif not each["role"]:
             findings.add(each["name"], {"problems": [f"the {'replica' if each['up'] else 'node'} is down. Start it"]})
     return [each["name"] for each in database.nodes if each["role"]]
 

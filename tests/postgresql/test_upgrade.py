@@ -160,21 +160,40 @@ def test_a_failure_of_pg_upgrade_brings_the_old_version_back(database, upgrade):
     assert_everywhere(database, OLD, 100)
 
 
+def crash_during_pg_upgrade(primary, other, upgrade):
+    shell(primary, f"touch /run/hang; rm -f {MOUNT_POINT}/hanging")
+    with ThreadPoolExecutor() as pool:
+        mark = primary.directory / "sql/hanging"
+        command = pool.submit(other.cluster, "postgresql", *upgrade, timeout_s=TIMEOUT_S)
+        wait_until(lambda: command.done() or mark.exists(), "pg_upgrade hangs", limit_s=TIMEOUT_S)
+        assert not command.done(), command.result()
+        primary.crash()
+        assert "Repeat the command" in command.result().stderr
+
+
+def test_the_old_version_returns_without_the_node_that_ran_pg_upgrade(database, upgrade):
+    primary = database.primary
+    other = next(node for node in database.lab.nodes if node is not primary)
+    crash_during_pg_upgrade(primary, other, upgrade)
+
+    assert f"SQL runs PostgreSQL {OLD}" in run(other, "upgrade", "SQL", "--rollback")
+
+    sql(database, "update orders set n = n + 1")
+    database.boot(primary)
+    database.settle()
+    run(other, "upgrade", "SQL", "--rollback")
+    assert not (primary.directory / "sql/data.upgrade").exists()
+    assert_everywhere(database, OLD, 100)
+
+
 def test_an_upgrade_survives_crashes_of_nodes_and_of_the_command(database, upgrade):
     primary = database.primary
     other, third = (node for node in database.lab.nodes if node is not primary)
-    shell(primary, "touch /run/hang")
     client = database.client()
     try:
         client.wait_for(10, since_s=0)
-        with ThreadPoolExecutor() as pool:
-            command = pool.submit(other.cluster, "postgresql", *upgrade, timeout_s=TIMEOUT_S)
-            while not command.done() and not (primary.directory / "sql/hanging").exists():
-                time.sleep(0.1)
-            assert not command.done(), command.result()
-            primary.crash()
-            database.boot(primary)
-            assert "Repeat the command" in command.result().stderr
+        crash_during_pg_upgrade(primary, other, upgrade)
+        database.boot(primary)
         database.cluster.wait_all_up()
         assert run_one_step(other, *upgrade)
         third.crash()
@@ -236,15 +255,19 @@ def test_commits_between_two_attempts_survive_and_a_replica_has_the_way_back(dat
 
 
 def test_a_logical_slot_is_kept_or_reported_as_lost(database, upgrade):
-    sql(database, "select pg_create_logical_replication_slot('changes', 'test_decoding')")
+    def in_shop(query):
+        return shell(database.primary, f'{PROGRAMS}/psql -XAt -h {MOUNT_POINT} -U postgres shop -c "{query}"')
+
+    sql(database, "create database shop")
+    in_shop("select pg_create_logical_replication_slot('changes', 'test_decoding')")
 
     output = run(database.lab[1], *upgrade, "--force")
 
     assert_backed_up(database, "18")
     assert ("slots changes no longer exist" in output) == (int(OLD) < 17), output
     if int(OLD) >= 17:
-        sql(database, "insert into orders values (4711)")
-        assert "4711" in sql(database, "select data from pg_logical_slot_get_changes('changes', null, null)")
+        in_shop("create table t as select 4711")
+        assert "4711" in in_shop("select data from pg_logical_slot_get_changes('changes', null, null)")
 
 
 @pytest.mark.skipif(not OLDER_MINOR.exists(), reason="needs two minor versions of PostgreSQL 18")

@@ -91,7 +91,7 @@ def check(
     """Check that this node can run the database with a new major version. The servers keep running."""
     layout, settings = context.layout, pg_upgrade.settings_of(context.layout)
     problems = list(_file_problems(layout, version))
-    found = {"problems": problems, "risks": list(_file_risks(layout)), "notes": []}
+    found = {"problems": problems, "risks": list(_archive_risks(layout)), "notes": list(_location_notes(layout))}
     if is_primary:
         found["risks"] += _slot_risks(primary)
         if settings.get("archive_command") and not pgbackrest.is_configured(context.values):
@@ -129,13 +129,16 @@ def _file_problems(layout: ReplicaLayout, version: str) -> Iterator[str]:
             yield f"{path} exists, but the upgraded tablespace belongs there. Move it away"
 
 
-def _file_risks(layout: ReplicaLayout) -> Iterator[str]:
+def _location_notes(layout: ReplicaLayout) -> Iterator[str]:
     for target in data_sets.links_in(layout.data).values():
         if data_sets.beside(target, "old").parent == target:
             yield (
-                f"{target} is a mount point or a link, so the old files are kept inside it. pg_rewind can change"
-                " them, which rules out a rollback on this node. Use a subdirectory, or take a backup first"
+                f"{target} is a mount point or a link, so the old files are kept inside it. Until you discard"
+                " them, a diverged replica cannot be rewound and needs a base backup"
             )
+
+
+def _archive_risks(layout: ReplicaLayout) -> Iterator[str]:
     for path in (*layout.directory.glob(f"{SPOOL}/0*"), *layout.data.glob("pg_wal/archive_status/*.ready")):
         with contextlib.suppress(FileNotFoundError):
             age_s = time.time() - path.stat().st_mtime
@@ -259,7 +262,7 @@ def _is_intact(layout: ReplicaLayout, label: str) -> bool:
 
 
 def _fingerprint(data: Path) -> str:
-    """Return a digest that reveals a pg_rewind of the new data, which walks every file in their locations."""
+    """Return a digest of the tablespaces and the WAL directory, which reveals a missing disk or a manual pg_rewind."""
     digest = hashlib.sha256()
     for link, target in sorted(data_sets.links_in(data).items()):
         for entry in sorted(data_sets.contents(target, version_of(data), is_wal=link.name == "pg_wal")):

@@ -63,9 +63,11 @@ def move_in(layout: ReplicaLayout, source: Path, config: Path) -> None:
     if journal["start"] is not None:
         _write_start_conf(layout, config, START_CONF)
     for name, target in journal["links"].items():  # A relative link would no longer lead there.
-        _inside(transit, name).unlink(missing_ok=True)
-        (transit / name).symlink_to(target)
-        os.lchown(transit / name, transit.stat().st_uid, -1)
+        link = layout.directory / f"{IN_TRANSIT}.link"
+        link.unlink(missing_ok=True)
+        link.symlink_to(target)
+        os.lchown(link, transit.stat().st_uid, -1)
+        link.replace(_inside(transit, name))
         sync_directory((transit / name).parent)
     for name in journal["directories"]:
         _make_directories(layout, _inside(transit, name))
