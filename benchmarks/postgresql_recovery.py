@@ -90,6 +90,7 @@ class CountedDatabase(Database):
     def __init__(self, lab: Lab) -> None:
         super().__init__(lab)
         self.loses_disk: Node | None = None
+        self.mode = "all"
         self._counters: list[CommitClient] = []
 
     def client(self, on: Node | None = None) -> CommitClient:
@@ -102,6 +103,18 @@ class CountedDatabase(Database):
             shutil.rmtree(node.directory / "sql")
             (node.directory / "sql").mkdir()
         super().boot(node)
+
+    def set_mode(self, mode: str) -> None:
+        """Change the durability mode, unless it is in effect."""
+        if mode != self.mode:
+            self.mode = mode
+            run_command(self, "durability", *MODES[mode])
+            self.settle()
+
+    def _inject(self, fault: str, primary: Node) -> None:
+        super()._inject(fault, primary)
+        if fault == "lag" and self.mode == "strict":
+            self._after(primary).thaw()  # It is the only replica left, so no commit is acknowledged without it.
 
     def wait_in_sync(self, *nodes: Node) -> None:
         """Also wait until the replicas alone form a read quorum. Until then, a promotion would wait for the primary."""
@@ -135,6 +148,8 @@ class Run:
         self._database, self._archive, self._rng = CountedDatabase(lab), archive, rng
         self._started_s = time.monotonic()
         self._points: list[Contents] = []
+        self._lost_with_disk: set[str] = set()
+        """The WAL files up to the last loss of a disk."""
 
     def _report(self, text: str) -> None:
         print(f"{time.monotonic() - self._started_s:4.0f} s  {text}", flush=True)
@@ -149,16 +164,14 @@ class Run:
 
     def fail(self, failures: Sequence[tuple[str, str]]) -> Iterator[dict[str, Any]]:
         """Inject the failures under load, and yield what the clients observed."""
-        database, current = self._database, "all"
+        database = self._database
         points = self._rng.sample(range(len(failures)), min(RANDOM_POINTS, len(failures)))
         load = PgbenchLoad(database.lab, database.address, rate_hz=RATE_HZ)
         try:
             for turn, (mode, kind) in enumerate(failures):
                 title = f"{turn + 1}/{len(failures)} {mode}: {kind}"
                 try:
-                    if mode != current:
-                        current = mode
-                        self._set_mode(mode)
+                    database.set_mode(mode)
                     found = self._fail_once(kind, with_point=turn in points)
                 except AssertionError:
                     self._report(f"{title}: FAILED")
@@ -171,16 +184,12 @@ class Run:
         self._report(f"pgbench counted {load.counted()} transactions, and {stored} are stored")
         assert 0 < load.counted() <= stored, "pgbench did not run, or its transactions are lost"
 
-    def _set_mode(self, mode: str) -> None:
-        run_command(self._database, "durability", *MODES[mode])
-        self._database.settle()
-
     def _fail_once(self, kind: str, *, with_point: bool) -> dict[str, Any]:
         database = self._database
         fault, *additions = kind.split("+")
         if "disk" in additions:
             # Otherwise a series of failures could destroy every copy of a segment that waits for the archive.
-            self._check_archive()
+            self._check_archive(self._lost_with_disk)
             database.loses_disk = database.primary
         with self._archive.outage() if "archive" in additions else nullcontext():
             if with_point:
@@ -190,10 +199,12 @@ class Run:
                 assert not backlog & self._archive.files(), "the archive accepts WAL during its outage"
             result = database.run_fault(fault, after_s=self._rng.random() / 2)
         assert not result.lost, f"{result.lost} of {result.acknowledged} acknowledged commits are lost"
+        if "disk" in additions:
+            self._lost_with_disk = self._archive.needed(database)
         return asdict(result)
 
-    def _check_archive(self) -> None:
-        gaps = self._archive.gaps(self._database)
+    def _check_archive(self, needed: set[str]) -> None:
+        gaps = self._archive.gaps(needed)
         assert not gaps, f"the archive lacks {', '.join(gaps)}"
 
     def verify(self) -> None:
@@ -202,7 +213,7 @@ class Run:
         sessions = "select count(*) from pg_stat_activity where application_name = 'pgbench' and state = 'active'"
         eventually(lambda: database.query(database.primary, sessions) == "0", "pgbench's last commit has ended")
         latest = database.checked_contents()
-        self._check_archive()
+        self._check_archive(self._archive.needed(database))
         self._report(f"the archive has {len(self._archive.files())} files and no gap")
         for number, expected in enumerate([latest, *self._points]):
             target = None if expected is latest else expected.at

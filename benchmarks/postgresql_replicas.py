@@ -87,7 +87,7 @@ def outages(
         stored = int(database.query(database.primary, "select count(*) from pgbench_history"))
         print(f"{contender}: pgbench counted {load.counted()} transactions, and {stored} are stored")
         if archive:
-            gaps = archive.gaps(database, timeout_s=30)
+            gaps = archive.gaps(archive.needed(database), timeout_s=30)
             print(f"{contender}: the archive has {len(archive.files())} files, and lacks {', '.join(gaps) or 'none'}")
             assert contender in PEERS or not gaps, "the archive has a gap"
 

@@ -50,15 +50,18 @@ class Archive:
         found = (*self.path.glob("archive/*/*/*.history"), *self.path.glob("archive/*/*/*/*-*"))
         return {each.name.partition("-")[0] for each in found if each.suffix != ".tmp"}
 
-    def gaps(self, database: Database, *, timeout_s: float = SETTLE_TIMEOUT_S) -> list[str]:
-        """Complete the current segment, wait for the WAL since the first backup, and return what is still missing."""
+    def needed(self, database: Database) -> set[str]:
+        """Complete the current segment, and return the files for a recovery from the first backup to its end."""
         primary = database.primary
         last = switch_segment(database)
         size = int(run_query(primary, MOUNT_POINT, "select bytes_per_wal_segment from pg_control_init()"))
         history = run_query(primary, MOUNT_POINT, f"select pg_read_file('pg_wal/{last[:8]}.history', 0, 1000000, true)")
         manifest = next(self.path.glob(f"backup/*/{self.first_backup()}/backup.manifest")).read_text()
         first = manifest.partition('backup-archive-start="')[2][:24]
-        needed = set(needed_files(first, last, history, size))
+        return set(needed_files(first, last, history, size))
+
+    def gaps(self, needed: set[str], *, timeout_s: float = SETTLE_TIMEOUT_S) -> list[str]:
+        """Wait for these files, and return those that are still missing."""
         with suppress(AssertionError):
             eventually(lambda: needed <= self.files(), "the archive is complete", timeout_s=timeout_s)
         return sorted(needed - self.files())
