@@ -65,13 +65,13 @@ class Site(Database):
 
 
 @contextlib.contextmanager
-def running_site(directory: Path) -> Iterator[Site]:
-    """Start three machines whose replicas are in sync."""
-    with tempfile.TemporaryDirectory(prefix="clussvc-shared-") as shared, Lab(directory=directory) as lab:
+def running_site(directory: Path, count: int = 3) -> Iterator[Site]:
+    """Start machines whose replicas are in sync."""
+    with tempfile.TemporaryDirectory(prefix="clussvc-shared-") as shared, Lab(nodes=count, directory=directory) as lab:
         shutil.chown(shared, "postgres")
         site = Site(lab)
         site.shared = Path(shared)
-        site.cluster.form("vm")
+        (site.cluster.form if count > 1 else site.cluster.create)("vm")
         site.create()
         site.wait_in_sync(*lab.nodes)
         yield site

@@ -142,10 +142,30 @@ def test_a_restore_by_hand_is_recognised(site):
 
     site.command("group", "SQL Copies", "/online", "/wait:60")
     site.run("group", "start", "SQL", "--on", "NODE1", "--no-wait", "--force")
-    eventually(lambda: "restored backup" in site.command("res", "SQL Leader"), "a confirmation is due", timeout_s=60)
+    eventually(
+        lambda: "restored backup" in site.lab[1].cluster("res", "SQL Leader").stderr,
+        "the promotion waits",
+        timeout_s=30,
+    )
     site.command("res", "SQL Leader", "/forceleader:NODE1", "/yes")
 
     assert_everywhere(site, rows)
+
+
+def test_a_delayed_replica_keeps_its_data_and_is_built_again(site):
+    site.command("group", "SQL", "/moveto:NODE1", "/wait:60")
+    site.do("configure-node", "NODE3", "--delay", "1h", "--force")
+    rows, lsn = site.sql(ROWS), site.sql("select pg_current_wal_insert_lsn()")
+    insert(site, 0)
+    assert "may be promoted" in site.refusal("restore", "--lsn", lsn, "--node", "NODE3", "--force")
+
+    kept = site.do("restore", "--lsn", lsn, "--force")["kept"]
+
+    assert rows == site.sql(ROWS)
+    streaming = "select count(*) from pg_stat_replication where state = 'streaming' and application_name ~ 'NODE3'"
+    eventually(lambda: site.query(site.lab[3], "select 1") == site.sql(streaming) == "1", "NODE3 follows", timeout_s=60)
+    assert f"{MOUNT_POINT}/data.{kept}" in site.run("postgresql", "kept", "SQL")
+    assert (site.lab[3].directory / f"sql/data.{kept}/PG_VERSION").exists()
 
 
 def test_a_new_group_continues_the_archive_after_everything_else_is_lost(site):

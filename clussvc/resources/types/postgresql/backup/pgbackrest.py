@@ -119,7 +119,9 @@ def failure_reason(output: str) -> str:
     """Extract the error from the output of pgBackRest, or else the last line."""
     found = re.search(r"ERROR: (?:\[\d+\]: )?(.*(?:\n +\S.*)*)", output)
     lines = found[1].splitlines() if found else output.strip().splitlines()[-1:]
-    return " ".join(each.strip() for each in lines if "HINT:" not in each)[:400].rstrip(".")
+    reason = " ".join(each.strip() for each in lines if "HINT:" not in each)[:400].rstrip(".")
+    # pgBackRest reports a short write with an unrelated error number.
+    return f"{reason} (the storage may be full)" if "unable to write" in reason else reason
 
 
 def percent_in(line: str) -> int | None:

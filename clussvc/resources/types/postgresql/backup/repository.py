@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import re
 import shutil
 import tempfile
@@ -96,6 +97,8 @@ class Repository:
     def _info(self, *options: str) -> Any:
         (stanza,) = json.loads(self.call("info", "--output=json", *options))
         for status in (each["status"] for each in stanza["repo"]):
+            if re.match(r"\[(Format|Crypto)Error\]", status["message"]):
+                raise self.failure("its info file is damaged, or repo1-cipher-type or repo1-cipher-pass is wrong")
             if status["code"] == _STATUS_UNREADABLE:
                 raise self.failure(" ".join(status["message"].splitlines()[:2])[:400].rstrip("."))
         return stanza
@@ -106,7 +109,8 @@ def opened(values: Mapping[str, PropertyValue], run: Run) -> Iterator[Repository
     """Open a repository with a temporary configuration, which need not be that of a running replica."""
     if problems := list(pgbackrest.problems(values)):
         raise ClusterError("bad-property", "; ".join(problems))
-    with tempfile.TemporaryDirectory(prefix="clussvc-pgbackrest-") as directory:
+    parent = "/run" if os.access("/run", os.W_OK) else None  # The secrets then do not outlast a crash.
+    with tempfile.TemporaryDirectory(prefix="clussvc-pgbackrest-", dir=parent) as directory:
         layout = replace(ReplicaLayout.of(values), directory=Path(directory))
         layout.write(pgbackrest.CONFIG, pgbackrest.config_text(values, layout.directory))
         shutil.chown(directory, layout.user)

@@ -82,6 +82,11 @@ def test_an_unreadable_repository_is_not_taken_for_an_empty_one(context):
         latest(context)
 
 
+def test_a_wrong_passphrase_is_named(context):
+    with pytest.raises(ClusterError, match="repo1-cipher-pass is wrong"):
+        backup.check_setup(context, {"BackupSecrets": ["repo1-cipher-type=aes-256-cbc", "repo1-cipher-pass=x"]})
+
+
 def test_a_restore_needs_room(context, monkeypatch):
     monkeypatch.setattr(staging, "RESERVE_BYTES", shutil.disk_usage(context.layout.data).total)
 
