@@ -40,6 +40,9 @@ def follow(call: Call, group: str, address: str, directory: str | None, port: in
     It serves read-only clients until 'cluster postgresql promote'.
     """
     require_release(call)
+    if any(each["name"].casefold() == group.casefold() for each in call.session.call("Group", "status")):
+        remedy = "Choose another name, or see 'cluster postgresql status' if it is the standby cluster."
+        raise failure(f"The group {group} exists already. {remedy}", "bad-argument")
     values, directory = _source_values(**source), directory or f"/var/lib/postgresql/{group}"
     _check_nodes(call, {**values, "Folder": directory, "Port": port})
     if call.dry_run:
