@@ -64,6 +64,15 @@ def next_step(
     primary: str, mode: Durability, agreed: SyncSet, proposed: SyncSet | None, rule: CommitRule, view: ReplicationView
 ) -> CommitRule | SyncSet | None:
     """Return the next step, or None. ``rule`` is in effect, and ``proposed`` is a proposal without a known outcome."""
+    staying = agreed.nodes - view.lost - {primary}
+    smaller = SyncSet(nodes=staying | {primary}, read_quorum=mode.read_quorum(staying | {primary}))
+    gone = len(agreed.nodes - smaller.nodes)
+    if proposed is None and 0 < gone <= agreed.read_quorum - smaller.read_quorum and staying <= view.streaming:
+        # The read quorum allows for these nodes lacking commits. They leave in the entry that lowers it, because the
+        # smaller set with the old read quorum could not fail over.
+        if rule != (wanted := commit_rule(mode, staying, smaller)):
+            return wanted
+        return smaller if len(staying - view.caught_up) < smaller.read_quorum else None
     step = sync_set.next_step(primary, agreed.nodes, proposed.nodes if proposed else None, view)
     if isinstance(step, SetRequired):
         new = step.replicas - rule.replicas - agreed.nodes

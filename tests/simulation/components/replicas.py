@@ -140,6 +140,8 @@ class SimDatabase:
     def _check_settled(self, node, primary: _Primary) -> None:
         """Check the guarantees that hold whenever the manager has nothing to do."""
         mode, config = self._mode, self._world.config
+        if primary.agreed.nodes - primary.rule.replicas - {config.node_name(node)}:
+            return  # A replica is about to leave a quorum.
         if self._excluded & (primary.agreed.nodes | primary.rule.replicas) - {config.node_name(node)}:
             raise Violation("commits", "an excluded replica is synchronous or may be promoted")
         if 0 < mode.count < primary.rule.count and primary.rule.replicas < primary.agreed.nodes:
@@ -180,7 +182,10 @@ class SimDatabase:
             if theirs != mine[: len(theirs)]:
                 if name in primary.rule.replicas:
                     continue
-                theirs.clear()  # The replica has diverged and is rebuilt.
+                while theirs != mine[: len(theirs)]:
+                    theirs.pop()  # The replica has diverged and is rewound.
+                if name not in primary.agreed.nodes:
+                    theirs.clear()  # It may also be rebuilt.
             if self.faults_enabled and self._rng.random() < 0.02:
                 self._slow_until_ms[other] = world.now_ms + self._rng.randint(*SLOW_MS)
             if world.now_ms >= self._slow_until_ms[other]:

@@ -46,6 +46,11 @@ def test_no_quorum_commit_waits_for_a_replica_that_joins():
     assert {1} == {rule.count for _, rule in states(ANY_1, "B", ANY_1, "BC", behind="C")}
 
 
+def test_a_failover_stays_possible_while_a_replica_leaves_a_quorum():
+    assert all(agreed.read_quorum < len(agreed.nodes) for agreed, _ in states(ANY_1, "BC", ANY_1, "B"))
+    assert THREE == states(ANY_1, "BC", ANY_1, "B", behind="B")[-1][0]
+
+
 def test_the_read_quorum_stays_until_the_replicas_have_the_earlier_commits():
     agreed, rule = states(ANY_1, "BC", Durability(), "BC", behind="C")[-1]
     assert (2, 2) == (agreed.read_quorum, rule.count)
