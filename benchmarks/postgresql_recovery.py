@@ -108,7 +108,7 @@ class CountedDatabase(Database):
         """Change the durability mode, unless it is in effect."""
         if mode != self.mode:
             self.mode = mode
-            run_command(self, "durability", *MODES[mode])
+            run_command(self, "durability", *MODES[mode], "--force")
             self.settle()
 
     def _inject(self, fault: str, primary: Node) -> None:
