@@ -56,7 +56,6 @@ def server(database, number):
 def cluster(database, *words):
     done = database.lab[3].cluster(*words)
     assert not done.returncode, done.stdout + done.stderr
-    print(done.stdout)
     return done.stdout
 
 
@@ -136,6 +135,14 @@ def test_a_delayed_replica_is_healthy_and_serves_no_readers(database):
     wait_until(lambda: read(database, "show primary_slot_name") not in ("", "clussvc_node3"), "the readers have left")
     assert report(database)["health"] == "ok"
     assert "delayed by 3600 s" in cluster(database, "postgresql", "status", "SQL")
+
+
+def test_the_progress_of_a_clone_is_shown_on_other_nodes(database):
+    database.command("res", "SQL Copy", "/priv", "CloneRateMB=1")
+    cluster(database, "postgresql", "reinit", "SQL", "NODE2", "--force", "--no-wait")
+    wait_until(lambda: server(database, 2)["clone_percent"], "the clone has made progress")
+    assert "NODE2 cloning " in cluster(database, "status")
+    assert answer(database, 2, "replica") == 503
 
 
 def test_a_primary_without_quorum_fails_its_health_check(database):
