@@ -120,14 +120,17 @@ def bench_during(database, *steps):
 
 
 def test_clients_see_no_error_during_a_move_and_a_drain(database, files):
+    def resume():
+        cluster(database, "node", "resume", "NODE2")
+        wait_until(lambda: database.primary is database.lab[2], "the group returns")
+
     code, output = bench_during(
         database,
         lambda: cluster(database, "group", "move", "SQL", "NODE2", "--wait"),
         database.settle,
         lambda: cluster(database, "node", "drain", "NODE2", "--wait"),
         lambda: database.wait_in_sync(*database.lab.nodes),
-        lambda: cluster(database, "node", "resume", "NODE2"),
-        lambda: wait_until(lambda: database.primary is database.lab[2], "the group returns"),
+        resume,
     )
     assert code == 0 and "number of failed transactions: 0 " in output, output
     assert (files / "log").read_text().count("PAUSE 'shop'") == 3
