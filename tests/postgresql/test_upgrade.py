@@ -94,6 +94,8 @@ def database(site):
     sql(
         site, "create table orders with (autovacuum_enabled = off) tablespace space as select generate_series(1, 100) n"
     )
+    # PostgreSQL 17.12 sets an option that 18.6 does not know, so the check would refuse the upgrade.
+    sql(site, "update pg_attribute set attoptions = null where attoptions::text ~ 'pg_attver'")
     return site
 
 
@@ -122,10 +124,11 @@ def test_the_check_lists_all_problems_while_the_database_serves(database, upgrad
     run(one, "setup-backups", "SQL", "--repository", str(shared / "repository"), "--force")
     started = sql(database, "select pg_postmaster_start_time()")
     sql(database, "create table odd (p regproc); select pg_create_physical_replication_slot('barman')")
+    sql(database, "update pg_attribute set attoptions = '{future=1}' where attrelid = 'odd'::regclass and attnum = 1")
     shell(two, f"mkdir {SPACE}/PG_18_1; mount -t tmpfs none {NEW.parent}/share/extension")
     shell(two, f"cp $({PROGRAMS}/pg_config --sharedir)/extension/plpgsql* {NEW.parent}/share/extension")
     expected = ["NODE2: the extension pg_stat_statements", f"NODE2: {SPACE}/PG_18_1 exists", "public.odd.p"]
-    expected += ["the physical slot barman will be lost"]
+    expected += ["the physical slot barman will be lost", "does not know the column option future"]
     if OLD == "15":
         shell(three, f"echo 'force_parallel_mode = off' >> {MOUNT_POINT}/data/postgresql.conf")
         expected += ['unrecognized configuration parameter "force_parallel_mode"']
@@ -239,6 +242,7 @@ def test_a_rollback_says_what_it_loses_and_keeps_the_new_data(database):
 def test_commits_between_two_attempts_survive_and_a_replica_has_the_way_back(database, upgrade):
     one, first = database.lab[1], database.primary
     assert run_one_step(one, *upgrade)
+    assert (first.directory / "sql/upgrading.done").exists()
     database.command("group", "SQL Copies", "/online", "/wait:60")
     database.command("group", "SQL", f"/online:{first.name}", "/wait:60")
     sql(database, "insert into orders values (101)")

@@ -29,7 +29,7 @@ def write(root: Path, files: dict[str, str]) -> None:
 
 
 def debian(root: Path) -> tuple[Path, Path]:
-    main = f"data_directory = '{root}/main'\ninclude_dir 'conf.d' # caf\udce9\nssl_key_file = '{root}/etc/own.key'\n"
+    main = f"data_directory = '{root}/main'\ninclude_dir 'conf.d' # Ren\udce9\nssl_key_file = '{root}/etc/own.key'\n"
     files = {"etc/postgresql.conf": main, "etc/own.key": "key", "etc/start.conf": "auto\n", "wal/segment": "wal"}
     files |= {"etc/conf.d/a.conf": "include '../../site/b.conf'\n", "site/b.conf": "work_mem = 7MB\n"}
     files |= {"etc/pg_hba.conf": f"host all @{root}/site/users all reject\n", "site/users": "ann\n"}
@@ -47,7 +47,7 @@ def test_an_imported_configuration_needs_no_file_outside_the_data(tmp_path: Path
     assert {"work_mem": "7MB", "ssl_key_file": "own.key"} == read_settings(tmp_path / "new/postgresql.conf")
     assert "ann\n" == imported.files[imported.files["pg_hba.conf"].split('"')[1]]
     assert "key" == imported.files["own.key"]
-    assert b"caf\xe9" in (tmp_path / "new/postgresql.conf").read_bytes()
+    assert b"Ren\xe9" in (tmp_path / "new/postgresql.conf").read_bytes()
     assert not imported.problems
 
 

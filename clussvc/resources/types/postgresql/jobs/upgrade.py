@@ -106,6 +106,7 @@ def check(
         if (user := primary["catalog"]["install_user"]) != layout.user:
             problems.append(f"pg_upgrade must connect as {user}, who created the database. Rename it to {layout.user}")
         elif is_primary and _is_safe_in_shell(layout):
+            problems += _option_problems(context, new, primary["catalog"]["column_options"])
             conversion = pg_upgrade.Conversion(context, new, version, primary["catalog"]["template"])
             conversion.check(with_settings=not rejected)
     except ClusterError as error:
@@ -155,6 +156,26 @@ def _slot_risks(primary: Mapping[str, Any]) -> Iterator[str]:
             yield f"the {kind} slot {name} will be lost. Stop all writers, let its client catch up, and drop it"
 
 
+def _option_problems(context: Job, programs: Path, options: Mapping[str, str]) -> Iterator[str]:
+    """Try the column options on an empty database, which ``pg_upgrade --check`` does not do.
+
+    A minor release can add one, as 17.12 did. Earlier releases of the next major version then reject the schema.
+    """
+    names = [name for name in options if re.fullmatch(r"\w+", name) and not name.startswith("n_distinct")]
+    if not names:
+        return
+    script = "\n".join(["create table t (c int)", *(f'alter table t alter c set ("{name}" = 1)' for name in names)])
+    with scratch_directory(context) as scratch:
+        output_of(context, programs / "initdb", "--no-sync", "--auth=peer", scratch)
+        server = (programs / "postgres", "--single", "-F", "-D", scratch, "postgres")
+        output = output_of(context, "sh", "-c", 'echo "$0" | "$@"', script, *server)
+    for name in re.findall(r'unrecognized parameter "(\w+)"', output):
+        yield (
+            f"PostgreSQL {installed_version(context, programs)} does not know the column option {name} of the database"
+            f" {options[name]}. Install its latest minor release"
+        )
+
+
 def _pgbackrest_problems(context: Job, programs: Path, version: str) -> Iterator[str]:
     """Try pgBackRest on an empty database of the new version, with a temporary repository."""
     with scratch_directory(context) as scratch:
@@ -173,7 +194,7 @@ def convert(context: Job, version: str, programs: str, template: list[str]) -> N
     try:
         pg_upgrade.Conversion(context, new, version, template).convert()
     except (ClusterError, OSError) as error:
-        raise ClusterError("upgrade-failed", str(error)) from error
+        raise ClusterError("upgrade-failed", getattr(error, "message", str(error))) from error
 
 
 @job(exclusive=True)
