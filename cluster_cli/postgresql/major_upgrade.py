@@ -114,6 +114,7 @@ class MajorUpgrade:
         record = self._record
         steps = {"convert": self._convert, "exchange": self._exchange, "start": self._start, "finish": self._finish}
         while record.phase != "done":
+            self._refuse_other_version()
             if record.phase != "finish" and not self._is_up(record["node"]):
                 problem = f"{record['node']} is down, and the operation continues there."
                 raise failure(f"{problem} Start it and repeat the command, or run: {self._command} --rollback")
@@ -124,6 +125,25 @@ class MajorUpgrade:
             f"The data of PostgreSQL {other} are kept as {record['keep_as']}; see: cluster postgresql kept"
             f" {shlex.quote(group)}",
         )
+
+    def _refuse_other_version(self) -> None:
+        """Fail if an administrator has promoted data of the other version, whose new commits must not be set aside."""
+        database, record = self._database, self._record
+        database.refresh()
+        node = database.primary_node
+        if not node or record.phase == "convert" or (record["back"] and record.phase == "exchange"):
+            return
+        version = run_when_free(database, node, "upgrade.inspect_data")["version"]
+        if version == self._target["version"]:
+            return
+        problem = f"{database.group} was started with PostgreSQL {version} on {node} meanwhile"
+        if record["back"]:
+            record.update(phase="done", back=False, keep_as=record["use"])
+            raise failure(f"{problem}, so the rollback is cancelled. Reinitialise the replicas that have failed.")
+        plan = {"node": node, "use": record["keep_as"], "keep_as": _label("rollback"), "rebuilt": []}
+        record.update(phase="start", back=True, **plan)
+        remedy = f"To let all nodes replicate from it again, run: {self._command} --rollback"
+        raise failure(f"{problem}, so the upgrade cannot continue. {remedy}")
 
     @property
     def _target(self) -> dict[str, str]:

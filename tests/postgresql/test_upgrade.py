@@ -189,6 +189,24 @@ def test_the_old_version_returns_without_the_node_that_ran_pg_upgrade(database, 
     assert_everywhere(database, OLD, 100)
 
 
+def test_a_start_of_the_old_version_without_the_node_that_was_upgraded_is_respected(database, upgrade):
+    primary = database.primary
+    other = next(node for node in database.lab.nodes if node is not primary)
+    assert run_one_step(other, *upgrade) and run_one_step(other, *upgrade)
+    assert "18" == shell(primary, f"cat {MOUNT_POINT}/data/PG_VERSION")
+    database.command("res", "SQL Copy", "/priv", "ProgramFolder=")
+    database.command("res", "SQL Leader", f"/forceleader:{other.name}", "/yes")
+    for group in ("SQL Copies", "SQL"):
+        database.command("group", group, f"/online:{other.name}", "/wait:60")
+    sql(database, "create table later as select 7")
+
+    assert "the upgrade cannot continue" in run(other, *upgrade, status=1)
+
+    run(other, "upgrade", "SQL", "--rollback")
+    assert_everywhere(database, OLD, 100)
+    assert "7" == sql(database, "table later")
+
+
 def test_an_upgrade_survives_crashes_of_nodes_and_of_the_command(database, upgrade):
     primary = database.primary
     other, third = (node for node in database.lab.nodes if node is not primary)
@@ -235,7 +253,7 @@ def test_a_rollback_says_what_it_loses_and_keeps_the_new_data(database):
     assert run_with_crashes(one, "upgrade", "SQL", "--rollback", "--force") >= 5
 
     assert_everywhere(database, OLD, 100)
-    assert "18" == shell(one, f"cat {MOUNT_POINT}/data.before-rollback-*/PG_VERSION")
+    assert "18" == shell(one, f"cat {MOUNT_POINT}/data.before-rollback-*/PG_VERSION | uniq")
     assert_backed_up(database, OLD)
 
 
@@ -263,12 +281,14 @@ def test_a_logical_slot_is_kept_or_reported_as_lost(database, upgrade):
         return shell(database.primary, f'{PROGRAMS}/psql -XAt -h {MOUNT_POINT} -U postgres shop -c "{query}"')
 
     sql(database, "create database shop")
+    sql(database, "create subscription feed connection 'host=/nonexistent' publication p with (connect = false)")
     in_shop("select pg_create_logical_replication_slot('changes', 'test_decoding')")
 
     output = run(database.lab[1], *upgrade, "--force")
 
     assert_backed_up(database, "18")
     assert ("slots changes no longer exist" in output) == (int(OLD) < 17), output
+    assert ("the subscription feed" in output) == (int(OLD) < 17), output
     if int(OLD) >= 17:
         in_shop("create table t as select 4711")
         assert "4711" in in_shop("select data from pg_logical_slot_get_changes('changes', null, null)")

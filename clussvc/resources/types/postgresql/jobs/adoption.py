@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import platform
 from collections.abc import Iterator, Mapping
@@ -197,7 +198,14 @@ def move_in(context: Job, data: str, config: str) -> str:
         if problems := [*imported.problems, *_state_problems(context, programs, source)]:
             raise ClusterError("data-unusable", problems[0])
         relocation.begin(layout, source, Path(config), imported)
-    relocation.move_in(layout, source, Path(config))
+    try:
+        relocation.move_in(layout, source, Path(config))
+    except OSError as error:
+        remedy = "Fix that"
+        if error.errno == errno.EXDEV:
+            remedy = "An overlay file system cannot rename a directory of its image. Replace it by a copy (cp -a)"
+        problem = f"the groups exist, but {source} could not be moved to {layout.data} ({error.strerror})"
+        raise ClusterError("failed", f"{problem}. {remedy} and repeat the command, or use --rollback") from error
     settle_origin(layout)
     return discard_code(layout, "unlogged") if unlogged_tables(layout.data) else ""
 

@@ -154,6 +154,8 @@ def _slot_risks(primary: Mapping[str, Any]) -> Iterator[str]:
             yield f"pg_upgrade fails if the logical slot {name} has unread changes. Stop all writers first"
         else:
             yield f"the {kind} slot {name} will be lost. Stop all writers, let its client catch up, and drop it"
+    for name in primary["catalog"]["subscriptions"] if int(primary["version"]) < KEEPS_SLOTS_VERSION else ():
+        yield f"the subscription {name} will be disabled, and lose its tables and its position. Set it up again later"
 
 
 def _option_problems(context: Job, programs: Path, options: Mapping[str, str]) -> Iterator[str]:

@@ -25,6 +25,7 @@ SESSION: Final = "-c search_path=pg_catalog -c statement_timeout=0 -c client_min
 _OF_SERVER: Final = """
 select array(select datname from pg_database where datallowconn and datconnlimit <> -2) as databases,
        array(select rolname from pg_roles where rolsuper and rolcanlogin) as superusers,
+       array(select subname from pg_subscription) as subscriptions,
        (select rolname from pg_roles where oid = 10) as install_user,
        (select array[pg_encoding_to_char(encoding)::text, datcollate::text, datctype::text]
         from pg_database where datname = 'template0') as template
