@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 import subprocess
 import time
 from contextlib import contextmanager
@@ -137,6 +138,19 @@ def test_strict_mode_blocks_commits_until_a_replica_returns(database):
         assert "1" == database.query(primary, "select count(*) from pg_stat_activity where wait_event = 'SyncRep'")
         one.run("kill", "-CONT", pid)
         assert 0 == commit.wait(60)
+
+
+def test_blocked_commits_leave_connections_for_a_returning_replica(database):
+    primary, *_ = choose(database, "--any", "3", "--strict")
+    commit = shlex.join([*PSQL, "-c", "insert into pgbench_history default values"])
+    count = "select count(*) from pg_stat_activity where backend_type = 'client backend'"
+    clients = f"for n in $(seq 90); do {commit} 2>/dev/null && echo acknowledged & done; wait"
+    with subprocess.Popen(primary.enter("sh", "-c", clients), stdout=subprocess.PIPE, text=True) as process:
+        try:
+            wait_for_result(database, primary, f"select ({count}) < 90 and exists (table pgbench_history)", "t")
+        finally:
+            database.command("res", "SQL Leader", "/priv", "Strict=0")
+        assert 0 < process.communicate(timeout=60)[0].count("acknowledged") < 90
 
 
 def test_an_asynchronous_replica_that_advances_beyond_the_lag_limit_is_not_promotable(database):

@@ -1,4 +1,4 @@
-"""Ends the sessions and workers that would hold up a promotion or a shutdown."""
+"""Ends the sessions and workers that would hold up a promotion, a shutdown or the return of a replica."""
 
 from __future__ import annotations
 
@@ -25,6 +25,17 @@ where backend_type = 'client backend' and xact_start is not null and application
   and pg_is_in_recovery() and exists (
     select from pg_stat_activity where backend_type = 'startup'
       and (wait_event_type in ('Lock', 'BufferPin') or wait_event like 'RecoveryConflict%'))
+"""
+END_EXCESS_COMMITS: Final = """
+select pg_terminate_backend(pid) from (
+  select pid from pg_stat_activity where wait_event = 'SyncRep' and backend_type = 'client backend' order by query_start
+  limit greatest(0,
+    (select count(*) from pg_stat_activity where backend_type = 'client backend')
+    + (select sum(setting::int) from pg_settings where name like '%reserved_connections')
+    + least(10, current_setting('max_connections')::int / 4) - current_setting('max_connections')::int)) as oldest
+"""
+"""Keeps some connections free while strict mode blocks commits, because a replica needs one to rejoin. A waiting commit
+keeps its connection even after its client has left. Terminating it sends no acknowledgement.
 """
 END_SLOT_SYNC: Final = "select pg_terminate_backend(pid) from pg_stat_activity where backend_type = 'slotsync worker'"
 """A promotion waits for this worker, which may itself be waiting for a primary that has crashed."""

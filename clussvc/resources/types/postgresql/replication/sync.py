@@ -42,7 +42,7 @@ from clussvc.resources.replicas.replica_lag import ReplicaConnection, Replicatio
 from clussvc.resources.replicas.sync_set import Names, ReplicationView
 from clussvc.resources.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.replication.alerts import ReplicaAlerts
-from clussvc.resources.types.postgresql.replication.blockers import END_SLOT_SYNC
+from clussvc.resources.types.postgresql.replication.blockers import END_EXCESS_COMMITS, END_SLOT_SYNC
 from clussvc.resources.types.postgresql.replication.promotion import SkippedTimelines, recorded_set
 from clussvc.resources.types.postgresql.replication.slots import STANDBY_SLOTS, uses_failover_slots
 from clussvc.resources.types.postgresql.replication.status import remarks, replica_statuses
@@ -329,6 +329,8 @@ class SyncStandbyManager:
         return self._resource.may_serve and not self._resource.suspended
 
     def _do_periodic_work(self, *, is_idle: bool) -> None:
+        if self._rule.count > len(self._rule.replicas):
+            self.query(END_EXCESS_COMMITS)
         if is_idle and time.monotonic() >= self._status_at_s:
             self._status_at_s = time.monotonic() + STATUS_INTERVAL_S
             self._keep_password()
