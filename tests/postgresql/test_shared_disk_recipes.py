@@ -64,6 +64,8 @@ def test_an_existing_database_is_copied_restored_and_upgraded(directory):
                 f"""mount -o bind,X-mount.mkdir {PROGRAMS.parent} /mnt/installed/{OLD}
                 ln -s {NEW.parent} /mnt/installed/18; mount --rbind /mnt/installed /usr/lib/postgresql""",
             )
+        # PostgreSQL 17.12 sets an option that 18.6 does not know.
+        run_query(one, DATA, "update pg_attribute set attoptions = null where attoptions::text ~ 'pg_attver'")
         paste(one, *blocks("Upgrade to a new major version"))
         cluster.command("group", "SQL", "/moveto:NODE2", "/wait:120")
         assert run_query(two, DATA, "table orders; show server_version").startswith("17\n18.")

@@ -198,13 +198,13 @@ def test_a_start_of_the_old_version_without_the_node_that_was_upgraded_is_respec
     database.command("res", "SQL Leader", f"/forceleader:{other.name}", "/yes")
     for group in ("SQL Copies", "SQL"):
         database.command("group", group, f"/online:{other.name}", "/wait:60")
-    sql(database, "create table later as select 7")
+    sql(database, "insert into commits values (7)")
 
     assert "the upgrade cannot continue" in run(other, *upgrade, status=1)
 
     run(other, "upgrade", "SQL", "--rollback")
     assert_everywhere(database, OLD, 100)
-    assert "7" == sql(database, "table later")
+    assert "7" == sql(database, "select number from commits where number = 7")
 
 
 def test_an_upgrade_survives_crashes_of_nodes_and_of_the_command(database, upgrade):
