@@ -90,21 +90,25 @@ class _Restore:
         if exchange.can_resume(self._request):
             return _resume(exchange)
         node = choose_node(database, wanted, lambda name: STAGED in exchange.states[name]["sets"])
+        is_latest = self._target["kind"] == "latest" and not self._source
+        archives = self._call.force and not self._call.dry_run and self._archive_now(required=is_latest)
         plan = self._plan(node)
         self._require_same_database(exchange, plan)
         effects = [self._summary(database.group, plan)]
         if used := bool(recorded_in_sync(database)) or any(each["version"] for each in exchange.states.values()):
             lost = "its present contents" if self._source else lost_commits(self._target)
             effects += [f"This discards {lost}, and disconnects all clients."]
-            effects += ["The present data are kept for --undo.", *exchange.warnings()]
+            effects += ["The present data are kept for --undo."]
+            effects += [
+                "Until a replica is built again, there is no failover, and strict durability blocks commits.",
+                *exchange.warnings(),
+            ]
         if preview := _announce(self._call, effects, plan, risky=used):
             return preview
-        is_latest = self._target["kind"] == "latest" and not self._source
-        archives = self._archive_now(required=is_latest)
         result = self._stage(database, node)
-        if archives and not is_latest:
-            self._archive_now(required=False)  # A later restore can then reach the end of the abandoned timeline.
-        catch_up = (lambda: self._stage(database, node)) if is_latest else dict
+        # For other targets than the latest, this lets a later restore reach the end of the abandoned timeline.
+        running = (archives or is_latest) and self._archive_now(required=is_latest)
+        catch_up = (lambda: self._catch_up(node, was_running=running)) if is_latest else dict
         return self._done(exchange.run(node, STAGED, self._request, result, catch_up), is_copy=bool(self._source))
 
     def into(self, name: str, wanted: str | None, given: Mapping[str, Any]) -> Screen:
@@ -132,6 +136,12 @@ class _Restore:
             self._call.session.note(f"The empty groups {groups} remain. Repeat the command, or delete them.")
             raise
         return self._done(exchange.run(node, STAGED, self._request, result), is_copy=True)
+
+    def _catch_up(self, node: str, *, was_running: bool) -> dict[str, Any]:
+        """Replay the last commits of the database, which has just been stopped."""
+        if was_running:
+            self._database.job(self._database.owner, "restore.check_archived")
+        return self._stage(self._database, node)
 
     def _plan(self, node: str) -> dict[str, Any]:
         found = self._database.job(node, "restore.check_target", target=self._target, source=self._source)

@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from cluster_cli.lab.lab import NETWORK, eventually
+from tests.lab.replicated_database import MOUNT_POINT
 from tests.postgresql.backup_site import needs_pgbackrest, running_site
 
 pytestmark = [pytest.mark.root, pytest.mark.slow, needs_pgbackrest]
@@ -38,3 +39,26 @@ def test_no_crash_loses_the_only_copy(directory):
         crash_at(site, "data.before-restore-*", *target)
         site.do("restore", "--undo", "--force")
         assert "7" == site.sql("table later")
+
+
+def test_latest_drops_no_commit_of_a_running_database(directory):
+    with running_site(directory / "latest", 1) as site, ThreadPoolExecutor() as pool:
+        site.do("setup-backups", "--repository", site.repository)
+        files = site.lab[1].directory / "sql"
+        refused = pool.submit(site.refusal, "restore", "--latest", "--force")
+        eventually((files / "data.restore").exists, "the restore has begun")
+        segments = max(site.repository.glob("archive/SQL/*/0*/"))
+        segments.chmod(0o500)
+        site.sql("create table later as select 7")
+        assert "lacks the newest commits" in refused.result()
+        segments.chmod(0o750)
+
+        client = site.client()
+        try:
+            client.wait_for(10, since_s=0)
+            site.do("restore", "--latest", "--force")
+        finally:
+            client.stop()
+
+        assert "7" == site.sql("table later")
+        assert not client.lost(site.primary, MOUNT_POINT)

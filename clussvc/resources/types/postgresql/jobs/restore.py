@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.backup import kept_data
+from clussvc.resources.types.postgresql.backup.archive_spool import SEGMENT, ArchiveSpool
 from clussvc.resources.types.postgresql.backup.kept_data import STAGED
 from clussvc.resources.types.postgresql.backup.recovery_plan import RecoveryPlan, Target, archive_for, plan_recovery
 from clussvc.resources.types.postgresql.backup.recovery_server import stop_leftover_server
@@ -77,6 +78,16 @@ def check_target(context: Job, target: dict[str, Any], source: dict[str, Any]) -
         plan = _plan(repository, Target(**target))
     first, archive = plan.backups[0], plan.archive
     return {"backup": first.label, "timeline": plan.timeline, "version": archive.version, "system": archive.system}
+
+
+@job(exclusive=False)
+def check_archived(context: Job) -> None:
+    """Check that the stopped primary has archived all its WAL segments."""
+    spool = ArchiveSpool(context.layout)
+    names = [*(each.name for each in spool.files()), *(each.stem for each in spool.ready())]
+    if waiting := sorted(filter(SEGMENT.fullmatch, names)):
+        problem = f"the WAL from {waiting[0]} on was not archived, so the restore is cancelled"
+        raise ClusterError("archive-failed", f"{problem}. Repair the archive, and repeat the command")
 
 
 def _plan(repository: Repository, target: Target) -> RecoveryPlan:
