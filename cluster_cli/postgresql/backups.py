@@ -70,6 +70,7 @@ def setup_backups(call: Call, group: str, off: bool, **given: Any) -> Screen:
         _check_nodes(database, changes=changes, system=state["system"])
     database.set({name: value for name, value in changes.items() if value is not None or present.get(name)})
     if restarts:
+        call.session.client.notes[:] = [each for each in call.session.client.notes if "without a restart" not in each]
         _switch_over(database)
     primary = _primary(database, present)
     if archives:

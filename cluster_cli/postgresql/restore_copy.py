@@ -36,7 +36,12 @@ def create_group(source: Database, name: str, node: str, given: Mapping[str, Any
     values["log"] = log or ""
     assignments = tuple(Assignment(name=key, text=text, parts=(text,)) for key, text in values.items())
     template = Option(name="", argument="postgresql-ha", assignments=assignments)
-    source.call.run("group", name, create=True, node=node, template=template)
+    session = source.call.session
+    as_json, session.json = session.json, True  # This leaves out the template's advice to start the group.
+    try:
+        source.call.run("group", name, create=True, node=node, template=template)
+    finally:
+        session.json = as_json
 
 
 def require_unused(exchange: DataExchange) -> None:
@@ -49,7 +54,7 @@ def require_unused(exchange: DataExchange) -> None:
 
 
 def inherit(source: Database, copy: Database, *, same_version: bool) -> None:
-    """Stop the empty group, and give it the settings and access rules of the original."""
+    """Stop the empty group, and give it the settings, access rules and certificates of the original."""
     copy.call.session.on_risk = "proceed"
     for group in (copy.group, copy.replica_group):
         copy.change_group("offline", group)
@@ -57,4 +62,7 @@ def inherit(source: Database, copy: Database, *, same_version: bool) -> None:
     names = ("Settings", "Access", "User", *(["ProgramFolder"] if same_version else []))
     values = {name: own.get(name) or theirs.get(name) or None for name in names}
     values["Settings"] = [each for each in values["Settings"] or () if not _NOT_INHERITED.match(each)] or None
+    if theirs.get("TlsCertificate") and not own.get("TlsCertificate"):
+        values |= {name: theirs.get(name) or None for name in ("TlsCertificate", "TlsKey", "TlsAuthority")}
+        values["TlsServerName"] = theirs.get("TlsServerName") or theirs["LeaderAddress"]
     copy.set({name: value for name, value in values.items() if value or own.get(name)})

@@ -184,7 +184,9 @@ def inspect(context: Job, changes: dict[str, Any]) -> dict[str, Any]:
         result["restores"] = [
             {"timeline": number, "abandoned": number - 1, "at_s": each.archived_s}
             for number, each in sorted(histories.items())
-            if number - 1 in histories and not each.continues(number - 1)
+            if number - 1 in histories
+            and not each.continues(number - 1)
+            and not histories.get(timeline, History()).continues(number - 1)
         ]
         if current:
             result["window"] = {"from_s": current[0].stop_s + 1, "to_s": max(end_s, current[-1].stop_s + 1)}
