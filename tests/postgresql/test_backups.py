@@ -39,7 +39,9 @@ def test_one_command_archives_and_backs_up(site):
     assert site.do("setup-backups", "--repository", site.repository, "--dry-run")["switchover"]
     assert not site.repository.exists()
 
-    taken = site.do("setup-backups", "--repository", site.repository, "--keep", 1, *secret)["backup"]
+    taken = site.do("setup-backups", "--repository", site.repository, "--keep", 1, "--option", "job-retry=0", *secret)[
+        "backup"
+    ]
 
     assert site.lab[2] is site.primary
     assert [(taken["label"], "full")] == [(each["label"], each["type"]) for each in site.do("backups")["backups"]]
@@ -83,7 +85,14 @@ def test_a_backup_follows_a_new_tablespace(site):
 def test_the_next_primary_repeats_an_interrupted_command(site):
     runs, hold = site.shared / "runs", site.shared / "hold"
     command = f"echo $CLUSSVC_BACKUP_TYPE >>{runs}; if rm {hold}; then sleep 600; fi; psql -c 'select 1'"
-    hooks = "--command", command, "--archive-command", f"cp %p {site.shared}/%f", "--incremental", "@yearly"
+    hooks = (
+        "--command",
+        command,
+        "--archive-command",
+        f"cp %p {site.shared}/%f",
+        "--full=@yearly",
+        "--incremental=@yearly",
+    )
     assert "no more WAL" in site.refusal("setup-backups", *hooks)
     first_s = site.do("setup-backups", *hooks, "--force")["backup"]["stop_s"]
     assert list(site.shared.glob("0000*"))

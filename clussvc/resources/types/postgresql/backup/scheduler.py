@@ -137,7 +137,7 @@ class BackupWorker(Worker):
         except (ClusterError, OSError) as error:
             if getattr(error, "code", "") in ("no-answer", "not-permitted", SERVER_FULL):
                 raise
-            self._failed(str(error))
+            self._failed(error.message if isinstance(error, ClusterError) else str(error))
             return
         self._pause_s, self.server.figures["backup_failed"] = RETRY_S, 0
         self.server.resource.clear_warning("backup")
