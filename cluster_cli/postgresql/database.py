@@ -63,6 +63,10 @@ class Database:
 
     def set(self, values: Mapping[str, str | int | Sequence[str] | None], resource: str = "") -> None:
         """Set private properties of a resource, by default of the replica. None removes one."""
+        self.call.session.change(*self.change_of(values, resource))
+
+    def change_of(self, values: Mapping[str, str | int | Sequence[str] | None], resource: str = "") -> tuple[Any, ...]:
+        """Return the change that ``set`` makes, for use in a batch."""
         assigned = [
             {"name": name, "text": str(value), "parts": [str(value)]}
             if isinstance(value, str | int)
@@ -71,7 +75,7 @@ class Database:
             if value is not None
         ]
         removed = [name for name, value in values.items() if value is None]
-        self.call.session.change("Resource", "set_private", resource or self.replica, assigned, removed)
+        return "Resource", "set_private", resource or self.replica, assigned, removed
 
     def change_group(self, operation: str, group: str, *arguments: str) -> None:
         """Bring a group ``online`` or ``offline``, and wait for that however long it takes."""

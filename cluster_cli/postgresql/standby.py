@@ -16,7 +16,8 @@ from cluster_cli.verbs.call import Call
 from cluster_cli.verbs.parameters import FILE, GROUP, SETTING, TEXT, Subject, Word, argument, flag, option
 
 WAIT_IN_JOB_S: Final = 20.0
-RECHECK_S: Final = 1.0
+RESTART_GRACE_S: Final = 2.0
+"""A source that has shut down gets this long to show that it was only restarting or switching over."""
 
 commands: Final = Subject("postgresql", "")
 
@@ -114,8 +115,10 @@ def promote(call: Call, group: str, waits: bool) -> Screen:
     if risk:
         call.require_force(risk)
     database.change_group("offline", database.group)
-    database.set({"Standby": 0, **dict.fromkeys(name for name in properties if name.startswith("Source"))})
-    database.change_group("online", database.group, state["node"])
+    values = {"Standby": 0, **dict.fromkeys(name for name in properties if name.startswith("Source"))}
+    # One atomic change, so that an interruption cannot leave the promotion to a node with less WAL.
+    call.session.change_many([database.change_of(values), ("Group", "online", database.group, state["node"])])
+    database.await_group("online", database.group)
     call.session.advise("Keep the source stopped. Set up backups with 'cluster postgresql setup-backups'.")
     outcome = f"continues from {state['end']}" if risk else "has every commit of the source"
     return Screen(text=f"{database.group} accepts writes on {state['node']}, and {outcome}.", data=state)
@@ -129,12 +132,12 @@ def _newest(database: Database, *, waits: bool) -> dict[str, Any]:
     if waits:
         database.call.session.progress("Waiting for the source to shut down. Stop it now.")
     while True:
-        states = [database.job(nodes[0], "standby.inspect", wait_s=WAIT_IN_JOB_S if waits else 0)]
-        if not waits or not states[0]["source_running"]:
+        state = database.job(nodes[0], "standby.inspect", wait_s=WAIT_IN_JOB_S if waits else 0)
+        if state["complete"] or waits:
+            time.sleep(RESTART_GRACE_S)
+        states = [database.job(node, "standby.inspect") for node in nodes]
+        if not waits or not any(each["source_running"] for each in (state, *states)):
             break
-        time.sleep(RECHECK_S)
-    # A node that lost its connection at an earlier shutdown of the source also ends with a shutdown record.
-    states += [database.job(node, "standby.inspect") for node in nodes[1:]]
     best = max(states, key=lambda each: each["position"])
     return {**best, "source_running": any(each["source_running"] for each in states)}
 
@@ -142,6 +145,11 @@ def _newest(database: Database, *, waits: bool) -> dict[str, Any]:
 def _risk(state: Mapping[str, Any]) -> str:
     if state["source_running"]:
         return "The source is still running, so there would be two primaries whose data diverge. Stop it first."
+    if state["complete"] and state["source_unreachable"]:
+        return (
+            "All WAL up to a clean shutdown of the source has arrived, but the source is unreachable and may have been"
+            " started again. Make sure that it is stopped."
+        )
     if state["complete"]:
         return ""
     commit = f", with a last commit at {state['last_commit']}" if state["last_commit"] else ""

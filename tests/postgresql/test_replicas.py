@@ -78,9 +78,11 @@ def test_reinit_needs_force_and_spares_the_primary(database):
     assert "Move it first" in run(primary, "postgresql", "reinit", "SQL", primary.name, "--force", status=1)
     assert "add --force" in run(primary, "postgresql", "reinit", "SQL", replica.name, status=1)
     shell(replica, f"truncate -s 0 {DATA}/" + sql(primary, "select pg_relation_filepath('far')"))
+    shell(replica, f"mkdir {DATA}.old")
 
     run(primary, "postgresql", "reinit", "SQL", replica.name, "--force")
 
+    shell(replica, f"rmdir {DATA}.old")  # A directory that an administrator has set aside is still there.
     assert_whole(database, replica)
 
 

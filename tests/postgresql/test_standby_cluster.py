@@ -8,10 +8,11 @@ from benchmarks.peers.patroni import SETTINGS, Patroni
 from cluster_cli.lab.lab import NETWORK, PREFIX, Lab
 from tests.lab.commit_client import PROGRAMS, as_postgres
 from tests.lab.replicated_database import MOUNT_POINT
-from tests.postgresql.support import await_result, run, shared_directory, sql
+from tests.postgresql.support import await_result, run, shared_directory, shell, sql
 
 NEW = {"directory": "/var/lib/postgresql/SQL", "port": 5433}
 FAR = {"directory": "/var/lib/postgresql/FAR", "port": 5434}
+TABLESPACE_MODE = "stat -c %a /var/lib/postgresql/SQL/data/pg_tblspc"
 SYNCHRONOUS = "select count(*) from pg_stat_replication where sync_state = 'sync'"
 
 
@@ -34,6 +35,7 @@ def test_a_migration_from_patroni_loses_no_commit(patroni):
     try:
         run(node, *follow, f"host={patroni.address} user=copies")
         assert "read-only" in sql(node, "create table early ()", **NEW)
+        assert shell(node, TABLESPACE_MODE) == "500", "a replayed tablespace would be that of Patroni"
         assert "still running" in run(node, "postgresql", "promote", "SQL", status=1)
         patroni.move(patroni.primary)
         patroni.settle()
@@ -53,6 +55,7 @@ def test_a_migration_from_patroni_loses_no_commit(patroni):
     acknowledged = {str(number) for number, _, _ in client.acknowledged()}
     assert len(acknowledged) > 100 and acknowledged <= set(sql(node, "table commits", **NEW).split())
     await_result(node, SYNCHRONOUS, "1", **NEW)
+    assert shell(node, TABLESPACE_MODE) == "700"
     assert "not a standby cluster" in run(node, "postgresql", "promote", "SQL", status=1)
     again = ("resource", "set", "SQL Replica", "Standby=1", f"Source=host={source.address} user=copies")
     assert "database of its own" in run(node, *again, status=1)

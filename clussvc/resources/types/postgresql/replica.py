@@ -214,8 +214,8 @@ class PostgreSQLReplica(ResourceType):
             upstream=self._upstream,
             stopping=self._stopping,
         )
-        self._workers = [worker(self._local) for worker in WORKERS]
-        self._cloner = next(each for each in self._workers if isinstance(each, CloneWorker))
+        self._workers = self._local.workers = [worker(self._local) for worker in WORKERS]
+        self._cloner = self._local.worker(CloneWorker)
         self._process = self._follower = None
         self._prepare()
         finish_exchange(layout)
@@ -225,7 +225,7 @@ class PostgreSQLReplica(ResourceType):
         data.check(layout.data, layout.user)
         data.refuse_second_server(layout.data)
         self._upstream.refuse_restore()
-        self._process = process = ServerProcess(self._local, self._workers)
+        self._process = process = ServerProcess(self._local)
         process.start()
         self._follower = follower = Follower(self._local, process, self._cloner)
         process.await_ready()

@@ -3,19 +3,23 @@
 import getpass
 import itertools
 import struct
+import subprocess
 from collections import defaultdict
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.postgresql.backup import archive_spool
 from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveMark, ArchiveSpool
+from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.config.inherited import adapt_inherited
 from clussvc.resources.types.postgresql.replication.standby_cluster import source_parameters
 from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.conf_files import read_settings
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.origin import Origin, record_origin
+from clussvc.resources.types.postgresql.server.worker import LocalServer
 
 SIZE = 1 << 20
 
@@ -58,17 +62,48 @@ def test_a_new_primary_spools_only_complete_segments_from_the_mark_on(tmp_path):
     assert spool.current_mark() == ArchiveMark(system=0, timeline=3, offset=7 * SIZE)
 
 
-def test_a_large_backlog_is_moved_except_for_what_recovery_needs(tmp_path, monkeypatch):
-    monkeypatch.setattr(archive_spool, "COPIED_BYTES_MAX", SIZE)
-    layout = layout_in(tmp_path)
+def archiver(layout, command):
+    """Return the worker of a former primary with a backlog of three segments."""
+
+    def run(argv, folder, **_):
+        return SimpleNamespace(status=subprocess.run(argv, cwd=folder, check=False).returncode, output="")
+
+    put(layout.data / "PG_VERSION", "15")
+    put(layout.directory / "settings.conf", f"archive_mode = on\narchive_command = '{command}'")
+    record_origin(layout, Origin.MADE)
     for number in (1, 2, 3):
         segment(layout, 1, number, "ready")
-    spool = ArchiveSpool(layout)
+    resource = SimpleNamespace(run=run, properties={"KeepMB": 64}, clear_warning=print, report_event=print)
+    return ArchiveWorker(LocalServer(resource=resource, layout=layout, programs=None, upstream=None, stopping=None))
 
-    spool.take_ready(needed_from=name(1, 2))
 
-    assert len(spool.files()) == 3 and not spool.ready()
-    assert sorted(each.name for each in layout.data.glob("pg_wal/0*")) == [name(1, 2), name(1, 3)]
+def test_a_large_backlog_is_retained_in_place_until_it_is_sent(tmp_path, monkeypatch):
+    monkeypatch.setattr(f"{ArchiveWorker.__module__}.COPIED_BYTES_MAX", SIZE)
+    worker = archiver(layout_in(tmp_path), "cp %p ../sent-%f")
+    worker.before_start()
+    assert worker.settings() != {"wal_keep_size": "64MB"} and not (tmp_path / "unarchived").exists()
+
+    worker.poll()
+    worker.poll()
+
+    assert len([*tmp_path.glob("sent-*")]) == len([*tmp_path.glob("data/pg_wal/0*")]) == 3
+    assert worker.settings() == {"wal_keep_size": "64MB"}
+
+
+def test_a_backlog_without_room_allows_a_start_but_no_rewind(tmp_path, monkeypatch):
+    worker = archiver(layout_in(tmp_path), "false")
+    monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=SIZE))
+    worker.before_start()
+    with pytest.raises(ClusterError, match="no room"):
+        worker.protect_backlog()
+
+
+def test_refused_wal_is_kept_if_nothing_proves_that_the_archive_has_it(tmp_path):
+    worker = archiver(layout_in(tmp_path), "false")
+    worker.finish()
+    put(tmp_path / "archived", f"0 2 {9 * SIZE}")
+    worker.finish()
+    assert len([*tmp_path.glob("unarchived/refused/0*")]) == 3
 
 
 def data_set(layout, label):

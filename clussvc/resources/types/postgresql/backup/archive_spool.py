@@ -9,13 +9,14 @@ from __future__ import annotations
 
 import contextlib
 import re
+import shutil
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from clussvc.linux.files import replace_file, sync_directory
+from clussvc.linux.files import replace_file
 from clussvc.resources.types.postgresql.server.data_directory import system_identifier
 from clussvc.resources.types.postgresql.server.data_sets import make_directory
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
@@ -28,7 +29,7 @@ from clussvc.resources.types.postgresql.server.timelines import (
 
 SEGMENT: Final = re.compile("[0-9A-F]{24}")
 COPIED_BYTES_MAX: Final = 256 << 20
-"""The older part of a larger backlog is moved instead of copied, which needs neither time nor space."""
+"""A larger backlog would delay the start. It stays in pg_wal, and is sent from there."""
 UNMARKED_SEGMENTS: Final = 8
 """How many segments a new primary sends again if it has no archive mark."""
 _PAGE_ADDRESS: Final = struct.Struct("=8xQ")
@@ -71,13 +72,26 @@ class ArchiveSpool:
         """Return the status files of the WAL that waits for the server's archiver."""
         return sorted(self._status.glob("*.ready"))
 
-    def take_ready(self, needed_from: str = "") -> None:
-        """Take over the backlog of a stopped primary. Its recovery needs no segment before ``needed_from``."""
-        waiting = [each.stem for each in self.ready() if (self._wal / each.stem).exists()]
-        segments = [name for name in waiting if SEGMENT.fullmatch(name)]
-        old = set(segments[: -max(COPIED_BYTES_MAX // self.segment_bytes(), 1)]) if segments else set()
-        for name in waiting:
-            self._add(name, move=name in old and name[8:] < needed_from[8:])
+    def waiting(self) -> list[Path]:
+        """Return the WAL files that wait for the server's archiver."""
+        return [path for each in self.ready() if (path := self._wal / each.stem).exists()]
+
+    def take_ready(self, *, limit_bytes: int | None = None) -> bool:
+        """Copy the backlog of a former primary, unless it exceeds the limit or half of the free space."""
+        waiting = self.waiting()
+        size = sum(each.stat().st_size for each in waiting)
+        if size > min(shutil.disk_usage(self._layout.directory).free // 2, limit_bytes or size):
+            return False
+        for path in waiting:
+            self._add(path.name)
+        return True
+
+    def release(self, path: Path) -> None:
+        """Record that a spooled or waiting file has been sent."""
+        if path.parent == self.directory:
+            path.unlink()
+        else:
+            self._mark_done(path.name)
 
     def forget_ready(self) -> None:
         """Drop the status files that a rewind has copied from the primary, which archives that WAL itself."""
@@ -94,6 +108,8 @@ class ArchiveSpool:
         start = mark.offset if mark else max(ancestors.values(), default=0) - UNMARKED_SEGMENTS * size
         lacking = []
         for name in _complete_segments(ancestors, start, size):
+            if (self._status / f"{name}.ready").exists():
+                continue
             if self._holds(name, size):
                 self._add(name)
             elif mark and not (self.directory / name).exists():
@@ -138,16 +154,24 @@ class ArchiveSpool:
         except (FileNotFoundError, struct.error):
             return False
 
-    def _add(self, name: str, *, move: bool = False) -> None:
-        source, target = self._wal / name, make_directory(self._layout, self.directory) / name
-        if move and source.stat().st_dev == self.directory.stat().st_dev:
-            source.replace(target)
-            sync_directory(self.directory)
-        elif not target.exists():
-            content, temporary = source.read_bytes(), self.directory / "copying"
+    def set_aside(self, path: Path) -> Path:
+        """Copy a file to where it is kept but no longer sent, and return that directory."""
+        make_directory(self._layout, self.directory)
+        self._copy(path, directory := self.directory / "refused")
+        return directory
+
+    def _add(self, name: str) -> None:
+        self._copy(self._wal / name, self.directory)
+        self._mark_done(name)
+
+    def _copy(self, source: Path, directory: Path) -> None:
+        target = make_directory(self._layout, directory) / source.name
+        if not target.exists():
+            content, temporary = source.read_bytes(), directory / "copying"
             replace_file(target, content, mode=0o600, durable=True, temporary=temporary, owner=self._layout.user)
-        if source.exists():
-            self._layout.write(f"data/pg_wal/archive_status/{name}.done", "")
+
+    def _mark_done(self, name: str) -> None:
+        self._layout.write(f"data/pg_wal/archive_status/{name}.done", "")
         (self._status / f"{name}.ready").unlink(missing_ok=True)
 
 

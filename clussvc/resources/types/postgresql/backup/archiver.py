@@ -15,7 +15,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import Finished
 from clussvc.resources.types.postgresql.backup import pgbackrest
-from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveMark, ArchiveSpool
+from clussvc.resources.types.postgresql.backup.archive_spool import COPIED_BYTES_MAX, ArchiveMark, ArchiveSpool
 from clussvc.resources.types.postgresql.config.settings import FILE
 from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, read_settings
@@ -28,6 +28,7 @@ PUBLISHED_MARK: Final = "pg_stat_tmp/clussvc.archived"
 """The primary's mark, within its data directory, where replicas can read it."""
 READ_MARK: Final = f"select convert_from(pg_read_binary_file('{PUBLISHED_MARK}', 0, 100, true), 'UTF8')"
 COMMAND_TIMEOUT_MS: Final = 300_000
+KEEP_ALL_MB: Final = 2**31 - 1
 RETRY_S: Final = 5.0
 SENDING_S: Final = 10.0
 """The longest time for sending in one poll, and when the replica stops."""
@@ -50,6 +51,8 @@ class ArchiveWorker(Worker):
         self._promoted = 0
         """The timeline of the last promotion that has been handled."""
         self._archives = False
+        self._holding = False
+        """Whether a standby has a backlog in pg_wal."""
         self._lacking: list[str] = []
         self._retry_s = self._ask_s = 0.0
         self._failure = ""
@@ -58,13 +61,36 @@ class ArchiveWorker(Worker):
 
     def before_start(self) -> None:
         """Spool what the server had not archived as a primary."""
-        layout = self.server.layout
         self._promoted = 0
-        if self._spool.ready() and self._command() and origin_of(layout).is_own:
-            argv = [str(self.server.programs() / "pg_controldata"), str(layout.data)]
-            control = self.server.resource.run(argv, user=layout.user, environment={"LC_ALL": "C"}).output
-            with self._adding:
-                self._spool.take_ready("".join(re.findall(r"REDO WAL file: +(\w+)", control)))
+        self._spool_backlog(COPIED_BYTES_MAX)
+
+    def protect_backlog(self) -> None:
+        """Spool the whole backlog before the data are rewound or replaced. Raises ClusterError(``not-copied``)."""
+        if self._holding or self._spool.ready():
+            with self._sending:  # A file must not be read for the archive while a rewind changes it.
+                self._spool_backlog(None)
+        if self._holding:
+            raise ClusterError(
+                "not-copied",
+                f"{self.server.layout.data} has WAL that the archive lacks, and there is no room to save it. Repair"
+                " the archive, or free some space",
+            )
+
+    def _spool_backlog(self, limit_bytes: int | None) -> None:
+        layout = self.server.layout
+        with self._adding:
+            self._holding = bool(
+                layout.has_data and self._spool.ready() and self._command() and origin_of(layout).is_own
+            )
+            with contextlib.suppress(OSError):
+                self._holding = self._holding and not self._spool.take_ready(limit_bytes=limit_bytes)
+
+    def settings(self) -> dict[str, str]:
+        """Keep a standby from recycling a backlog that has stayed in pg_wal."""
+        return {"wal_keep_size": f"{KEEP_ALL_MB if self._holding else self.server.values['KeepMB']}MB"}
+
+    def _unsent(self) -> list[Path]:
+        return [*self._spool.files(), *(self._spool.waiting() if self._holding else ())]
 
     @property
     def is_atomic(self) -> bool:
@@ -79,17 +105,19 @@ class ArchiveWorker(Worker):
         """Try briefly to send the spool, because nothing is sent while the replica is offline."""
         with contextlib.suppress(ClusterError, OSError):
             self.before_start()
-            if self._spool.files() and (command := self._command()):
+            if self._unsent() and (command := self._command()):
                 self._send_spool(command, limit_ms=int(SENDING_S * 1000))
-        if waiting := self._spool.files():
+        if waiting := self._unsent():
             self.server.resource.report_event(
-                f"the archive may lack {len(waiting)} WAL files in {self._spool.directory} until this replica starts"
+                f"the archive may lack {len(waiting)} WAL files until this replica starts"
             )
 
     def poll(self) -> None:
         """Take over after a promotion, send spooled files, and pass on the mark."""
         server = self.server
         command = self._command() if server.layout.has_data and not is_standby_cluster(server.values) else ""
+        with self._adding:
+            self._holding = self._holding and bool(command and not server.is_primary and self._spool.waiting())
         if not command:
             for name in ("archive_backlog", "archive_backlog_age_s"):
                 server.figures.pop(name, None)
@@ -147,7 +175,7 @@ class ArchiveWorker(Worker):
             self.server.layout.write(name, str(mark), durable=name == MARK)
 
     def _measure(self) -> None:
-        times, spooled = [], self._spool.files()
+        times, spooled = [], self._unsent()
         for path in (*spooled, *(self._spool.ready() if self.server.is_primary else ())):
             with contextlib.suppress(FileNotFoundError):
                 times.append(path.stat().st_mtime)
@@ -156,7 +184,7 @@ class ArchiveWorker(Worker):
         if age_s < BACKLOG_WARNING_S:
             self.server.resource.clear_warning("archive")
             return
-        remedy = f"{self._failure}. They are kept in {self._spool.directory}" if spooled and self._failure else ""
+        remedy = f"{self._failure}. They are kept in {spooled[0].parent}" if spooled and self._failure else ""
         self.server.resource.raise_warning(
             "archive",
             f"WAL files have waited more than {BACKLOG_WARNING_S} s for the archive, and cannot be restored from it. "
@@ -170,11 +198,11 @@ class ArchiveWorker(Worker):
             return
         try:
             deadline_s, failures = time.monotonic() + SENDING_S, 0
-            for path in sorted(self._spool.files(), key=lambda each: each.name in self._refused):
+            for path in sorted(self._unsent(), key=lambda each: each.name in self._refused):
                 if failures >= FAILURES_MAX or time.monotonic() > deadline_s:
                     break
                 if self._send(command, path, limit_ms):
-                    path.unlink()
+                    self._spool.release(path)
                     self._refused.pop(path.name, None)
                 else:
                     failures, self._retry_s = failures + 1, time.monotonic() + RETRY_S
@@ -199,8 +227,10 @@ class ArchiveWorker(Worker):
         if not done.status or self._archived_size(path.name, limit_ms) == path.stat().st_size:
             return True
         if progress > self._refused.setdefault(path.name, progress) and not self._restore_command():
-            self.server.resource.log_information(
-                f"archive_command accepts later WAL but refuses {path.name}, so the archive is assumed to have it"
+            self.server.resource.report_event(
+                f"archive_command refuses {path.name}, probably as a duplicate. If the archive has it, delete it from"
+                f" {self._spool.set_aside(path)}; otherwise move it up one directory. Set restore_command to have this"
+                " checked automatically"
             )
             return True
         cause = next((line for line in done.output.splitlines() if "ERROR" in line), done.output[-200:])

@@ -114,7 +114,6 @@ class ServerSettings:
             "unix_socket_directories": layout.directory,
             "config_file": layout.directory / file,
             "hba_file": layout.directory / "access.conf",
-            "wal_keep_size": keep,
             "max_slot_wal_keep_size": keep,
             **self._recovery(),
             **({} if first else self._pinned),

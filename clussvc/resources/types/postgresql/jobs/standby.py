@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Mapping
 from pathlib import Path
@@ -25,6 +26,8 @@ LAST_RECORD_BYTES: Final = 200
 """More than a checkpoint record with a page header inside it."""
 ARCHIVE_QUIET_S: Final = 5.0
 """Longer than two attempts to fetch the next segment."""
+_STOPPED: Final = re.compile("Connection refused|is shutting down|in hot standby mode")
+"""The answers of a host that show that it runs no primary."""
 STATE: Final = """
 select exists (select from pg_stat_wal_receiver where status = 'streaming'),
        date_trunc('second', pg_last_xact_replay_timestamp()), pg_size_bytes(current_setting('wal_segment_size'))
@@ -98,15 +101,19 @@ def inspect(context: Job, *, wait_s: float = 0.0) -> dict[str, Any]:
             context.progress(f"replaying the remaining WAL, now at {describe(replay.lineage.end)}")
             time.sleep(POLL_INTERVAL_S)
     end = replay.lineage.end
-    running = streaming == "t"
+    running, unreachable = streaming == "t", False
     if context.values.get("Source") and not running:
-        running = not _ask_source(context, context.values, "IDENTIFY_SYSTEM", target_session_attrs="primary").status
+        done = _ask_source(context, context.values, "IDENTIFY_SYSTEM", target_session_attrs="primary")
+        doubts = [line for line in done.output.splitlines() if not line[:1].isspace() and not _STOPPED.search(line)]
+        running = not done.status or any("FATAL" in line or "password" in line for line in doubts)
+        unreachable = bool(doubts) and not running
     return {
         "node": context.node,
         "position": [end.timeline, end.offset],
         "end": describe(end),
         "last_commit": last_commit,
         "source_running": running,
+        "source_unreachable": unreachable,
         "complete": not running and _ends_with_shutdown(context, end, int(segment_bytes)),
     }
 

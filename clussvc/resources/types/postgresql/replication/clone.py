@@ -18,6 +18,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.backup import pgbackrest
+from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.backup.catalog import History
 from clussvc.resources.types.postgresql.backup.repository import Repository
 from clussvc.resources.types.postgresql.config.inherited import adapt_inherited
@@ -30,13 +31,15 @@ from clussvc.resources.types.postgresql.server.origin import Origin, may_replace
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
 from clussvc.resources.value_rules import check_absolute
 
-NEW: Final = "new"
-OLD: Final = "old"
+NEW: Final = "clussvc-new"
+OLD: Final = "clussvc-old"
+"""These sets are removed without a check, so their names must not be ones that an administrator would choose."""
 CATCHING_UP: Final = "catching-up"
 """While this file exists, the replica reads the archive. Otherwise it does not, since that would slow a promotion."""
 FROM_BACKUP: Final = "from-backup"
 """Data from a backup have not reached the primary yet. If they must be replaced, the primary is copied."""
 REPOSITORY_TIMEOUT_MS: Final = 300_000
+CLONES_MAX: Final = 3
 RETRY_S: Final = 1.0
 RETRY_MAX_S: Final = 120.0
 """The pause after a failed base backup doubles up to this limit: each attempt costs the primary a WAL segment."""
@@ -75,6 +78,8 @@ class CloneWorker(Worker):
         self._layout, self._resource, self._upstream = server.layout, server.resource, server.upstream
         self._new = data_sets.directory_of(server.layout, NEW)
         self._staged: list[Path] = []
+        self._clones = 0
+        """How many clones were completed since the replica last streamed."""
         self._last_error = ""
         self._pause_s, self._retry_at_s = RETRY_S, 0.0
 
@@ -105,6 +110,7 @@ class CloneWorker(Worker):
 
     def caught_up(self) -> None:
         """Record that the server streams from the primary, or is the primary."""
+        self._clones = 0
         for name in (CATCHING_UP, FROM_BACKUP):
             (self._layout.directory / name).unlink(missing_ok=True)
         self._resource.clear_warning("base-backup")
@@ -113,6 +119,16 @@ class CloneWorker(Worker):
     def may_clone(self) -> bool:
         """Whether the pause after a failed attempt is over."""
         return time.monotonic() >= self._retry_at_s
+
+    def is_futile(self) -> bool:
+        """Return whether new data have repeatedly failed to catch up, and warn if so."""
+        if self._clones >= CLONES_MAX:
+            self._resource.raise_warning(
+                "base-backup",
+                f"{self._clones} base backups in a row did not catch up, so no more are taken. If the server log"
+                " reports removed WAL, raise KeepMB or set up backups. Then restart this replica",
+            )
+        return self._clones >= CLONES_MAX
 
     def clone(self, *, discard: bool = False) -> None:
         """Replace the data. A failure causes a warning. Raises ClusterError(``data-unusable``).
@@ -124,9 +140,9 @@ class CloneWorker(Worker):
         replaced = not data_directory.is_empty(layout.data)
         self._remove_staged()
         data_sets.remove(layout, OLD)
-        if (layout.directory / "rewinding").exists():
-            self._remove_old()  # A failed rewind has ruined them.
         try:
+            data_sets.require_movable(layout)
+            self.server.worker(ArchiveWorker).protect_backlog()
             source = self._stage()
             self._require_permission(discard)  # Data may have been put there meanwhile.
             save_node_files(layout)
@@ -142,6 +158,7 @@ class CloneWorker(Worker):
         data_sets.remove(layout, OLD)
         self._pause_s, self._last_error = RETRY_S, ""
         self._resource.clear_warning("base-backup")
+        self._clones += 1
         if replaced:
             self._resource.report_event(f"the data in {layout.data} were replaced by {source}")
 
@@ -222,7 +239,9 @@ class CloneWorker(Worker):
             version, locations = json.loads(self._upstream.query(TABLESPACES))
         except ClusterError as error:
             if error.code == "leader-refuses" and is_standby_cluster(self.server.values):
-                return "", []  # It may admit only replication connections. Tablespaces then go to their own paths.
+                # It may admit only replication connections. Unknown tablespaces then go directly to their own paths.
+                links = data_sets.links_in(data := self._layout.data)
+                return data_directory.version_of(data), [to for link, to in links.items() if link.name != "pg_wal"]
             raise
         return str(version), [*map(Path, locations)]
 
@@ -251,13 +270,13 @@ class CloneWorker(Worker):
     def _remove_staged(self) -> None:
         data_sets.remove(self._layout, NEW)
         # Release 0.2.0 prepared a base backup in the directory "new".
-        for directory in (*self._staged, self._layout.directory / NEW):
+        for directory in (*self._staged, self._layout.directory / "new"):
             shutil.rmtree(directory, ignore_errors=True)
         self._staged = []
 
     def _make_room(self, failure: str, discard: bool) -> None:
         """Remove replaceable data if the new ones do not fit beside them, provided that the primary still answers."""
-        if "No space left" not in failure or not self._layout.has_data or is_standby_cluster(self.server.values):
+        if "No space left" not in failure or not self._layout.data.exists() or is_standby_cluster(self.server.values):
             return
         self._require_permission(discard)
         with contextlib.suppress(ClusterError):

@@ -20,6 +20,7 @@ from clussvc.linux.net.neighbours import Neighbour
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.base import text_property
 from clussvc.resources.types.postgresql.backup import pgbackrest
+from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.config.manager import IS_PRIMARY
 from clussvc.resources.types.postgresql.config.settings import PENDING
 from clussvc.resources.types.postgresql.replication.clone import CloneWorker
@@ -35,7 +36,7 @@ from clussvc.resources.types.postgresql.server.connection import (
 )
 from clussvc.resources.types.postgresql.server.layout import DUMMY_STANDBY
 from clussvc.resources.types.postgresql.server.process import ServerProcess
-from clussvc.resources.types.postgresql.server.replay import Replay
+from clussvc.resources.types.postgresql.server.replay import WAITS_FOR_MORE, Replay
 from clussvc.resources.types.postgresql.server.worker import LocalServer
 
 SETTINGS_EVERY_S: Final = 2.0
@@ -79,6 +80,8 @@ class Follower:
         self._resource, self._layout, self._upstream = local.resource, local.layout, local.upstream
         self._settings = process.settings
         self._repair_attempts = 0
+        self._reached = 0
+        """The furthest WAL position at which the replica has lacked WAL."""
         self._retried = False
         """Whether a restart or rewind has been tried, so that only new data can help."""
         self._last_warning = ""
@@ -318,8 +321,9 @@ class Follower:
         if self._can_catch_up():
             self._repair_attempts = 1
             return
-        if not self._cloner.may_clone:
+        if not self._cloner.may_clone or (self._stuck_s is not None and self._cloner.is_futile()):
             return
+        self._local.worker(ArchiveWorker).protect_backlog()
         self._upstream.protect_later_commits()
         self._process.stop_for_restart()
         # Data that are only behind need no rewind, but a restart may help.
@@ -338,11 +342,16 @@ class Follower:
         with self._layout.connect() as session:
             ((restore_command, waits),) = session.query(STARTUP_STATE)
             self._replay.poll(session)
-        if waits == "RecoveryApplyDelay":
+        # A server also pauses for limits that are lower than the primary's, and then needs the restart.
+        if waits == "RecoveryApplyDelay" or (self._replay.paused and not self._settings.raised):
             return True
         if not self._upstream.lineage().continues(self._replay.lineage):
             self._stuck_s = None
             return False
+        if waits not in {*WAITS_FOR_MORE, "RestoreCommand", "RecoveryPause"}:
+            return True
+        if self._replay.lineage.end.offset > self._reached:
+            self._reached, self._retried = self._replay.lineage.end.offset, False
         if pgbackrest.is_configured(self._local.values):
             self._cloner.use_archive()
         has_archive = restore_command or pgbackrest.is_configured(self._local.values)

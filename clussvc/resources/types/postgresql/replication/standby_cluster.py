@@ -6,11 +6,13 @@ replaced automatically, because after a disaster they may be the only ones left.
 
 from __future__ import annotations
 
+import contextlib
 import re
 import shlex
 import time
 from collections.abc import Iterator, Mapping
 from functools import partial
+from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
@@ -75,6 +77,18 @@ def conversion_problem(values: Mapping[str, PropertyValue]) -> str:
     )
 
 
+def _has_twin(data: Path) -> bool:
+    """Return whether a server on this machine runs another copy of the database."""
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            is_other = (process / "comm").read_text() in ("postgres\n", "postmaster\n") and not data.samefile(
+                process / "cwd"
+            )
+            if is_other and system_identifier(process / "cwd") == system_identifier(data):
+                return True
+    return False
+
+
 class StandbyClusterWorker(Worker):
     """Configures where the replica gets its WAL, and warns when a source sends none."""
 
@@ -125,6 +139,8 @@ class StandbyClusterWorker(Worker):
         if not is_standby_cluster(values):
             if (layout.directory / PASSWORD_FILE).exists() and not pgbackrest.is_configured(values):
                 (layout.directory / pgbackrest.CONFIG).unlink(missing_ok=True)
+            if (layout.directory / MARK).exists() and layout.has_data:
+                (layout.data / "pg_tblspc").chmod(0o700)
             (layout.directory / PASSWORD_FILE).unlink(missing_ok=True)
             return
         layout.write(MARK, "", durable=True)
@@ -142,6 +158,12 @@ class StandbyClusterWorker(Worker):
         if values.get("SourceStanza"):
             settings["restore_command"] = pgbackrest.restore_command(repository_values(values))
         return settings
+
+    def before_start(self) -> None:
+        """Keep a replayed CREATE TABLESPACE from linking to the files of a source on the same machine."""
+        data = self.server.layout.data
+        if is_standby_cluster(self.server.values) and _has_twin(data):
+            (data / "pg_tblspc").chmod(0o500)
 
     def poll(self) -> None:
         """Warn of a source that sends nothing."""

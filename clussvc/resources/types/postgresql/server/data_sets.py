@@ -72,6 +72,7 @@ def exchange(layout: ReplicaLayout, *, use: str, keep_as: str) -> None:
     If ``use`` is empty, the node is left without data. Raises ClusterError before it changes anything.
     """
     finish_exchange(layout)
+    require_movable(layout)
     if directory_of(layout, keep_as).exists():
         raise ClusterError("data-exists", f"{directory_of(layout, keep_as)} exists already. Move it away")
     if use:
@@ -83,6 +84,14 @@ def exchange(layout: ReplicaLayout, *, use: str, keep_as: str) -> None:
                 require_free(layout, _home(target), version_of(new), is_wal=link.name == "pg_wal")
     layout.write(EXCHANGING, json.dumps({"use": use, "keep_as": keep_as}), durable=True)
     finish_exchange(layout)
+
+
+def require_movable(layout: ReplicaLayout) -> None:
+    """Raise ClusterError if the data directory cannot be renamed."""
+    if os.path.ismount(layout.data):
+        raise ClusterError(
+            "not-copied", f"{layout.data} is a mount point. Mount the disk at {layout.directory} instead"
+        )
 
 
 def require_free(layout: ReplicaLayout, location: Path, version: str, *, is_wal: bool) -> None:

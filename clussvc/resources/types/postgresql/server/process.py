@@ -8,7 +8,7 @@ import signal
 import textwrap
 import threading
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from typing import Final
 
 from clussvc.linux.syscalls import pidfd_open
@@ -30,7 +30,7 @@ from clussvc.resources.types.postgresql.server.server_log import ServerLog
 from clussvc.resources.types.postgresql.server.shutdown import end_unfinished_connections, only_archiver_remains
 from clussvc.resources.types.postgresql.server.timelines import newest_timeline, remove_diverged_histories
 from clussvc.resources.types.postgresql.server.waiting import wait_for
-from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
+from clussvc.resources.types.postgresql.server.worker import LocalServer
 
 REASON_LENGTH_MAX: Final = 100
 """The text of a failure is truncated, so its reason must leave room for a command that follows."""
@@ -41,10 +41,10 @@ ARCHIVER_GRACE_S: Final = 10.0
 class ServerProcess:
     """The successive servers of one replica, from its start until it goes offline."""
 
-    def __init__(self, local: LocalServer, workers: Sequence[Worker]) -> None:
-        self._local, self._workers = local, workers
+    def __init__(self, local: LocalServer) -> None:
+        self._local, self._workers = local, local.workers
         self._resource, self._layout, self._upstream = local.resource, local.layout, local.upstream
-        self._archiver = next(each for each in workers if isinstance(each, ArchiveWorker))
+        self._archiver = local.worker(ArchiveWorker)
         self.configuration = ConfigManager(local.resource, local.layout, local.programs(), self._managed_settings)
         self.settings = self.configuration.settings
         self.postmaster: Process | None = None

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
@@ -18,6 +18,7 @@ from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 if TYPE_CHECKING:
     from clussvc.resources.types.postgresql.replication.upstream import Upstream
 
+W = TypeVar("W", bound="Worker")
 _TRANSIENT: Final = frozenset({"no-answer", "not-permitted", "leader-refuses", SERVER_FULL})
 """Errors that are normal during a restart or failover."""
 
@@ -37,6 +38,11 @@ class LocalServer:
     """Whether it is a standby that replicates steadily, as of that poll."""
     figures: dict[str, int] = field(default_factory=dict)
     """Measurements for status and metrics, by name."""
+    workers: list[Worker] = field(default_factory=list)
+
+    def worker(self, kind: type[W]) -> W:
+        """Return the worker of this class."""
+        return next(each for each in self.workers if isinstance(each, kind))
 
     @property
     def values(self) -> dict[str, PropertyValue]:
