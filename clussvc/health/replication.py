@@ -15,6 +15,7 @@ from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.global_update.stored_reasons import NOT_CAUGHT_UP
 from clussvc.groups.promotion import not_a_candidate
+from clussvc.health.database_operations import unfinished_operations
 from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, command, restart_command
 from clussvc.health.observed import is_current
 from clussvc.health.primary_address import address_mismatches, unapplied_address
@@ -190,7 +191,11 @@ def replication_problems(situation: Situation) -> Iterator[Problem]:
         return
     yield from _address_problems(config)
     for service in replications(config):
-        if service.primary.state is not ResourceState.ONLINE or service.is_standby_cluster:
+        is_online = service.primary.state is ResourceState.ONLINE
+        if service.is_postgresql:
+            group = config.groups[service.primary.group].name
+            yield from unfinished_operations(group, service.properties, is_online=is_online)
+        if not is_online or service.is_standby_cluster:
             continue
         yield from _blocked_commits(config, service)
         yield from _disconnected_exclusions(config, service)

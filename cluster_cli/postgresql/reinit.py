@@ -44,6 +44,7 @@ def reinit(call: Call, group: str, node: str) -> Screen:
         database.set({"Discard": found["code"]})
     finally:
         call.session.change("Group", "online", instance)
+    call.session.clear_notes()
     done = database.await_group("online", instance, optional=True)
     return Screen(text=f"The replica on {node} {'has new data' if done else 'is being rebuilt'}.", data=result)
 

@@ -15,6 +15,8 @@ from cluster_cli.secret_options import read_secret
 from cluster_cli.verbs.call import Call
 from cluster_cli.verbs.parameters import FILE, GROUP, SETTING, TEXT, Subject, Word, argument, flag, option
 
+TRUSTED_S: Final = 60
+"""An older shutdown of the source may have been a restart with another address or firewall."""
 WAIT_IN_JOB_S: Final = 20.0
 RESTART_GRACE_S: Final = 2.0
 """A source that has shut down gets this long to show that it was only restarting or switching over."""
@@ -32,7 +34,7 @@ commands: Final = Subject("postgresql", "")
 @option("--repository", Word("path"), "The path of the source's pgBackRest repository.")
 @option("--option", SETTING, "A pgBackRest option for that repository. Can be repeated.", "options", multiple=True)
 @option("--secret-file", Word("name=file"), "A secret pgBackRest option. Can be repeated.", "secrets", multiple=True)
-@option("--directory", Word("path"), "The directory on every node. The default is /var/lib/postgresql/GROUP.")
+@option("--folder", Word("path"), "The directory on every node; by default /var/lib/postgresql/GROUP.", "directory")
 @click.option("--port", type=click.IntRange(1, 65_535), default=5432, help="The TCP port of the new database.")
 @option("--programs", Word("path"), "The directory of the PostgreSQL programs, if they are not the distribution's.")
 def follow(call: Call, group: str, address: str, directory: str | None, port: int, **source: Any) -> Screen:
@@ -54,6 +56,7 @@ def follow(call: Call, group: str, address: str, directory: str | None, port: in
     database = Database(call, group)
     database.set(values)
     call.session.change("Group", "online", group)
+    call.session.clear_notes()
     for name in (database.replica_group, group):
         if not database.await_group("online", name, optional=True):
             return Screen(text=f"{group} is copying its source.", data={"group": group})
@@ -119,6 +122,7 @@ def promote(call: Call, group: str, waits: bool) -> Screen:
     # One atomic change, so that an interruption cannot leave the promotion to a node with less WAL.
     call.session.change_many([database.change_of(values), ("Group", "online", database.group, state["node"])])
     database.await_group("online", database.group)
+    call.session.clear_notes()
     call.session.advise("Keep the source stopped. Set up backups with 'cluster postgresql setup-backups'.")
     outcome = f"continues from {state['end']}" if risk else "has every commit of the source"
     return Screen(text=f"{database.group} accepts writes on {state['node']}, and {outcome}.", data=state)
@@ -145,10 +149,10 @@ def _newest(database: Database, *, waits: bool) -> dict[str, Any]:
 def _risk(state: Mapping[str, Any]) -> str:
     if state["source_running"]:
         return "The source is still running, so there would be two primaries whose data diverge. Stop it first."
-    if state["complete"] and state["source_unreachable"]:
+    if state["complete"] and (state["source_unreachable"] or state["silent_s"] > TRUSTED_S):
         return (
-            "All WAL up to a clean shutdown of the source has arrived, but the source is unreachable and may have been"
-            " started again. Make sure that it is stopped."
+            f"All WAL up to a clean shutdown of the source arrived {state['silent_s']} s ago, but the source may have"
+            " been started again out of reach. Make sure that it has stayed stopped."
         )
     if state["complete"]:
         return ""

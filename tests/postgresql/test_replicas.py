@@ -46,6 +46,15 @@ def test_the_server_writes_its_log_file(database):
     assert "no_such_column" in shell(database.primary, f"cat {LOG}")
 
 
+def test_programs_of_another_major_version_are_refused(database):
+    programs = shared_directory(database.lab, "programs")
+    (programs / "postgres").write_text("#!/bin/sh\necho 'postgres (PostgreSQL) 99.1'")
+    (programs / "postgres").chmod(0o755)
+    assert "PostgreSQL 99" in run(
+        database.primary, "resource", "set", "SQL Copy", f"ProgramFolder={programs}", status=1
+    )
+
+
 def test_a_rewind_keeps_the_files_of_the_node(database):
     primary, other, _ = roles(database)
     sql(primary, "checkpoint")
@@ -117,7 +126,11 @@ def test_nodes_verify_each_other_with_tls(database):
         return run(primary, "resource", "set", "SQL Copy", *files, status=status)
 
     assert f"valid for {ADDRESS}" in use("wrong", status=1)
+    shell(lacking := roles(database)[2], f"mount -t tmpfs none {keys}")
+    assert f"on {lacking.name}" in use("node", status=1)
+    shell(lacking, f"umount {keys}")
     use("node")
+    run(primary, "postgresql", "durability", "SQL", "--any", "1")  # Replicas then also connect to each other.
 
     verified = "select count(*) from pg_stat_replication join pg_stat_ssl using (pid) where client_dn = '/CN=node'"
     await_result(primary, verified, "2")

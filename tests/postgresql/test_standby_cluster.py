@@ -27,10 +27,24 @@ def patroni(directory):
         process.wait()
 
 
+def assert_no_promotion_while_the_source_refuses_logins(node, source):
+    """The WAL of the standby cluster then ends with a clean shutdown, although the source accepts writes."""
+    sql(source, "alter role copies nologin")
+    as_postgres(source, f"{PROGRAMS}/pg_ctl", "restart", "-D", f"{MOUNT_POINT}/data", "-l", f"{MOUNT_POINT}/log")
+    assert "still running" in run(node, "postgresql", "promote", "SQL", status=1)
+    sql(source, "alter role copies login")
+    await_result(source, "select count(*) from pg_stat_replication where state = 'streaming'", "3")
+
+
 def test_a_migration_from_patroni_loses_no_commit(patroni):
     node = patroni.lab[1]
     follow = ("postgresql", "follow", "SQL", "--address", f"{NETWORK}.201/{PREFIX}", "--port", "5433", "--source")
     assert "Nothing was created" in run(node, *follow, f"host={patroni.address} user=nobody", status=1)
+    for each in patroni.lab.nodes:
+        shell(each, "install -d -o postgres /srv/space")
+    sql(patroni.primary, "create tablespace far location '/srv/space'")
+    assert "both would use the tablespace" in run(node, *follow, f"host={patroni.address} user=copies", status=1)
+    sql(patroni.primary, "drop tablespace far")
     client = patroni.client()
     try:
         run(node, *follow, f"host={patroni.address} user=copies")
@@ -45,6 +59,7 @@ def test_a_migration_from_patroni_loses_no_commit(patroni):
             await_result(each, "table moved", "5", **NEW)
 
         assert not source.run("patronictl", "-c", SETTINGS, "pause", "--wait").returncode
+        assert_no_promotion_while_the_source_refuses_logins(node, source)
         with ThreadPoolExecutor() as pool:
             promoted = pool.submit(run, node, "postgresql", "promote", "SQL", "--when-source-stops")
             as_postgres(source, f"{PROGRAMS}/pg_ctl", "stop", "-D", f"{MOUNT_POINT}/data")
@@ -52,6 +67,7 @@ def test_a_migration_from_patroni_loses_no_commit(patroni):
     finally:
         client.stop()
 
+    (node,) = (each for each in patroni.lab.nodes if each.name in promoted.result())
     acknowledged = {str(number) for number, _, _ in client.acknowledged()}
     assert len(acknowledged) > 100 and acknowledged <= set(sql(node, "table commits", **NEW).split())
     await_result(node, SYNCHRONOUS, "1", **NEW)

@@ -21,6 +21,7 @@ from clussvc.global_update.object_values import secret_texts
 from clussvc.global_update.result import with_resources
 from clussvc.global_update.updates import Batch, CreateResource, SetResourceProperties, Update
 from clussvc.groups.config_checks import check_on, checking_node, interface_nodes
+from clussvc.health.primary_address import REPLICA_TYPE
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
@@ -100,15 +101,17 @@ def _server_problems(
         return ()
     desired = with_resources(config, [resource])
     if resource.type in INTERFACE_PROPERTIES:
-        return _interface_problems(access, desired, resource, names, notes)
+        return _problems_everywhere(access, desired, resource, names, notes)
+    if resource.type == REPLICA_TYPE and any(name.casefold().startswith("tls") for name in names):
+        return _problems_everywhere(access, desired, resource, names, notes)  # Each node has its own certificate.
     node = checking_node(desired, resource, access.node_id())
     return () if node is None else _problems_on(access, desired, resource, node, names, notes)
 
 
-def _interface_problems(
+def _problems_everywhere(
     access: ClusterAccess, desired: Config, resource: Resource, names: tuple[str, ...], notes: list[str]
 ) -> Sequence[str]:
-    """Check that the interface exists on every node that runs the resource, or else on at least one possible owner."""
+    """Require the check to pass on every node that runs the resource, or else on at least one possible owner."""
     nodes, running = interface_nodes(desired, resource)
     found: list[str] = []
     for node in nodes:

@@ -31,7 +31,7 @@ from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
 from clussvc.resources.types.postgresql.backup.scheduler import BackupWorker
-from clussvc.resources.types.postgresql.config.checks import check_properties
+from clussvc.resources.types.postgresql.config.checks import check_programs, check_properties
 from clussvc.resources.types.postgresql.config.effects import remark_on_replica
 from clussvc.resources.types.postgresql.config.settings import settings_problems
 from clussvc.resources.types.postgresql.config.tls import TlsWorker
@@ -142,6 +142,7 @@ class PostgreSQLReplica(ResourceType):
             ),
             LOG_FILE,
             PropertyInfo(name="State.Adoption", kind="S", doc="The progress of an adoption. Set automatically."),
+            PropertyInfo(name="State.Restore", kind="S", doc="The progress of a restore. Set automatically."),
             PropertyInfo(name="State.Upgrade", kind="S", doc="The progress of a major upgrade. Set automatically."),
             *(each for worker in WORKERS for each in worker.properties),
         ),
@@ -163,7 +164,9 @@ class PostgreSQLReplica(ResourceType):
         problems = check_properties(values, trial)
         changed = " ".join(trial.changed).casefold()
         if "tls" in changed or "leaderaddress" in changed:
-            problems += TlsWorker.ready(values)
+            problems += [f"on {trial.node}, {each}" for each in TlsWorker.ready(values)]
+        if "programfolder" in changed and trial.online:
+            problems += check_programs(values, trial)
         if problem := conversion_problem(values):
             problems.append(problem)
         if not problems:

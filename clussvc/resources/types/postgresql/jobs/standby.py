@@ -42,7 +42,7 @@ def check_source(context: Job, *, given: Mapping[str, Any]) -> list[str]:
         return problems
     if problem := standby_cluster.conversion_problem(values):
         data = ReplicaLayout.of(values).data
-        problems.append(f"{data} holds a database. Move it away, or choose another --directory")
+        problems.append(f"{data} holds a database. Move it away, or choose another --folder")
     if values.get("Source"):
         problems += _connection_problems(context, values)
     if values.get("SourceStanza") and (problem := _repository_problem(context, values)):
@@ -60,6 +60,8 @@ def _connection_problems(context: Job, values: Mapping[str, Any]) -> list[str]:
         data_directory.find_programs(str(values["ProgramFolder"]), str(version))
     except ClusterError:
         return [f"the source runs PostgreSQL {version}, which this node lacks. Install the same major version"]
+    if problem := _shared_tablespace(_ask_source(context, values, "IDENTIFY_SYSTEM").output.partition("|")[0]):
+        return [problem]
     slot = standby_cluster.source_slot(values, context.node)
     if slot and _ask_source(context, values, f"READ_REPLICATION_SLOT {slot}").output.startswith("|"):
         return [f"the source has no physical replication slot {slot}. Create it there as a permanent slot"]
@@ -71,8 +73,17 @@ def _repository_problem(context: Job, values: Mapping[str, Any]) -> str:
         with opened(standby_cluster.repository_values(values), context.run) as repository:
             if not repository.catalog(missing_ok=True).backups:
                 return f"{repository.name} has no usable backup. Check --stanza and the repository, or take a backup"
+            return _shared_tablespace(repository.catalog().archives[-1].system)
     except ClusterError as error:
         return error.message
+
+
+def _shared_tablespace(system: str) -> str:
+    for data in data_directory.running_here():
+        if str(data_directory.system_identifier(data)) == system:
+            for link in filter(Path.is_symlink, data.glob("pg_tblspc/*")):
+                problem = f"the source runs on this machine, and both would use the tablespace {link.readlink()}"
+                return f"{problem}. Use other machines, or 'cluster postgresql adopt'"
     return ""
 
 
@@ -114,8 +125,16 @@ def inspect(context: Job, *, wait_s: float = 0.0) -> dict[str, Any]:
         "last_commit": last_commit,
         "source_running": running,
         "source_unreachable": unreachable,
+        "silent_s": _age_s(context, end, int(segment_bytes)),
         "complete": not running and _ends_with_shutdown(context, end, int(segment_bytes)),
     }
+
+
+def _age_s(context: Job, end: WalPosition, segment_bytes: int) -> int:
+    """Return how long ago the last WAL arrived."""
+    high, low = divmod(end.offset - 1, 1 << 32)
+    segments = (context.layout.data / "pg_wal").glob(f"*{high:08X}{low // segment_bytes:08X}")
+    return int(time.time() - max((each.stat().st_mtime for each in segments), default=0))
 
 
 def _ends_with_shutdown(context: Job, end: WalPosition, segment_bytes: int) -> bool:

@@ -153,7 +153,7 @@ def _slot_risks(primary: Mapping[str, Any]) -> Iterator[str]:
         if kind == "logical" and int(primary["version"]) >= KEEPS_SLOTS_VERSION:
             yield f"pg_upgrade fails if the logical slot {name} has unread changes. Stop all writers first"
         else:
-            yield f"the {kind} slot {name} will be lost. Stop all writers, let its client catch up, and drop it"
+            yield f"the {kind} slot {name} will be lost, with any changes that its client has not read"
     for name in primary["catalog"]["subscriptions"] if int(primary["version"]) < KEEPS_SLOTS_VERSION else ():
         yield f"the subscription {name} will be disabled, and lose its tables and its position. Set it up again later"
 

@@ -6,13 +6,11 @@ replaced automatically, because after a disaster they may be the only ones left.
 
 from __future__ import annotations
 
-import contextlib
 import re
 import shlex
 import time
 from collections.abc import Iterator, Mapping
 from functools import partial
-from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
@@ -21,7 +19,7 @@ from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Properties
 from clussvc.resources.types.postgresql.backup import pgbackrest
 from clussvc.resources.types.postgresql.backup.repository import Repository
-from clussvc.resources.types.postgresql.server.data_directory import system_identifier, version_of
+from clussvc.resources.types.postgresql.server.data_directory import running_here, system_identifier, version_of
 from clussvc.resources.types.postgresql.server.layout import SLOT_PREFIX, ReplicaLayout, slot_of
 from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
 
@@ -75,18 +73,6 @@ def conversion_problem(values: Mapping[str, PropertyValue]) -> str:
         f"Standby is 1, but {layout.data} has a database of its own. Set Standby=0, or create the standby cluster in"
         " another directory with 'cluster postgresql follow'"
     )
-
-
-def _has_twin(data: Path) -> bool:
-    """Return whether a server on this machine runs another copy of the database."""
-    for process in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):
-            is_other = (process / "comm").read_text() in ("postgres\n", "postmaster\n") and not data.samefile(
-                process / "cwd"
-            )
-            if is_other and system_identifier(process / "cwd") == system_identifier(data):
-                return True
-    return False
 
 
 class StandbyClusterWorker(Worker):
@@ -162,7 +148,7 @@ class StandbyClusterWorker(Worker):
     def before_start(self) -> None:
         """Keep a replayed CREATE TABLESPACE from linking to the files of a source on the same machine."""
         data = self.server.layout.data
-        if is_standby_cluster(self.server.values) and _has_twin(data):
+        if is_standby_cluster(self.server.values) and system_identifier(data) in map(system_identifier, running_here()):
             (data / "pg_tblspc").chmod(0o500)
 
     def poll(self) -> None:

@@ -148,6 +148,16 @@ def processes_in(directory: Path) -> list[int]:
     return found
 
 
+def running_here() -> set[Path]:
+    """Return the data directories of all PostgreSQL servers on this machine."""
+    found = set()
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if (process / "comm").read_text().strip() in ("postgres", "postmaster"):
+                found.add((process / "cwd").readlink())
+    return found
+
+
 def refuse_second_server(directory: Path) -> None:
     """Raise ClusterError(``already-running``) if a server on this machine uses the directory. Other nodes cannot access
     it.

@@ -18,7 +18,7 @@ from typing import Final
 
 from clussvc.linux.files import sync_directory
 from clussvc.model.errors import ClusterError
-from clussvc.resources.types.postgresql.server.data_directory import version_of
+from clussvc.resources.types.postgresql.server.data_directory import running_here, version_of
 from clussvc.resources.types.postgresql.server.layout import EXCHANGING, ReplicaLayout
 
 MARK: Final = ".clussvc-"
@@ -99,9 +99,13 @@ def require_free(layout: ReplicaLayout, location: Path, version: str, *, is_wal:
     ours = location in links_in(layout.data).values() and (is_wal or version == version_of(layout.data))
     if not ours and contents(location, version, is_wal=is_wal):
         kind = "WAL" if is_wal else "tablespace"
-        raise ClusterError(
-            "not-copied", f"the {kind} directory {location} is not empty. Move its contents away on this node"
+        user = next((each for each in running_here() if location in links_in(each).values()), None)
+        remedy = (
+            f"The running server in {user} uses it, so both cannot be on this machine"
+            if user
+            else "Unless another database needs its contents, move them away on this node"
         )
+        raise ClusterError("not-copied", f"the {kind} directory {location} is not empty. {remedy}")
 
 
 def finish_exchange(layout: ReplicaLayout) -> None:
