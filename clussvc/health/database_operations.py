@@ -24,7 +24,7 @@ def unfinished_operations(group: str, properties: Mapping[str, object], *, is_on
         phase = "done"
         with contextlib.suppress(ValueError, KeyError, TypeError):
             phase = json.loads(str(properties[name]))["phase"]
-        if phase != "done":
+        if phase != "done" and (operation, phase) != ("adoption", "rollback"):  # That is its final phase.
             yield Problem(
                 code="operation-unfinished",
                 health=Health.DEGRADED if is_online else Health.FAILED,

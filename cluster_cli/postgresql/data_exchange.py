@@ -16,6 +16,8 @@ from cluster_cli.postgresql.database import Database, failure
 from cluster_cli.session import CommandFailed
 
 STAGED: Final = "restore"
+RECORD: Final = "State.Restore"
+"""This property only makes the status report an unfinished exchange. The journal is on the node."""
 
 
 def node_states(database: Database, *, sizes: bool = False) -> dict[str, Any]:
@@ -86,6 +88,7 @@ class DataExchange:
         journal["keep_as"] = f"before-{'restore' if use == STAGED else 'undo'}-{stamp}"
         journal["groups"] = [*database.started_groups, *self.unfinished.get("groups", ())]
         database.job(node, "restore.begin", journal=journal)
+        database.set({RECORD: json.dumps({"phase": "exchange"})})
         with self._advice():
             self._stop()
         try:
@@ -120,7 +123,12 @@ class DataExchange:
         if self.database.group in journal["groups"]:
             self._start(journal, None)
         else:
-            self.database.job(journal["node"], "restore.finish")
+            self._finish(journal)
+
+    def _finish(self, journal: Mapping[str, Any]) -> None:
+        self.database.set({RECORD: None})
+        self.database.job(journal["node"], "restore.finish")
+        self.database.call.session.client.notes.clear()  # They describe intermediate steps.
 
     def _stop(self) -> None:
         database = self.database
@@ -152,7 +160,7 @@ class DataExchange:
         for group in database.reader_groups:
             if group in journal["groups"]:
                 session.change("Group", "online", group)
-        database.job(journal["node"], "restore.finish")
+        self._finish(journal)
         database.refresh()
 
     @contextlib.contextmanager

@@ -107,8 +107,10 @@ def test_a_crash_after_the_exchange_is_resumed(site):
         interrupted.result()
     site.boot(node)
     site.cluster.wait_all_up()
+    assert "operation-unfinished" in str(site.do("status")["problems"])
 
     assert site.do(*words)["resumed"]
+    assert "operation-unfinished" not in str(site.do("status")["problems"])
     assert_everywhere(site, rows)
 
 
