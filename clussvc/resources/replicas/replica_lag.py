@@ -57,6 +57,10 @@ class ReplicaTracker:
         self._applied: dict[str, tuple[int, int]] = {}
         """The same for its replay."""
 
+    def restart_clock(self, now_ms: int) -> None:
+        """Give the replicas that have not connected yet their usual time from now on."""
+        self._started_ms = now_ms
+
     def evaluate(
         self,
         *,

@@ -268,6 +268,8 @@ class Follower:
             return
         if replayed != self._replayed:
             self._replayed, self._stuck_s = replayed, None
+        # A receiver that streams a new timeline is connected to the new primary already.
+        moved = moved and int(timeline or 0) <= int(self._sent or self._process.known_timeline)
         if timeline != self._sent:
             # Wait before using a timeline that was known at the start: it may come from a server that is about to be
             # promoted to a new one.

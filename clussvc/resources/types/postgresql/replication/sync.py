@@ -213,6 +213,7 @@ class SyncStandbyManager:
         self._require(commit_rule(self._mode, self._counted, self._agreed))
         self._layout.write_access(is_primary=True)
         self.query("select pg_reload_conf()")
+        self._followers.restart_clock(_now_ms())  # No replica could stream this timeline before now.
         self._thread.start()
         threading.Thread(target=self._checkpoint, name="checkpoint", daemon=True).start()
 
