@@ -99,7 +99,7 @@ def configure_node(
     left = _candidates(database, after)
     if len(left) < len(_candidates(database, before)):
         ready = sum(database.node(each)["in_sync"] for each in left)
-        if after.get("Strict") and ready < (after.get("SynchronousCount") or 1):
+        if after.get("Strict") and ready < (before.get("SynchronousCount") or 1):
             call.require_force(f"Without {node}, too few replicas are in sync, and strict mode blocks all commits.")
         elif not left:
             call.require_force(f"Without {node}, {database.group} has no replica that can take over.")
@@ -154,7 +154,7 @@ def _check_mode(database: Database, before: Mapping[str, Any], after: Mapping[st
         call.require_force("Without strict mode, commits are acknowledged even if only the primary has them.")
     elif after.get("Strict") and database.primary_node and ready < (count or 1):
         call.require_force(
-            f"Strict mode would block all commits: it needs {count or 1} in sync, and there are {ready}."
+            f"Strict mode would block all commits. Replicas in sync, besides the primary: {ready} of {count or 1}."
         )
     if count > (available := len(_candidates(database, after))):
         call.session.note(f"Only {available} of the replicas of {database.group} can be synchronous, not {count}.")
@@ -189,7 +189,7 @@ def _show(database: Database, values: Mapping[str, Any]) -> Screen:
         key = "any" if mode.count else "all"
         title = f"any {mode.count} of the in-sync replicas" if mode.count else "all in-sync replicas"
         guarantee = ["A failover loses no acknowledged commit."]
-        guarantee += ["It waits until enough replicas answer to prove that."] * bool(mode.count)
+        guarantee += ["A promotion waits until the WAL of enough replicas has been compared."] * bool(mode.count)
         guarantee.append(
             f"Every acknowledged commit is on at least {mode.minimum + 1} nodes. With fewer, commits block."
             if mode.strict

@@ -224,7 +224,7 @@ class MajorUpgrade:
             except (CommandFailed, CommandRefused) as failed:
                 errors.append(f"{failed.report.message.rstrip('.')}.")
         if errors:
-            state = f"{database.group} has been started with PostgreSQL {self._target['version']}, but work remains."
+            state = f"{database.group} runs PostgreSQL {self._target['version']}, but some later steps have failed."
             raise failure(" ".join([state, *dict.fromkeys(errors), REPEAT]), "unfinished")
         procedure.await_replicas(database, record["in_sync"])
         for each in database.nodes:

@@ -85,7 +85,14 @@ class Record:
         """Store values, atomically with other changes. It is refused if another command has changed the record."""
         text = json.dumps(self.values | values)
         expected = ([assigned(self._name, self._text)], []) if self._text else ([], [self._name])
-        change = ("Resource", "set_private", self._database.replica, [assigned(self._name, text)], [], *expected)
+        change: tuple[Any, ...] = (
+            "Resource",
+            "set_private",
+            self._database.replica,
+            [assigned(self._name, text)],
+            [],
+            *expected,
+        )
         change_quietly(self._database.call, [*together, change])
         self._text, self.values = text, self.values | values
 

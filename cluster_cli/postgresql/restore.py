@@ -151,9 +151,7 @@ class _Restore:
         backup = plan["backup"]
         if self._target["kind"] in ("name", "xid") and not self._target["backup"]:
             backup += " or an earlier one"
-        return (
-            f"{group} is to be restored on {plan['node']} from the backup {backup}, along timeline {plan['timeline']}."
-        )
+        return f"Plan: restore {group} on {plan['node']} from the backup {backup}, along timeline {plan['timeline']}."
 
     def _require_same_database(self, exchange: DataExchange, plan: Mapping[str, Any]) -> None:
         group, systems = self._database.group, {each["system"] for each in exchange.states.values()} - {""}
@@ -246,7 +244,11 @@ def _announce(call: Call, effects: Sequence[str], data: Mapping[str, Any], *, ri
 
 
 def _outcome(result: Mapping[str, Any]) -> Screen:
-    state = result.get("label") or f"{result['lsn']} of timeline {result['timeline']}"
+    state = (
+        f"the kept data {result['label']}"
+        if result.get("label")
+        else f"{result['lsn']} of timeline {result['timeline']}"
+    )
     lines = [f"{result['group']} was restored to {state}, and is online on {result['node']}."]
     if result.get("last_commit"):
         lines.append(f"Its last recovered commit is from {result['last_commit']}.")

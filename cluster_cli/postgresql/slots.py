@@ -42,7 +42,7 @@ def slot_list(call: Call, group: str) -> Screen:
         nodes = [node for node, names in ready.items() if follows and name in names and not slot["lost"]]
         slots.append({"name": name, "type": kind, "state": state, "follows": follows, "ready_on": nodes})
         rows.append((name, kind, state, "yes" if follows else "no", ", ".join(nodes) or "-"))
-    table = terminal.table(("SLOT", "TYPE", "STATE", "FOLLOWS", "READY ON"), rows, call.paint)
+    table = terminal.table(("SLOT", "TYPE", "STATE", "FAILOVER", "READY ON"), rows, call.paint)
     return Screen(text="\n".join(table) if rows else "There are no slots besides those of the replicas.", data=slots)
 
 

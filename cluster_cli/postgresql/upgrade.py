@@ -82,7 +82,7 @@ def upgrade(call: Call, group: str, to: int | None, programs: str | None, rollba
     """Upgrade to a new major version with pg_upgrade.
 
     All nodes are checked while the database runs; --dry-run does only that. The database is down while pg_upgrade
-    copies it, and the old data are kept. If the command is interrupted, repeat it.
+    copies it, and the old data are kept. If interrupted, repeat it.
     """
     if rollback == (to is not None) or (programs if rollback else node):
         raise click.UsageError("Give either --to VERSION [--programs DIRECTORY] or --rollback [--node NODE].")

@@ -50,6 +50,18 @@ def test_one_command_archives_and_backs_up(site):
     assert "" == site.sql("show restore_command")
 
 
+def test_the_status_shows_the_last_backup_and_the_backlog(site):
+    eventually(lambda: site.do("status")["last_backup_s"], "the status has the last backup")
+    site.repository.chmod(0)
+    try:
+        site.sql("select pg_logical_emit_message(false, 'test', 'x'), pg_switch_wal()")
+        eventually(lambda: site.do("status")["archive_backlog"], "the status has a backlog")
+    finally:
+        site.repository.chmod(0o750)
+    site.sql("select pg_logical_emit_message(false, 'test', 'x'), pg_switch_wal()")
+    eventually(lambda: site.do("status")["archive_backlog"] == 0, "the backlog is archived", timeout_s=90)
+
+
 def test_export_has_the_options_without_the_secrets(site):
     path = site.shared / "cluster.yaml"
     site.run(f"/export:{path}")

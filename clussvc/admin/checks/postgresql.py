@@ -17,24 +17,23 @@ _OF_LEVEL_1: Final[Mapping[str, str]] = {
     "PostgreSQL Reader": "Folder Port User",
 }
 """The properties that every node of a cluster below functional level 2 knows."""
-_HARMLESS_IF_IGNORED: Final = ("Discard", "LogFile")
 _NODE_LISTS: Final = ("NeverSynchronous", "NeverPromoted", "Delays")
 
 
 def postgresql_refusal(config: Config, resource: Resource, names: Iterable[str]) -> Report | None:
-    """Refuse a new value of ``resource`` that older nodes would ignore, or that names an unknown node."""
+    """Refuse a new value of ``resource`` that older nodes do not know, or that names an unknown node."""
     info = find_type(config, resource.type)
     if info is None or info.name not in _OF_LEVEL_1:
         return None
     owner, before = f"resource {resource.name!r}", config.resources.get(resource.id)
     given = {name.casefold(): resource.private.get(name) for name in names}
-    known = (*_OF_LEVEL_1[info.name].split(), *_HARMLESS_IF_IGNORED)
+    known = (*_OF_LEVEL_1[info.name].split(), "Discard")
     for each in info.private:
         value = given.get(each.name.casefold())
-        if each.name in known or value in (None, "", (), each.default, str(each.default)):
+        if each.name in known or value is None:
             continue
         if config.level < 2:
-            reason = "it needs functional level 2, because older nodes would ignore it"
+            reason = "it needs functional level 2, because older nodes do not know it"
             return bad_property(owner, each.name, f"{reason}. Upgrade all nodes and run 'cluster /upgrade'")
         if each.name in _NODE_LISTS:
             nodes = [node.name for node in config.nodes.values()]

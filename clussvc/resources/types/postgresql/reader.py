@@ -53,21 +53,15 @@ class PostgreSQLReader(ResourceType):
             PropertyInfo(
                 name="MaxReceiveLag",
                 kind="D",
-                default=0,
                 doc="The limit of the receive lag in milliseconds; 0 for none.",
             ),
-            PropertyInfo(
-                name="MaxReceiveLagMB", kind="D", default=0, doc="The limit of the receive lag in MB; 0 for none."
-            ),
+            PropertyInfo(name="MaxReceiveLagMB", kind="D", doc="The limit of the receive lag in MB; 0 for none."),
             PropertyInfo(
                 name="MaxReplayLag",
                 kind="D",
-                default=REPLAY_TIMEOUT_MS,
-                doc="The limit of the replay lag in milliseconds; 0 for none.",
+                doc="The limit of the replay lag in milliseconds, by default 30000; 0 for none.",
             ),
-            PropertyInfo(
-                name="MaxReplayLagMB", kind="D", default=0, doc="The limit of the replay lag in MB; 0 for none."
-            ),
+            PropertyInfo(name="MaxReplayLagMB", kind="D", doc="The limit of the replay lag in MB; 0 for none."),
         ),
         looks_alive_interval_ms=1_000,
         version=3,
@@ -133,7 +127,7 @@ class PostgreSQLReader(ResourceType):
         if figures.get("in_recovery") and figures.get("delay_ms"):
             raise ClusterError("not-alive", "the replica on this node is delayed, so readers would see old data")
         for name, figure, size, unit in LIMITS:
-            limit = int(str(self.resource.properties[name]))
+            limit = int(str(self.resource.properties.get(name, REPLAY_TIMEOUT_MS if name == "MaxReplayLag" else 0)))
             if limit and figures.get(figure, 0) > limit * size:
                 problem = f"the replica on this node lags by more than {name} ({limit} {unit})"
                 cause = " because its replay is paused" if figures.get("replay_paused") else ""

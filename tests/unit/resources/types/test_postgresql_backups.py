@@ -92,7 +92,7 @@ def test_backups_are_due_by_the_last_ones():
 
     assert {"full": 0} == due_times(values, LastBackups())
     assert {"full": 3 * DAY_S - 3600, "incr": 2 * DAY_S - 3600} == due_times(values, LastBackups(full_s=1, any_s=DAY_S))
-    assert {} == due_times({"BackupFullSchedule": "never"}, LastBackups())
+    assert {} == due_times({"BackupFullSchedule": "never", "BackupIncrementalSchedule": "never"}, LastBackups())
 
 
 @pytest.mark.parametrize(
@@ -120,7 +120,7 @@ def test_a_time_is_converted_to_utc(text):
     assert "2026-03-01 11:00:00+00:00" == utc_time(text)
 
 
-@pytest.mark.parametrize("text", ["2026-03-01 12:00", "2026-03-01 12:00 IST", "2026-10-25 02:30 Europe/Berlin", "now"])
+@pytest.mark.parametrize("text", ["2026-03-01 12:00", "2026-03-01 12:00 CST", "2026-10-25 02:30 Europe/Berlin", "now"])
 def test_an_ambiguous_time_is_refused(text):
     with pytest.raises(click.UsageError):
         utc_time(text)

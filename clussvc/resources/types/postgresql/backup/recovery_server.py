@@ -20,6 +20,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.resources.types.postgresql.backup import pgbackrest
+from clussvc.resources.types.postgresql.backup.catalog import offset_of
 from clussvc.resources.types.postgresql.backup.repository import Repository
 from clussvc.resources.types.postgresql.jobs.job import Job
 from clussvc.resources.types.postgresql.server import data_directory, data_sets
@@ -32,7 +33,8 @@ NOT_REACHED: Final = "target-not-reached"
 ISOLATED: Final = {
     **dict.fromkeys(("primary_conninfo", "archive_cleanup_command", "recovery_end_command", *STOP_TARGETS), ""),
     **dict.fromkeys(("archive_mode", "logging_collector", "ssl", "huge_pages", "wal_recycle"), "off"),
-    **dict.fromkeys(("recovery_min_apply_delay", "wal_keep_size"), "0"),
+    "recovery_min_apply_delay": "0",
+    "wal_keep_size": "128MB",  # The last commit is looked up there.
     **dict.fromkeys(("hot_standby", "fsync"), "on"),
     "recovery_target_action": "pause",
     "wal_retrieve_retry_interval": "1h",
@@ -46,6 +48,7 @@ POSITION: Final = """
 select pg_last_wal_replay_lsn() - '0/0', pg_last_wal_replay_lsn(), pg_size_bytes(current_setting('wal_segment_size')),
        to_char(pg_last_xact_replay_timestamp() at time zone 'UTC', 'YYYY-MM-DD HH24:MI:SS.US "UTC"')
 """
+HALF_DROPPED: Final = "select datname from pg_database where datconnlimit = -2"
 _LOW_LIMIT: Final = re.compile(r"(max_\w+) = \d+ is a lower setting than on the primary .* value was (\d+)")
 _NEW_TABLESPACE: Final = re.compile(r"WAL redo at (\w+/\w+) for Tablespace/CREATE")
 
@@ -61,6 +64,7 @@ class RecoveryServer:
         self._consistent = self._accepts = self._ended = self._stopping = False
         self._timer: threading.Timer | None = None
         self.at_target = False
+        self.half_dropped: list[str] = []
         self.offset = self.segment_bytes = 0
         self.lsn = self.last_commit = self.archive_error = ""
 
@@ -89,6 +93,15 @@ class RecoveryServer:
                 break
         self._check(output)
         (self._data / "pg_tblspc").chmod(0o700)
+
+    def after_last_commit(self) -> str:
+        """Return the LSN target that ends with the last replayed commit, or "" if its segment is gone."""
+        for segment in sorted((self._data / "pg_wal").glob("[0-9A-F]" * 24), reverse=True):
+            output = self._context.run([self._programs / "pg_waldump", "--rmgr=Transaction", segment]).output
+            starts = map(offset_of, re.findall(r"lsn: (\w+/\w+), prev \S+ desc: COMMIT", output))
+            if end := max((each + 1 for each in starts if each < self.offset), default=0):
+                return f"{end >> 32:X}/{end & 0xFFFFFFFF:X}"
+        return ""
 
     def _run_once(self, settings: Mapping[str, object]) -> str:
         self._consistent = self._accepts = self._ended = self._stopping = False
@@ -132,6 +145,7 @@ class RecoveryServer:
         if self._ended and self._accepts:
             with self._private.connect(ANSWER_TIMEOUT_S) as session:
                 ((offset, self.lsn, size, self.last_commit),) = session.query(POSITION)
+                self.half_dropped = [name for (name,) in session.query(HALF_DROPPED)]
             self.offset, self.segment_bytes = int(offset), int(size)
             self._stop()
 
@@ -148,7 +162,9 @@ class RecoveryServer:
         if self.offset:
             return
         if found := _NEW_TABLESPACE.search(output):
-            problem = "a tablespace was created between the backup and the target, which cannot be replayed safely"
+            problem = (
+                "a tablespace was created before the target or as the next change, which cannot be replayed safely"
+            )
             remedy = f"Stop before it with --lsn {found[1]}, choose a target after the next backup, or restore by hand"
             raise ClusterError("recovery-failed", f"{problem}. {remedy}")
         if "before consistent recovery point" in output:

@@ -11,6 +11,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.application.cron import CronSchedule
 
 NEVER: Final = "never"
+DEFAULTS: Final = {"BackupFullSchedule": "0 1 * * sun", "BackupIncrementalSchedule": "0 1 * * *"}
 SCHEDULES: Final = {"full": "BackupFullSchedule", "incr": "BackupIncrementalSchedule"}
 
 
@@ -43,9 +44,9 @@ def schedule_problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
         try:
             _schedule(values, name)
         except ValueError as error:
-            yield f"{name} is {values[name]!r}: {error}"
+            yield f"{name} is {values.get(name) or DEFAULTS[name]!r}: {error}"
 
 
 def _schedule(values: Mapping[str, PropertyValue], name: str) -> CronSchedule | None:
-    text = str(values.get(name) or NEVER)
+    text = str(values.get(name) or DEFAULTS[name])
     return None if text.strip().lower() == NEVER else CronSchedule(text, str(values.get("BackupTimeZone") or "UTC"))

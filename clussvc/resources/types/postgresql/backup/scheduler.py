@@ -35,8 +35,8 @@ LOG: Final = "backup.log"
 LOG_TAIL_BYTES: Final = 16_384
 
 
-def _text(name: str, doc: str, default: str | None = None) -> PropertyInfo:
-    return PropertyInfo(name=name, kind="S", default=default, doc=doc)
+def _text(name: str, doc: str) -> PropertyInfo:
+    return PropertyInfo(name=name, kind="S", doc=doc)
 
 
 class BackupWorker(Worker):
@@ -46,9 +46,9 @@ class BackupWorker(Worker):
         _text("BackupStanza", "The pgBackRest stanza. If it is set, the primary archives WAL and takes backups."),
         PropertyInfo(name="BackupOptions", kind="M", doc="Each NAME=VALUE: pgBackRest options, such as repo1-path."),
         PropertyInfo(name="BackupSecrets", kind="M", secret=True, doc="Each NAME=VALUE: secret pgBackRest options."),
-        _text("BackupFullSchedule", "When full backups are due, as in a crontab, or never.", "0 1 * * sun"),
-        _text("BackupIncrementalSchedule", "When incremental backups are due, or never.", "0 1 * * *"),
-        _text("BackupTimeZone", "The time zone of the backup schedules.", "UTC"),
+        _text("BackupFullSchedule", "When full backups are due, as in a crontab, or never. Default: Sundays at 01:00."),
+        _text("BackupIncrementalSchedule", "When incremental backups are due, or never. Default: daily at 01:00."),
+        _text("BackupTimeZone", "The time zone of the backup schedules. Default: UTC."),
         _text("BackupCommand", "A shell command that takes a backup with another tool than pgBackRest."),
         _text("BackupArchiveCommand", "The archive_command of that tool."),
     )

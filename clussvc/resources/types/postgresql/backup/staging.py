@@ -146,6 +146,12 @@ class Staging:
         if plan.target.kind != "latest" and not server.at_target:
             problem = f"the target was not reached: the archived WAL of timeline {plan.timeline} ends at {end}"
             raise ClusterError(NOT_REACHED, f"{problem}. Choose an earlier target, another --timeline, or --latest")
+        if server.half_dropped and plan.target.kind in ("time", "xid"):
+            # A replay stops only at the next commit, and DROP DATABASE removes the files before its commit.
+            lsn = server.after_last_commit()
+            remedy = f"Use --lsn {lsn}, which has the same commits" if lsn else "Choose an earlier target"
+            problem = f"at this target, DROP DATABASE has already destroyed {', '.join(server.half_dropped)}"
+            raise ClusterError("target-unusable", f"{problem}. {remedy}")
         if last:
             needed = (int(last[8:16], 16) << 32) + int(last[16:], 16) * size + 1
             if fork := plan.history.ancestors.get(int(last[:8], 16)):

@@ -66,7 +66,7 @@ def of_stopped(context: Job, programs: Path, data: Path) -> dict[str, Any]:
         copy, script, result = scratch / "data", scratch / "query", scratch / "result"
         _copy_catalogs(context, data, copy)
         output_of(context, programs / "pg_resetwal", "--force", copy)
-        server = (programs / "postgres", "--single", "-F", "-D", copy, *SESSION.split(), "--exit_on_error=on")
+        server = (str(programs / "postgres"), "--single", "-F", "-D", str(copy), *SESSION.split(), "--exit_on_error=on")
 
         def query(database: str, text: str) -> str:
             replace_file(script, f"copy ({text}) to {literal(str(result))}\n".encode())

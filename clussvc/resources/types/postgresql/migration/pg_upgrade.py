@@ -202,7 +202,8 @@ class Conversion:
     def _old_options(self) -> dict[str, object]:
         """Return settings that also retain the WAL which replicas and the archive need if the upgrade is abandoned."""
         settings = settings_of(self._layout)
-        return self._options(self._layout.data, self._layout.directory / FILE) | {
+        return {
+            **self._options(self._layout.data, self._layout.directory / FILE),
             "wal_keep_size": f"{self._context.values['KeepMB']}MB",
             "archive_mode": settings.get("archive_mode", "off"),
             **{name: "" for name in ("archive_command", "archive_library") if name in settings},

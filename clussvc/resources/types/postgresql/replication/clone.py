@@ -56,13 +56,11 @@ class CloneWorker(Worker):
         PropertyInfo(
             name="CloneFrom",
             kind="S",
-            default="primary",
-            doc="Where a new replica gets its data: primary, or backup. If the backup fails, the primary is copied.",
+            doc="Where a new replica gets its data: primary (the default), or backup with the primary as fallback.",
         ),
         PropertyInfo(
             name="CloneRateMB",
             kind="D",
-            default=0,
             maximum=1024,
             doc="MB per second at which a new replica is built. 0 means no limit.",
         ),

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from clussvc.model.monitor_messages import PropertyValue
-from clussvc.model.resources.durability import DELAY_MAX_S, LAG_BYTES_MAX, NodeOptions, node_entries, parse_delay
+from clussvc.model.resources.durability import DELAY_MAX_S, NodeOptions, node_entries, parse_delay
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.postgresql.replication.switches import Switch
 from clussvc.resources.types.postgresql.server.origin import origin_of
@@ -16,24 +16,21 @@ MODE_PROPERTIES: Final = (
     PropertyInfo(
         name="SynchronousCount",
         kind="D",
-        default=0,
         maximum=63,
         doc="A commit waits for any this many replicas (quorum commit). 0: it waits for all that are in sync.",
     ),
     PropertyInfo(
         name="Strict",
         kind="D",
-        default=0,
         maximum=1,
         doc="1: commits block while there is no replica, or fewer than SynchronousCount.",
     ),
     PropertyInfo(
         name="MaxLagMB",
         kind="D",
-        default=LAG_BYTES_MAX >> 20,
         minimum=1,
         maximum=10_000_000,
-        doc="A replica that lags by more does not join the synchronous set. With Asynchronous=1, it also leaves it.",
+        doc="A replica that lags by more (default 16) does not get in sync. With Asynchronous=1, it also drops out.",
     ),
 )
 """Properties of the primary resource."""
@@ -46,23 +43,18 @@ class DurabilityWorker(Worker):
         PropertyInfo(
             name="RemoteApply",
             kind="D",
-            default=0,
             maximum=1,
             doc="1: a commit also waits until the synchronous replicas have replayed it, so their readers see it.",
         ),
         PropertyInfo(
             name="NeverSynchronous",
             kind="M",
-            default=(),
             doc="Nodes for which no commit waits. They are promoted only with asynchronous replication.",
         ),
-        PropertyInfo(
-            name="NeverPromoted", kind="M", default=(), doc="Nodes that are not promoted. No commit waits for them."
-        ),
+        PropertyInfo(name="NeverPromoted", kind="M", doc="Nodes that are not promoted. No commit waits for them."),
         PropertyInfo(
             name="Delays",
             kind="M",
-            default=(),
             doc="Each NODE=SECONDS: that replica replays commits so much later, and is never synchronous or promoted.",
         ),
     )

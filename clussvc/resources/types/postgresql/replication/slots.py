@@ -101,7 +101,6 @@ class SlotWorker(Worker):
         PropertyInfo(
             name="LogicalSlots",
             kind="D",
-            default=0,
             maximum=1,
             doc="1: logical slots with the option failover follow the primary. It needs PostgreSQL 17 and "
             "wal_level=logical.",
@@ -109,7 +108,6 @@ class SlotWorker(Worker):
         PropertyInfo(
             name="PhysicalSlots",
             kind="M",
-            default=(),
             doc="Names of physical replication slots that exist on all nodes. Removing a name drops the slot.",
         ),
     )

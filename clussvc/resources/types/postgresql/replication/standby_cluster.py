@@ -82,7 +82,6 @@ class StandbyClusterWorker(Worker):
         PropertyInfo(
             name="Standby",
             kind="D",
-            default=0,
             maximum=1,
             doc="1: a standby cluster, which follows Source or SourceStanza. 'cluster postgresql promote' ends that.",
         ),
@@ -90,7 +89,7 @@ class StandbyClusterWorker(Worker):
         PropertyInfo(name="SourcePassword", kind="S", secret=True, doc="The password of the user in Source."),
         PropertyInfo(name="SourceSlot", kind="S", doc="If NAME, each node uses the slot NAME_node on the source."),
         PropertyInfo(name="SourceStanza", kind="S", doc="The pgBackRest stanza of the source, which is only read."),
-        PropertyInfo(name="SourceOptions", kind="M", default=(), doc="Like BackupOptions, for SourceStanza."),
+        PropertyInfo(name="SourceOptions", kind="M", doc="Like BackupOptions, for SourceStanza."),
         PropertyInfo(name="SourceSecrets", kind="M", secret=True, doc="Like BackupSecrets, for SourceStanza."),
     )
     interval_s = 2.0

@@ -117,6 +117,20 @@ def test_a_replay_continues_after_the_archive_has_failed(context):
     assert [directory / "wal.clussvc-restore"] == list(data_sets.links_in(directory / "data.restore").values())
 
 
+def test_a_time_just_before_drop_database_is_refused_with_a_target_that_works(context):
+    ((oid,),) = sql(context, "create database shop", "select oid from pg_database where datname = 'shop'")
+    ((before,),) = sql(context, "select pg_switch_wal()", "select now()")
+    sql(context, "drop database shop")
+    backup.archive_now(context)
+
+    with pytest.raises(ClusterError, match="already destroyed shop") as refused:
+        restore.stage(context, {"kind": "time", "value": before}, {}, is_copy=False)
+    lsn = refused.value.message.partition("--lsn ")[2].partition(",")[0]
+    restore.stage(context, {"kind": "lsn", "value": lsn}, {}, is_copy=False)
+
+    assert (context.layout.directory / f"data.restore/base/{oid}/PG_VERSION").exists()
+
+
 def test_a_replay_never_writes_to_a_tablespace_of_the_running_server(context):
     location = context.layout.directory / "created"
     table = "create table public.t tablespace created as select 1"
