@@ -59,19 +59,9 @@ nav:
       - concepts/suspension.md
       - concepts/comparison.md
   - How-to guides:
-      - PostgreSQL:
+      - Services:
           - how-to/postgresql-replication.md
           - how-to/postgresql-shared-disk.md
-          - postgresql/backups.md
-          - postgresql/durability.md
-          - postgresql/monitoring.md
-          - postgresql/slots.md
-          - postgresql/pgbouncer.md
-          - postgresql/tls.md
-          - postgresql/adoption.md
-          - postgresql/standby-cluster.md
-          - postgresql/upgrades.md
-      - Services:
           - how-to/file-server.md
           - how-to/other-servers.md
           - how-to/virtual-machines.md
@@ -157,7 +147,6 @@ nav:
           - decisions/checkpoints.md
           - decisions/parallel-groups.md
           - decisions/primary-election.md
-          - decisions/wal-archive.md
           - decisions/live-migration.md
           - decisions/probes.md
           - decisions/shared-disks.md

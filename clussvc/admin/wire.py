@@ -20,7 +20,6 @@ OBJECT_NAMES = (
     "Insight",
     "Upkeep",
     "Nlb",
-    "PostgreSQL",
 )
 """The Pyro5 object ids of the handlers."""
 

@@ -16,7 +16,6 @@ from clussvc.admin.handlers.maintenance import UpkeepHandler
 from clussvc.admin.handlers.network import NetInterfaceHandler, NetworkHandler
 from clussvc.admin.handlers.nlb import NlbHandler
 from clussvc.admin.handlers.node import NodeHandler
-from clussvc.admin.handlers.postgresql import PostgreSQLHandler
 from clussvc.admin.handlers.resource import ResourceHandler
 from clussvc.admin.handlers.resource_type import ResourceTypeHandler
 from clussvc.admin.roles import Caller
@@ -36,7 +35,6 @@ HANDLERS: Final[Mapping[str, type[Handler]]] = {
     "Insight": InsightHandler,
     "Upkeep": UpkeepHandler,
     "Nlb": NlbHandler,
-    "PostgreSQL": PostgreSQLHandler,
 }
 """The handler classes, by Pyro5 object name."""
 

@@ -116,9 +116,7 @@ def recover_from_a_bad_change(lab, page):
 
 
 def create_database(database, page):
-    create_group(
-        page, "SQL", "postgresql-ha", address=f"{ADDRESS}/{PREFIX}", folder=MOUNT_POINT, log=f"{MOUNT_POINT}/log"
-    )
+    create_group(page, "SQL", "postgresql-ha", address=f"{ADDRESS}/{PREFIX}", folder=MOUNT_POINT)
     press(page, "Start SQL")
     confirm(page, "Start")
     move_database(page, "NODE2")

@@ -23,13 +23,10 @@ class WalFloor:
         """0 until the first position is confirmed."""
         self._samples: deque[int] = deque()
 
-    def update(
-        self, *, inserted: int, flushed: int, confirmed: Mapping[str, int], replicas: Collection[str], spare: int = 0
-    ) -> None:
+    def update(self, *, inserted: int, flushed: int, confirmed: Mapping[str, int], replicas: Collection[str]) -> None:
         """Update the floor from the WAL positions of the primary and its replicas.
 
-        ``replicas`` names those that are in sync or may become so. With quorum commit, the slowest ``spare``
-        of them are left out.
+        ``replicas`` names those that are in sync or may become so.
         """
         if inserted % PAGE_BYTES in PAGE_HEADER_BYTES:
             inserted -= inserted % PAGE_BYTES  # The previous record ended with its page.
@@ -37,6 +34,6 @@ class WalFloor:
             if len(self._samples) == SAMPLES_MAX:
                 self._samples.pop()
             self._samples.append(inserted)
-        reached = min([flushed, *sorted(confirmed.get(name, 0) for name in replicas)[spare:]])
+        reached = min([flushed, *(confirmed.get(name, 0) for name in replicas)])
         while self._samples and self._samples[0] <= reached:
             self.offset = self._samples.popleft()

@@ -1,1 +1,0 @@
-"""WAL archiving and backups."""

@@ -1,1 +1,0 @@
-"""Jobs that the ``cluster postgresql`` commands run on a node."""

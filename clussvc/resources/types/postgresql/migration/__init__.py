@@ -1,1 +1,0 @@
-"""Adoption of existing databases, and major upgrades."""

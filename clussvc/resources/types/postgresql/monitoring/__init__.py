@@ -1,1 +1,0 @@
-"""Measurements of a PostgreSQL server for status and metrics."""

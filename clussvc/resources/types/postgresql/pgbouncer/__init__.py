@@ -1,1 +1,0 @@
-"""The PgBouncer Control type, which pauses connection poolers during a switchover."""

@@ -1,3 +1,0 @@
-"""Long tests of replicated PostgreSQL databases. ``script/test-postgresql`` runs them."""
-
-from tests.cluster.conftest import directory  # noqa: F401
