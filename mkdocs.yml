@@ -59,9 +59,19 @@ nav:
       - concepts/suspension.md
       - concepts/comparison.md
   - How-to guides:
-      - Services:
+      - PostgreSQL:
           - how-to/postgresql-replication.md
           - how-to/postgresql-shared-disk.md
+          - postgresql/backups.md
+          - postgresql/durability.md
+          - postgresql/monitoring.md
+          - postgresql/slots.md
+          - postgresql/pgbouncer.md
+          - postgresql/tls.md
+          - postgresql/adoption.md
+          - postgresql/standby-cluster.md
+          - postgresql/upgrades.md
+      - Services:
           - how-to/file-server.md
           - how-to/other-servers.md
           - how-to/virtual-machines.md
@@ -147,6 +157,7 @@ nav:
           - decisions/checkpoints.md
           - decisions/parallel-groups.md
           - decisions/primary-election.md
+          - decisions/wal-archive.md
           - decisions/live-migration.md
           - decisions/probes.md
           - decisions/shared-disks.md

@@ -2,7 +2,7 @@
 
 ``python -m benchmarks.bulk [--nodes 3] [--resources 500] [--groups 150] [--profile lan]`` forms a cluster in the lab,
 creates the groups and resources in batches, and measures the steps below in turn. The resources are Generic Scripts
-that only keep a file (:mod:`benchmarks.dummy`), like Pacemaker's Dummy agent. All nodes share the same processors, so
+that only keep a file (:mod:`.support.dummy`), like Pacemaker's Dummy agent. All nodes share the same processors, so
 on a busy host the reported CPU seconds are more meaningful than the elapsed times. Needs root, or ``unshare --user
 --map-root-user``. Results are written to ``benchmarks/results/``.
 
@@ -39,7 +39,7 @@ from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import Lab, Node
 
 RESULTS: Final = Path(__file__).with_name("results")
-SCRIPT: Final = Path(__file__).with_name("dummy.py")
+SCRIPT: Final = Path(__file__).with_name("support") / "dummy.py"
 STEP_TIMEOUT_S: Final = 600.0
 SETTLE_S: Final = 40.0
 """Time after which the processes that check new resources (about 16 MiB each) have exited."""

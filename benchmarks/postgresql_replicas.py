@@ -5,10 +5,14 @@ primary and two replicas in the lab, under pgbench and a client that commits a h
 the longest gap between two acknowledgements. Before each fault (``tests.lab.replicated_database.FAULTS``), all replicas
 are in sync and a random delay passes. Afterwards every acknowledged number is verified.
 
+With ``--archive``, every contender archives WAL with the same pgBackRest configuration, and the archive is checked for
+gaps at the end. The contenders then default to ``lan,patroni-tuned``. Each median outage of clussvc is also printed as
+a fraction of Patroni's.
+
 ``--cost --rounds 60`` runs pgbench at full speed and pauses the resource monitors, which manage the synchronous set,
 every other second. During the pauses, only PostgreSQL's own synchronous replication to the same two replicas runs.
 
-Needs root, and for Patroni the packages patroni, etcd-server and python3-etcd.
+Needs root, and the packages that ``script/setup-system --postgresql`` installs.
 """
 
 from __future__ import annotations
@@ -24,14 +28,15 @@ import tempfile
 import time
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from benchmarks.peers.patroni import TUNED, Patroni
+from benchmarks.peers.patroni import TUNED, ArchivingPatroni, Patroni
 from benchmarks.postgresql import RESULTS, table
 from benchmarks.support.machine import machine
+from benchmarks.support.wal_archive import Archive, temporary_archive
 from cluster_cli.lab.lab import Lab, signal_all
 from tests.lab.commit_client import PROGRAMS, PgbenchLoad
 from tests.lab.replicated_database import FAULTS, Database
@@ -42,25 +47,32 @@ RATE_HZ = 200
 
 
 @contextmanager
-def running(contender: str, *, small_disks: bool = False) -> Iterator[Database]:
+def running(contender: str, *, small_disks: bool = False, archive: Archive | None = None) -> Iterator[Database]:
     """Yield a running database, managed by Patroni or by clussvc with this timing profile."""
     with (
         tempfile.TemporaryDirectory(prefix="lab-", ignore_cleanup_errors=True) as name,
         Lab(directory=Path(name)) as lab,
     ):
         if contender in PEERS:
-            database = Patroni(lab, PEERS[contender])
+            database = ArchivingPatroni(lab, PEERS[contender], archive) if archive else Patroni(lab, PEERS[contender])
         else:
             database = Database(lab, small_disks=small_disks)
             database.cluster.form(contender)
         database.create()
         database.settle()
+        if archive and contender not in PEERS:
+            archive.attach(database)
         yield database
 
 
-def outages(contender: str, faults: list[str], rounds: int, rng: random.Random) -> Iterator[dict[str, Any]]:
+def outages(
+    contender: str, faults: list[str], rounds: int, rng: random.Random, *, archiving: bool
+) -> Iterator[dict[str, Any]]:
     """Run all rounds, alternating between the faults."""
-    with running(contender, small_disks="full" in faults) as database:
+    with (
+        temporary_archive() if archiving else nullcontext() as archive,
+        running(contender, small_disks="full" in faults, archive=archive) as database,
+    ):
         load = PgbenchLoad(database.lab, database.address, rate_hz=RATE_HZ)
         try:
             for fault in faults * rounds:
@@ -74,6 +86,22 @@ def outages(contender: str, faults: list[str], rounds: int, rng: random.Random) 
             load.stop()
         stored = int(database.query(database.primary, "select count(*) from pgbench_history"))
         print(f"{contender}: pgbench counted {load.counted()} transactions, and {stored} are stored")
+        if archive:
+            gaps = archive.gaps(archive.needed(database), timeout_s=30)
+            print(f"{contender}: the archive has {len(archive.files())} files, and lacks {', '.join(gaps) or 'none'}")
+            assert contender in PEERS or not gaps, "the archive has a gap"
+
+
+def ratios(found: list[dict[str, Any]]) -> Iterator[str]:
+    """Yield a line that compares the median outages, for each fault and each pair of clussvc and Patroni."""
+    medians = {
+        tuple(name.split(": ")): statistics.median(one["outage_s"] for one in found if one["contender"] == name)
+        for name in dict.fromkeys(one["contender"] for one in found)
+    }
+    for (contender, fault), ours_s in medians.items():
+        for peer in PEERS:
+            if contender not in PEERS and (theirs_s := medians.get((peer, fault))):
+                yield f"{fault}: {contender} takes 1/{theirs_s / ours_s:.2f} of the time of {peer}"
 
 
 def cost(profile: str, pairs: int) -> None:
@@ -104,21 +132,28 @@ def cost(profile: str, pairs: int) -> None:
 def main() -> int:
     """Run the benchmark. Return 1 if clussvc lost a commit."""
     parser = argparse.ArgumentParser(description="Measure failovers of a replicated database.")
-    parser.add_argument("--contenders", default="lan", type=lambda text: text.split(","))
+    parser.add_argument("--contenders", type=lambda text: text.split(","))
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--faults", default="crash,move", type=lambda text: text.split(","), help=", ".join(FAULTS))
-    parser.add_argument("--cost", action="store_true")
+    kind = parser.add_mutually_exclusive_group()
+    kind.add_argument("--cost", action="store_true")
+    kind.add_argument("--archive", action="store_true", help="archive WAL with pgBackRest")
     parser.add_argument("--seed", type=int, default=1)
     arguments = parser.parse_args()
+    contenders = arguments.contenders or (["lan", "patroni-tuned"] if arguments.archive else ["lan"])
     if arguments.cost:
-        cost(arguments.contenders[0], arguments.rounds)
+        cost(contenders[0], arguments.rounds)
         return 0
     rng = random.Random(arguments.seed)
-    found = [one for each in arguments.contenders for one in outages(each, arguments.faults, arguments.rounds, rng)]
-    print(table(found))
+    found = [
+        one
+        for each in contenders
+        for one in outages(each, arguments.faults, arguments.rounds, rng, archiving=arguments.archive)
+    ]
+    print(table(found), *ratios(found), sep="\n")
     RESULTS.mkdir(exist_ok=True)
     path = RESULTS / f"replicas-{time.strftime('%Y%m%dT%H%M%S')}.json"
-    path.write_text(json.dumps({"machine": machine(), "rounds": found}, indent=1))
+    path.write_text(json.dumps({"machine": machine(), "archive": arguments.archive, "rounds": found}, indent=1))
     return any(one["lost"] for one in found if not one["contender"].startswith("patroni"))
 
 

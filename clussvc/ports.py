@@ -11,8 +11,10 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Protocol
 
+from clussvc.model.config import Node
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
 from clussvc.model.resources.config_check import ConfigCheck
+from clussvc.model.resources.figures import ClusterFigures
 
 if TYPE_CHECKING:  # Small helper processes import ports too, and should not have to load the core.
     from clussvc.admin.console_sessions import ConsoleSessions
@@ -354,6 +356,9 @@ class ClusterAccess(Protocol):
 
     def audit(self, action: str, message: str, author: Author, *, warning: bool = False) -> None:
         """Record the event ``audit.ACTION``; see :mod:`clussvc.service.workers.audit`."""
+
+    def figures(self, nodes: Sequence[Node]) -> ClusterFigures:
+        """Return the current figures of the replicas on these nodes. It waits at most a second for other nodes."""
 
     def clocks_ms(self, max_age_ms: int) -> Sequence[int]:
         """Return the wall-clock time of each node whose clock is known, from readings at most about

@@ -32,18 +32,20 @@ def with_files_read(invocation: Invocation) -> Invocation:
     if invocation.has("quorumresource"):
         if [name.casefold() for name, _ in sources] != ["path"] or invocation.has("path"):
             raise _bad("With /quorum, /secretfile:path=FILE takes the place of /path.")
-        return _with_option(left, Option(name="path", argument=_read(*sources[0])))
+        return _with_option(left, Option(name="path", argument=read_secret(*sources[0])))
     option = invocation.find("template") or invocation.find(_PRIVATE) or Option(name=_PRIVATE)
     names = [*option.names, *(each.name for each in option.assignments), *(name for name, _ in sources)]
     if option.names or len({each.casefold() for each in names}) < len(names):
         raise _bad("/secretfile cannot be combined with /usedefault, or with a second value for the same property.")
-    texts = {name.casefold() if option.name == "template" else name: _read(name, source) for name, source in sources}
+    texts = {
+        name.casefold() if option.name == "template" else name: read_secret(name, source) for name, source in sources
+    }
     read = (Assignment(name=name, text=text, parts=tuple(text.splitlines())) for name, text in texts.items())
     left = _with_option(left, replace(option, assignments=(*option.assignments, *read)))
     return _with_option(left, Option(name="secret", argument=",".join([*secret_names(invocation), *texts])))
 
 
-def _read(name: str, source: str) -> str:
+def read_secret(name: str, source: str) -> str:
     """Read a value without its final line break. Errors do not quote the source, which may be the secret by mistake."""
     if source == "-" and sys.stdin.isatty():
         import getpass

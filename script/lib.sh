@@ -101,7 +101,7 @@ missing_for_all_tests() {
     for each in cupsd:cups lpstat:cups-client kea-dhcp4:kea-dhcp4-server busybox:busybox-static rabbitmqctl:rabbitmq-server \
         mosquitto:mosquitto mosquitto_sub:mosquitto-clients nginx:nginx haproxy:haproxy rsync:rsync podman:podman curl:curl \
         qemu-system-x86_64:qemu-system-x86 chromium-headless-shell:chromium-headless-shell \
-        krb5kdc:krb5-kdc kadmin.local:krb5-admin-server \
+        krb5kdc:krb5-kdc kadmin.local:krb5-admin-server pgbackrest:pgbackrest pgbouncer:pgbouncer \
         gss-server:krb5-gss-samples age:age zsh:zsh fish:fish shellcheck:shellcheck; do
         command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
     done
@@ -110,6 +110,17 @@ missing_for_all_tests() {
         command -v npm >/dev/null || printf '%s\n' npm
         printf '%s\n' axe-core
     fi
+}
+
+# For script/test-postgresql and the PostgreSQL benchmarks. Patroni runs on the distribution's Python.
+missing_for_postgresql() {
+    local each
+    [[ -d /usr/lib/postgresql ]] || printf '%s\n' postgresql
+    for each in pgbackrest:pgbackrest pgbouncer:pgbouncer patroni:patroni etcd:etcd-server mkfs.ext4:e2fsprogs \
+        nft:nftables curl:curl; do
+        command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
+    done
+    [[ -d /usr/lib/python3/dist-packages/etcd ]] || printf '%s\n' python3-etcd
 }
 
 # For script/test-kernels: an emulator, the tools to build an initramfs, and the storage tools that its tests use.
@@ -154,6 +165,14 @@ need_packages() { # If any packages are given, prints how to install them and ex
     say "or by hand, on Debian and Ubuntu:"
     say "    sudo apt-get update && sudo apt-get install --no-install-recommends ${missing[*]}"
     exit 1
+}
+
+offer_packages() { # Installs the missing packages $2 with "script/setup-system $1". At a terminal, it asks first.
+    local answer=y
+    [[ -n $2 && $(id -u) -eq 0 ]] && command -v apt-get >/dev/null || return 0
+    say "${0##*/}: about to install these system packages with apt-get: $2"
+    [[ ! -t 0 ]] || read -r -p "Install them? Otherwise the tests that need them cannot run. [Y/n] " answer
+    [[ $answer == [nN]* ]] || "$root/script/setup-system" "$1" || say "${0##*/}: continuing without them"
 }
 
 # --- The virtual environment ----------------------------------------------------------------------------------------

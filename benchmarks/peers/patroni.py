@@ -7,9 +7,12 @@ from __future__ import annotations
 
 import json
 import subprocess
+from typing import Any
 
+from benchmarks.support.wal_archive import Archive
+from clussvc.resources.types.postgresql.backup import pgbackrest
 from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, Node, environment, eventually
-from tests.lab.commit_client import PROGRAMS, RULE
+from tests.lab.commit_client import PROGRAMS, RULE, as_postgres
 from tests.lab.replicated_database import MOUNT_POINT, SETTLE_TIMEOUT_S, Database
 
 TUNED = {"ttl": 5, "loop_wait": 1, "retry_timeout": 2, "synchronous_mode": True, "primary_start_timeout": 0}
@@ -34,7 +37,7 @@ class Patroni(Database):
         self.settle()
         self.create_tables()
 
-    def _config_for(self, node: Node) -> dict[str, object]:
+    def _config_for(self, node: Node) -> dict[str, Any]:
         rules = ["local all all trust", RULE, f"host replication all {NETWORK}.0/{PREFIX} trust"]
         return {
             "scope": "sql",
@@ -92,3 +95,28 @@ class Patroni(Database):
         successor = self._replicas(primary)[0].partition("|")[0]
         completed = primary.run("patronictl", "-c", SETTINGS, "switchover", "--candidate", successor, "--force")
         assert "Successfully" in completed.stdout, completed.stdout + completed.stderr
+
+
+class ArchivingPatroni(Patroni):
+    """A Patroni cluster that archives as clussvc does. Neither has a restore_command, which slows promotions."""
+
+    def __init__(self, lab: Lab, settings: dict[str, object], archive: Archive) -> None:
+        super().__init__(lab, settings)
+        self._values = archive.properties
+
+    def create(self, *values: str) -> None:
+        for node in self.lab.nodes:
+            (node.directory / "sql" / pgbackrest.STATE).mkdir()
+            (node.directory / "sql" / pgbackrest.CONFIG).write_text(pgbackrest.config_text(self._values))
+        super().create(*values)
+        for verb in ("stanza-create", "backup"):
+            as_postgres(self.primary, *pgbackrest.command(self._values, verb))
+
+    def _config_for(self, node: Node) -> dict[str, Any]:
+        config = super()._config_for(node)
+        config["postgresql"]["parameters"] |= {
+            "archive_mode": "on",
+            "archive_command": pgbackrest.archive_command(self._values),
+            "archive_timeout": "60s",
+        }
+        return config

@@ -30,7 +30,11 @@ _ITEM_STARTS: Final[Mapping[tuple[str, str], str]] = {
     ("Message Queuing", "Settings"): _ASSIGNMENT,
     ("Network Name", "Services"): r"_\S+\._",
     ("PostgreSQL Copy", "Access"): r"(local|host\w*|include\w*)\s|#",
+    ("PostgreSQL Copy", "BackupOptions"): _ASSIGNMENT,
+    ("PostgreSQL Copy", "BackupSecrets"): _ASSIGNMENT,
     ("PostgreSQL Copy", "Settings"): _ASSIGNMENT,
+    ("PostgreSQL Copy", "SourceOptions"): _ASSIGNMENT,
+    ("PostgreSQL Copy", "SourceSecrets"): _ASSIGNMENT,
 }
 """The pattern that starts an item, by type and property. The cluster's own settings have no type."""
 

@@ -20,6 +20,7 @@ OBJECT_NAMES = (
     "Insight",
     "Upkeep",
     "Nlb",
+    "PostgreSQL",
 )
 """The Pyro5 object ids of the handlers."""
 

@@ -48,6 +48,7 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("FoundCluster", "types"): 13,
     ("PauseNode", "drained"): 13,
     ("SetCopies", "timeline"): 14,
+    ("SetCopies", "read_quorum"): 14,
     ("ReportStandings", "position"): 14,
     ("ReportStandings", "term"): 14,
     ("SetHold", "left_ms"): 14,

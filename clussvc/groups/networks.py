@@ -21,6 +21,7 @@ from clussvc.model.config import Config, Network, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.states import InterfaceState
+from clussvc.resources.replicas.exclusions import PRIMARY_TYPE
 
 _ADDRESS_TYPES = ("ip address", "ipv6 address")
 _BALANCING = "Network Load Balancing"
@@ -79,11 +80,11 @@ def properties_on_node(config: Config, resource: Resource, node: NodeId) -> dict
 
 
 def peer_addresses(config: Config, resource: Resource, node: NodeId) -> tuple[tuple[str, str], ...]:
-    """Return the other nodes' names and addresses if the resource is an IP address, and otherwise nothing.
+    """Return the other nodes' names and addresses for an IP address or a PostgreSQL primary, and otherwise nothing.
 
-    Bringing the address online must not make those nodes unreachable.
+    Bringing the address online must not make those nodes unreachable. A primary queries their replicas.
     """
-    if resource.type.casefold() not in _ADDRESS_TYPES:
+    if resource.type.casefold() not in _ADDRESS_TYPES and resource.type != PRIMARY_TYPE:
         return ()
     return tuple(
         (each.name, address) for each in config.nodes.values() if each.id != node for address in each.addresses

@@ -16,6 +16,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.resources.ocf_agents import describe_score
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState
+from clussvc.resources.replicas.exclusions import node_options
 
 
 def is_leadership(config: Config, resource: Resource) -> bool:
@@ -33,6 +34,8 @@ def promotion_obstacle(config: Config, leadership: Resource, node: NodeId) -> st
     base, name = config.resources[replicas[0].instance_of], config.node_name(node)
     if node not in possible_nodes(config, base.group):
         return f"{name} is not a possible owner of {base.name}, which {leadership.name} promotes"
+    if ban := node_options(config, leadership, node).promotion_ban:
+        return f"the replica on {name} {ban}"
     if not leadership.persistent_state or node in leadership.in_step:
         return None
     owners = {config.groups[each.group].owned for each in replicas}

@@ -21,6 +21,8 @@ BYTES_MAX: Final = 131_072
 
 _DATA_DIRECTORIES: Final = {"dhcp service": "DatabasePath", "print spooler": "DefaultSpoolDirectory"}
 """The property of a type whose readiness depends on the full path, because AppArmor confines its server."""
+_POOLER_TYPE: Final = "PgBouncer Control"
+"""It runs a checkpoint on the replica that its provider has promoted."""
 
 IsOnline = Callable[[ResourceId], bool]
 
@@ -97,6 +99,8 @@ def _walk_providers(config: Config, resource: Resource, node: NodeId, runs: IsOn
                 count += 1
                 following.append(lower)
                 yield lower
+                if resource.type == _POOLER_TYPE and (replica := _local_replica(config, lower, node)):
+                    yield replica
         level = following
 
 

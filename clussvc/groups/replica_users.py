@@ -10,6 +10,8 @@ from typing import Final
 
 from clussvc.global_update.instances import replicas_of, resource_instances
 from clussvc.model.config import Config, Group, Resource
+from clussvc.model.ids import NodeId
+from clussvc.model.resources.durability import NodeOptions
 
 READER_TYPE: Final = "PostgreSQL Reader"
 _REPLICA_TYPE: Final = "PostgreSQL Copy"
@@ -25,6 +27,12 @@ def replicas_used_by(config: Config, resource: Resource) -> list[Resource]:
             if each.type == _REPLICA_TYPE and each.private.get(_DIRECTORY) == resource.private.get(_DIRECTORY):
                 return resource_instances(config, each)
     return []
+
+
+def reads_delayed_replica(config: Config, resource: Resource, node: NodeId) -> bool:
+    """Return whether the resource is a PostgreSQL Reader whose replica on that node is delayed."""
+    replicas = replicas_used_by(config, resource) if resource.type == READER_TYPE and config.level >= 2 else []
+    return any(NodeOptions.of(each.private, config.node_name(node)).delay_s for each in replicas[:1])
 
 
 def replica_groups(config: Config, group: Group) -> list[Group]:

@@ -10,6 +10,7 @@ from clussvc.health.replication import replications
 from clussvc.health.sources import find_problems
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures
 from clussvc.model.states import NodeState, ResourceState
 from clussvc.model.view import LiveView
 
@@ -17,14 +18,21 @@ from clussvc.model.view import LiveView
 class Assessment:
     """The health of everything, as one node sees it at one moment. Its cost is linear in the number of resources."""
 
-    def __init__(self, config: Config, view: LiveView, now_ms: int, history: History = NO_HISTORY) -> None:
+    def __init__(
+        self,
+        config: Config,
+        view: LiveView,
+        now_ms: int,
+        history: History = NO_HISTORY,
+        figures: ClusterFigures = NO_FIGURES,
+    ) -> None:
         """Assess the configuration that the node has applied. ``now_ms`` is the wall clock."""
         self.config = config = observed(config, view)
         self.view = view
         self.is_current = is_current(view)
         self.situation = Situation(config=config, view=view, now_ms=now_ms, history=history)
         self.problems = find_problems(self.situation)
-        self.replications = replications(config)
+        self.replications = replications(config, figures if self.is_current else NO_FIGURES)
         self._by_group: dict[str, list[Problem]] = {}
         for problem in self.problems:
             self._by_group.setdefault(problem.group, []).append(problem)

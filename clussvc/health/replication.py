@@ -1,28 +1,33 @@
 """The health of replicated services: the role and lag of each replica, and the problems of stopped replication.
 
-It applies to every type that promotes replicas, and uses only what the primary has recorded in the configuration.
+It applies to every type that promotes replicas. Problems follow from the configuration alone, so that all nodes agree
+on them. The replicas' own figures only add detail.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
 from typing import Final
 
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.global_update.stored_reasons import NOT_CAUGHT_UP
 from clussvc.groups.promotion import not_a_candidate
+from clussvc.health.database_operations import unfinished_operations
 from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, command, restart_command
 from clussvc.health.observed import is_current
 from clussvc.health.primary_address import address_mismatches, unapplied_address
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
+from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.failures import root_cause
+from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures, Figures
 from clussvc.model.resources.replicas import NOT_STREAMING
 from clussvc.model.states import ResourceState
+from clussvc.resources.replicas.exclusions import PRIMARY_TYPE, exclusions, missing_strict_replicas, node_options
 
 PRIMARY: Final = "primary"
 REPLICA: Final = "replica"
@@ -49,6 +54,12 @@ class Replica:
     """The time from the first to the last of those writes."""
     status: str
     """The primary's description of the replica in this term, or an empty string."""
+    exclusion: str = ""
+    """Why it is deliberately out of sync, as words that follow "the replica on NODE"."""
+    figures: Figures
+    replay_lag_bytes: int | None = None
+    """How much the primary has written that the replica has not replayed; None unless it is known to stream."""
+    replay_lag_ms: int | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -61,6 +72,33 @@ class Replication:
     """The parallel group of the replicas."""
     replicas: tuple[Replica, ...]
     """One for each node that has an instance or lacks one that it should have, including the primary's."""
+    properties: Mapping[str, PropertyValue]
+    """The private properties of the replica resource."""
+    is_standby_cluster: bool = False
+    """Whether all replicas follow an external source. The primary resource then promotes none."""
+
+    @property
+    def is_postgresql(self) -> bool:
+        """Whether it is a database of the built-in PostgreSQL types."""
+        return self.primary.type == PRIMARY_TYPE
+
+    @property
+    def wanted_in_sync(self) -> int:
+        """The number of replicas besides the primary that should be in sync."""
+        return max(sum(not each.exclusion for each in self.replicas) - 1, 0)
+
+    @property
+    def blocks_commits(self) -> bool:
+        """Whether a running primary in strict mode lacks the replicas to acknowledge commits."""
+        return any(each.role == PRIMARY for each in self.replicas) and missing_strict_replicas(self.primary) > 0
+
+    def has(self, group: Group) -> bool:
+        """Return whether this is the group of the primary or of the replicas."""
+        return group.id in (self.primary.group, self.group.id)
+
+    def reported(self, figure: str) -> list[int]:
+        """Return the values of a figure on the nodes that report it."""
+        return [each.figures[figure] for each in self.replicas if figure in each.figures]
 
     @property
     def sync_replicas(self) -> int | None:
@@ -70,23 +108,36 @@ class Replication:
         return sum(bool(each.in_sync) and each.role == REPLICA for each in self.replicas)
 
 
-def replications(config: Config) -> list[Replication]:
+def replications(config: Config, figures: ClusterFigures = NO_FIGURES) -> list[Replication]:
     """Return all replicated services."""
     used = index_of(config.resources).types
     promoting = {each.name for each in config.types.values() if each.declaration.leads and each.name in used}
     found = []
     for primary in (each for each in config.resources.values() if each.type in promoting) if promoting else ():
         if instances := replicas_of(config, primary):
-            parent = config.groups[instances[0].group].instance_of
-            assert parent is not None
-            owners = {config.groups[each.group].owned: each for each in instances}
-            nodes = [each for each in possible_nodes(config, parent) if each in owners or None in owners]
-            replicas = tuple(_replica(config, primary, config.nodes[each], owners.get(each)) for each in nodes)
-            found.append(Replication(primary=primary, group=config.groups[parent], replicas=replicas))
+            found.append(_service(config, primary, instances, figures))
     return found
 
 
-def _replica(config: Config, primary: Resource, node: Node, resource: Resource | None) -> Replica:
+def _service(config: Config, primary: Resource, instances: list[Resource], figures: ClusterFigures) -> Replication:
+    assert instances[0].instance_of is not None
+    base, excluded = config.resources[instances[0].instance_of], exclusions(config, primary)
+    is_standby = primary.type == PRIMARY_TYPE and bool(base.private.get("Standby"))
+    # The primary resource of a standby cluster only watches a replica, which gives that replica no role.
+    acting = replace(primary, state=ResourceState.OFFLINE, in_step=(), standings=()) if is_standby else primary
+    owners = {config.groups[each.group].owned: each for each in instances}
+    nodes = [each for each in possible_nodes(config, base.group) if each in owners or None in owners]
+    replicas = (_replica(config, acting, config.nodes[key], owners.get(key), excluded.get(key, "")) for key in nodes)
+    return Replication(
+        primary=primary,
+        group=config.groups[base.group],
+        replicas=tuple(_with_figures(each, figures) for each in replicas),
+        properties=base.private,
+        is_standby_cluster=is_standby,
+    )
+
+
+def _replica(config: Config, primary: Resource, node: Node, resource: Resource | None, exclusion: str) -> Replica:
     owner = config.groups[primary.group].owned if primary.state is ResourceState.ONLINE else None
     running = resource is not None and resource.state is ResourceState.ONLINE
     statuses = {each.node: each for each in primary.standings}
@@ -107,6 +158,29 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
         lag_bytes=lag_bytes,
         lag_ms=lag_ms,
         status=own.words if own is not None and current else "",
+        exclusion="" if node.id == owner else exclusion,
+        figures={},
+    )
+
+
+def _with_figures(replica: Replica, known: ClusterFigures) -> Replica:
+    resource = replica.resource
+    if resource is None or resource.state not in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
+        return replica
+    figures = known.get((replica.node.id, resource.id), {})
+    if replica.role != REPLICA or "replay_lag_bytes" not in figures:
+        return replace(replica, figures=figures)
+    lag = figures["receive_lag_bytes"], figures["receive_lag_ms"]
+    if replica.in_sync is False and not replica.exclusion and replica.status:
+        # The primary notices a stalled connection seconds before the replica does.
+        lag = max(lag, (replica.lag_bytes or 0, replica.lag_ms or 0))
+    return replace(
+        replica,
+        figures=figures,
+        lag_bytes=lag[0],
+        lag_ms=lag[1],
+        replay_lag_bytes=max(figures["replay_lag_bytes"], lag[0]),
+        replay_lag_ms=max(figures["replay_lag_ms"], lag[1]),
     )
 
 
@@ -117,8 +191,14 @@ def replication_problems(situation: Situation) -> Iterator[Problem]:
         return
     yield from _address_problems(config)
     for service in replications(config):
-        if service.primary.state is not ResourceState.ONLINE:
+        is_online = service.primary.state is ResourceState.ONLINE
+        if service.is_postgresql:
+            group = config.groups[service.primary.group].name
+            yield from unfinished_operations(group, service.properties, is_online=is_online)
+        if not is_online or service.is_standby_cluster:
             continue
+        yield from _blocked_commits(config, service)
+        yield from _disconnected_exclusions(config, service)
         yield from _pending_restart(config, service)
         behind = [each for each in service.replicas if _is_behind(config, service, each)]
         if behind:
@@ -136,6 +216,41 @@ def replication_problems(situation: Situation) -> Iterator[Problem]:
                     cause=_cause(situation, service, each),
                     next_step=_next_step(config, service, each),
                 )
+
+
+def _blocked_commits(config: Config, service: Replication) -> Iterator[Problem]:
+    if service.blocks_commits:
+        group = config.groups[service.primary.group]
+        yield Problem(
+            code="commits-blocked",
+            health=Health.FAILED,
+            kind="resource",
+            object=service.primary.name,
+            group=group.name,
+            node=config.node_name(group.owned),
+            summary=f"{group.name} acknowledges no commits",
+            cause="too few replicas are in sync for strict mode",
+            next_step="Start a replica, or accept unreplicated commits: "
+            + command("postgresql", "durability", group.name, "--no-strict", "--force"),
+        )
+
+
+def _disconnected_exclusions(config: Config, service: Replication) -> Iterator[Problem]:
+    """Report replicas that need not be in sync, but should stream. A delayed one may not stream for its whole delay."""
+    for each in service.replicas:
+        disconnected = each.exclusion and each.role == REPLICA and each.status.startswith(NOT_STREAMING)
+        if disconnected and each.resource and not node_options(config, service.primary, each.node.id).delay_s:
+            yield Problem(
+                code="replica-not-streaming",
+                health=Health.DEGRADED,
+                kind="resource",
+                object=each.resource.name,
+                group=service.group.name,
+                node=each.node.name,
+                summary=f"{each.resource.name} on {each.node.name} does not replicate",
+                cause=f"the replica on {each.node.name} {each.status}",
+                next_step=_next_step(config, service, each),
+            )
 
 
 def _address_problems(config: Config) -> Iterator[Problem]:
@@ -169,7 +284,7 @@ def _wrong_address(config: Config, service: Replication) -> tuple[str, str] | No
 
 
 def _is_behind(config: Config, service: Replication, replica: Replica) -> bool:
-    if replica.role == PRIMARY:
+    if replica.role == PRIMARY or replica.exclusion:
         return False
     if replica.in_sync is None:
         return replica.role == REPLICA and not_a_candidate(config, service.primary, replica.node.id) is not None
@@ -179,7 +294,7 @@ def _is_behind(config: Config, service: Replication, replica: Replica) -> bool:
 def _lost_redundancy(situation: Situation, service: Replication, behind: list[Replica]) -> Problem:
     config = situation.config
     group = config.groups[service.primary.group]
-    others = len(service.replicas) - 1
+    others = service.wanted_in_sync
     alone = len(behind) >= others
     causes = dict.fromkeys(_cause(situation, service, each) for each in behind[:CAUSES_MAX])
     return Problem(
@@ -204,7 +319,10 @@ def stale_replicas(situation: Situation, group: Group) -> dict[NodeId, tuple[str
         for each in service.replicas:
             if not each.node.up or each.in_sync is not False or each.role == PRIMARY:
                 continue
-            if each.role == REPLICA and service.primary.state is not ResourceState.ONLINE:
+            if each.exclusion:
+                step = f"See the options of each node: {command('postgresql', 'status', group.name)}"
+                found[each.node.id] = f"the replica on {each.node.name} {each.exclusion}", step
+            elif each.role == REPLICA and service.primary.state is not ResourceState.ONLINE:
                 cause = f"the replica on {each.node.name} is out of sync and may lack commits"
                 found[each.node.id] = cause, f"The replica on {each.node.name} can catch up only when a primary runs."
             else:
@@ -264,11 +382,17 @@ def _next_step(config: Config, service: Replication, replica: Replica) -> str:
     )
 
 
+def pending_settings(replica: Replica) -> str:
+    """Return the settings for which a primary needs a restart, or an empty string."""
+    found = _PENDING_SETTINGS.search(replica.status) if replica.role == PRIMARY else None
+    return found[1] if found else ""
+
+
 def _pending_restart(config: Config, service: Replication) -> Iterator[Problem]:
     for each in service.replicas:
-        if each.role == PRIMARY and (found := _PENDING_SETTINGS.search(each.status)):
+        if pending := pending_settings(each):
             group = config.groups[service.primary.group].name
-            cause, step = f"the server cannot reload {found[1]}", f"Switch over: {command('group', group, '/moveto')}"
+            cause, step = f"the server cannot reload {pending}", f"Switch over: {command('group', group, '/moveto')}"
             if lowered := _LOWERED_SETTINGS.search(each.status):
                 cause += f", and a switchover cannot lower {lowered[1]}"
                 step = f"Restart the primary on its node: {restart_command(config, service.primary)}"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any, Final
 
 from clussvc.global_update.instances import resource_instances
@@ -12,6 +12,7 @@ from clussvc.groups.reporting.overview import node_cells
 from clussvc.groups.reporting.status import group_summary, has_instances, resource_summary
 from clussvc.groups.reporting.suspended import SUSPENDED, suspension_of
 from clussvc.health.assessment import Assessment
+from clussvc.health.databases import database_report
 from clussvc.health.group_problems import is_serving
 from clussvc.health.model import RESTART_PENDING, Health, Problem, worst
 from clussvc.model.aliases import display_name
@@ -106,7 +107,18 @@ def group_row(found: Assessment, group: Group) -> Plain:
         "replica_group": next((each.group.name for each in found.replications if each.primary.group == group.id), ""),
         "instances": [_instance_row(found, each) for each in config.instances_of(group.id)],
         "nodes_without_replica": _nodes_without_replica(found, group),
+        **_database(found, group),
     }
+
+
+def _database(found: Assessment, group: Group) -> Plain:
+    service = next((each for each in found.replications if each.is_postgresql and each.has(group)), None)
+    if service is None:
+        return {}
+    if not found.is_current:
+        unknown = (replace(each, in_sync=None, lag_bytes=None, lag_ms=None) for each in service.replicas)
+        service = replace(service, replicas=tuple(unknown))
+    return {"database": database_report(found.config, service, found.situation.now_ms)}
 
 
 def _nodes_without_replica(found: Assessment, group: Group) -> list[str]:
@@ -128,6 +140,7 @@ def _instance_row(found: Assessment, instance: Group) -> Plain:
         "in_sync": replica.in_sync if replica is not None else None,
         "lag_bytes": replica.lag_bytes if replica is not None else None,
         "lag_ms": replica.lag_ms if replica is not None else None,
+        **({"exclusion": replica.exclusion} if replica is not None and replica.exclusion else {}),
     }
 
 

@@ -21,6 +21,7 @@ from clussvc.health.observed import node_state
 from clussvc.health.tolerance import tolerance_obstacle
 from clussvc.membership.connectivity import interface_states
 from clussvc.metrics.builder import FamilyBuilder
+from clussvc.metrics.databases import database_families
 from clussvc.metrics.event_counts import EventCounts
 from clussvc.metrics.health import can_act
 from clussvc.metrics.nlb import HostStatuses, farm_families, host_families
@@ -55,7 +56,8 @@ def families(data: MetricsInput) -> Iterator[Metric]:
     yield from _groups(data)
     yield from _resources(data)
     yield from (FamilyBuilder(data.config.name).gauge(*each) for each in health_gauges(data.assessment))
-    yield from replication_families(data.config, known=can_act(data.view))
+    yield from replication_families(data.assessment, known=can_act(data.view))
+    yield from database_families(data.assessment)
     yield from farm_families(data.config, known=can_act(data.view))
     yield from host_families(data.config.name, data.balancers)
 

@@ -1,4 +1,4 @@
-"""Metrics of replicated services. Every node reports all replicas, as their primary last described them."""
+"""Metrics of replicated services. Every node reports all replicas."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ from collections.abc import Iterator
 
 from prometheus_client.core import Metric
 
-from clussvc.health.replication import PRIMARY, replications
+from clussvc.health.assessment import Assessment
+from clussvc.health.replication import PRIMARY
 from clussvc.metrics.builder import FamilyBuilder
-from clussvc.model.config import Config
 
 
-def replication_families(config: Config, *, known: bool) -> Iterator[Metric]:
+def replication_families(found: Assessment, *, known: bool) -> Iterator[Metric]:
     """Yield the families. If the node cannot act (``known`` is false), nothing is in sync and no lag is reported."""
-    build = FamilyBuilder(config.name)
-    services = [((config.groups[each.primary.group].name, each.primary.name), each) for each in replications(config)]
+    config, build = found.config, FamilyBuilder(found.config.name)
+    services = [((config.groups[each.primary.group].name, each.primary.name), each) for each in found.replications]
     replicas = [((*labels, one.node.name), one) for labels, each in services for one in each.replicas]
     primary = [(*labels, known and one.role == PRIMARY) for labels, one in replicas]
     yield build.gauge("replica_primary", "Whether the node runs the primary.", "group resource node", primary)
@@ -25,11 +25,20 @@ def replication_families(config: Config, *, known: bool) -> Iterator[Metric]:
     text = "How much the primary has written that the replica has not received."
     yield build.gauge("replica_lag_bytes", text, "group resource node", lag)
     span = [(*labels, one.lag_ms / 1000) for labels, one in replicas if known and one.lag_ms is not None]
-    text = "The time from the first to the last write that the replica has not received."
+    text = "How far behind in time the WAL is that the replica has received."
     yield build.gauge("replica_lag_seconds", text, "group resource node", span)
+    lag = [(*labels, one.replay_lag_bytes) for labels, one in replicas if known and one.replay_lag_bytes is not None]
+    text = "How much the primary has written that the replica has not replayed."
+    yield build.gauge("replica_replay_lag_bytes", text, "group resource node", lag)
+    span = [(*labels, one.replay_lag_ms / 1000) for labels, one in replicas if known and one.replay_lag_ms is not None]
+    text = "The age of the oldest write that the replica has not replayed."
+    yield build.gauge("replica_replay_lag_seconds", text, "group resource node", span)
+    excluded = [(*labels, bool(one.exclusion)) for labels, one in replicas]
+    text = "Whether the replica is deliberately kept out of sync."
+    yield build.gauge("replica_excluded", text, "group resource node", excluded)
     counted = [(labels, each, count) for labels, each in services if (count := each.sync_replicas) is not None]
     text = "Running replicas besides the primary that are in sync."
     yield build.gauge("sync_replicas", text, "group resource", [(*each, known and count) for each, _, count in counted])
-    wanted = [(*labels, len(each.replicas) - 1 if each.primary.persistent_state else 0) for labels, each, _ in counted]
+    wanted = [(*labels, each.wanted_in_sync if each.primary.persistent_state else 0) for labels, each, _ in counted]
     text = "Replicas besides the primary that should be in sync; 0 while the primary is set to offline."
     yield build.gauge("sync_replicas_wanted", text, "group resource", wanted)

@@ -1,4 +1,4 @@
-"""HTTP server for ``/metrics`` (Prometheus), and ``/health`` and ``/group/NAME`` (load balancers).
+"""HTTP server for ``/metrics`` (Prometheus), and ``/health``, ``/group/...`` and ``/postgresql/...`` (load balancers).
 
 Each connection has its own thread, so a large scrape never delays a health check.
 
@@ -24,16 +24,19 @@ from prometheus_client.core import Metric
 
 from clussvc.groups.reporting.resilience import ResilienceCache
 from clussvc.health.assessment import Assessment
+from clussvc.health.databases import database_nodes
 from clussvc.health.model import Health
 from clussvc.http_server import PLAIN_TEXT, HttpServer, Limits, Request, Response
 from clussvc.linux.net.freebind import bind_early
 from clussvc.metrics import health
+from clussvc.metrics.database_health import database_health
 from clussvc.metrics.event_counts import EventCounts
 from clussvc.metrics.families import MetricsInput, families
 from clussvc.metrics.nlb import local_host_statuses
 from clussvc.metrics.status import public_report
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures
 from clussvc.model.view import LiveView
 from clussvc.ports import ClusterAccess
 
@@ -48,6 +51,7 @@ METRICS: Final = "text/plain; version=0.0.4; charset=utf-8"
 INDEX: Final = (
     "/metrics: for Prometheus\n/health: whether this node can act\n/group/NAME: whether the group is online here"
     "\n/status: the health of the cluster, as JSON"
+    "\n/postgresql/GROUP/primary, /postgresql/GROUP/replica?lag=LIMIT: whether the server here has that role"
 )
 
 
@@ -87,7 +91,7 @@ class MetricsServer:
                     return _response(HTTPStatus.OK, self._source.text(), METRICS)
             if path == "/status":
                 return self._status()
-            result = self._health(path)
+            result = self._health(path, urlsplit(target).query)
         except ValueError:
             return _response(HTTPStatus.BAD_REQUEST, "The URL is invalid.")
         except ClusterError as error:
@@ -104,12 +108,16 @@ class MetricsServer:
         status = HTTPStatus.OK if found.health in (Health.OK, Health.DEGRADED) else HTTPStatus.SERVICE_UNAVAILABLE
         return _response(status, json.dumps(public_report(found)), "application/json")
 
-    def _health(self, path: str) -> health.HealthStatus:
+    def _health(self, path: str, query: str) -> health.HealthStatus:
         if path == "/":
             return health.HealthStatus(status=HTTPStatus.OK, because=INDEX)
         if path == "/health":
             return health.node_health(self._access.view())
         kind, _, name = path[1:].partition("/")
+        if kind == "postgresql":
+            config, view = self._access.config(), self._access.view()
+            figures = self._access.figures([each for each in config.nodes.values() if each.id == view.node])
+            return database_health(config, view, figures, name, query)
         if kind == "group" and name:
             return health.group_health(self._access.config(), self._access.view(), unquote(name, errors="strict"))
         return health.HealthStatus(status=HTTPStatus.NOT_FOUND, because="Not found; / lists the available paths.")
@@ -126,11 +134,12 @@ class _MetricsSource:
 
     def text(self) -> str:
         """Return the current metrics."""
+        figures = self._access.figures(nodes) if (nodes := database_nodes(self._access.config())) else NO_FIGURES
         config, view = self._access.config(), self._access.view()
         self._tally.catch_up(config)
         can_act = health.can_act(view)
         self._seen = MetricsInput(
-            config=(found := _assess(config, view)).config,
+            config=(found := _assess(config, view, figures)).config,
             assessment=found,
             view=view,
             certificates=self._access.certificate_ends(),
@@ -146,8 +155,8 @@ class _MetricsSource:
         return families(self._seen)
 
 
-def _assess(config: Config, view: LiveView) -> Assessment:
-    return Assessment(config, view, time.time_ns() // 1_000_000)
+def _assess(config: Config, view: LiveView, figures: ClusterFigures = NO_FIGURES) -> Assessment:
+    return Assessment(config, view, time.time_ns() // 1_000_000, figures=figures)
 
 
 def _response(status: int, text: str, content_type: str = PLAIN_TEXT) -> Response:

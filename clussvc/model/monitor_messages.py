@@ -117,7 +117,9 @@ class ResourceSpec:
     instances: int = 0
     """The number of instances of its parallel group; 0 if its group runs on one node."""
     peer_addresses: tuple[tuple[str, str], ...] = ()
-    """For address resources: the addresses of the other nodes, each preceded by the name of its node."""
+    """For addresses and PostgreSQL primaries: the other nodes' addresses, each preceded by the name of its node."""
+    excluded_nodes: tuple[tuple[str, str], ...] = ()
+    """For a primary: the nodes that must stay out of the synchronous set, each with the reason."""
     suspend_ms: int = 0
     """How long the resource may stay suspended after the lease expires. 0 terminates it instead."""
 
@@ -369,6 +371,8 @@ class SyncSetRequested:
     """None starts a new term and queries the current set."""
     timeline: int = 0
     """The timeline that the primary reserves for its promotion."""
+    read_quorum: int = 0
+    """With ``nodes``, the new ``WalHistory.read_quorum``. 0 leaves it unchanged."""
 
 
 @tagged("StandingsTold")

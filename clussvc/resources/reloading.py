@@ -11,7 +11,7 @@ from typing import Final
 _RELOADS_ONLY: Final[Mapping[str, tuple[str, ...]]] = {
     "Message Queuing": ("FailIfFull",),
     "PostgreSQL": ("HealthQuery", "HealthDatabase", "StopMode", "Version", "Initialize"),
-    "PostgreSQL Copy": ("LeaderAddress", "Password", "Settings", "Access", "Readable", "Discard"),
+    "PostgreSQL Leader": ("Asynchronous", "SynchronousCount", "Strict", "MaxLagMB"),
     "Virtual Machine": ("Probe", "ProbeTimeout", "ShutdownTimeout", "MigrationTimeout", "MigrationPort", "Migration"),
 }
 _RELOADS_ALL_BUT: Final[Mapping[str, tuple[str, ...]]] = {
@@ -19,6 +19,9 @@ _RELOADS_ALL_BUT: Final[Mapping[str, tuple[str, ...]]] = {
     "File Share": ("ShareName", "Path", "StateFolder"),
     "Network Name": ("Name", "DnsSuffix"),
     "NFS Share": ("GracePeriod", "StateFolder"),
+    "PgBouncer Control": (),
+    "PostgreSQL Reader": ("Folder", "Port", "User"),
+    "PostgreSQL Copy": ("Folder", "Port", "User", "KeepMB", "ProgramFolder", "LogFile"),
 }
 
 

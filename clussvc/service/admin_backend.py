@@ -17,7 +17,7 @@ from clussvc.fencing.agents import AgentMetadata, read_metadata
 from clussvc.fencing.catalogue import installed_agents
 from clussvc.global_update.updates import Update
 from clussvc.membership.timing_advice import TimingMeasured
-from clussvc.model.config import Config, FenceDevice
+from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue
@@ -25,6 +25,7 @@ from clussvc.model.quorum import Quorum
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
 from clussvc.model.reports import Report
 from clussvc.model.resources.config_check import ConfigCheck
+from clussvc.model.resources.figures import ClusterFigures
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.model.security.redaction import Redactor
 from clussvc.model.view import LiveView
@@ -38,6 +39,7 @@ from clussvc.service.pki.issuer import Issuer
 from clussvc.service.pki.key_rotation import KeyManager
 from clussvc.service.queries import config_checks
 from clussvc.service.queries.clocks import NodeClocks
+from clussvc.service.queries.figures import FigureCollector
 from clussvc.service.queries.node_query import NodeQueries
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.service.runtime import Runtime, SystemClock
@@ -88,6 +90,7 @@ class AdminBackend:
         self._runtime = runtime
         self._node_config = node_config
         self._clock = clock
+        self._figures = FigureCollector(NodeId(node_config.node_id), node_config.run, self.inquire)
 
     def attach(self, components: Components) -> None:
         """Complete the back end. Must be called before any component is started."""
@@ -245,6 +248,10 @@ class AdminBackend:
     def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> Mapping[str, Mapping[str, Any]]:
         """Send a query to the nodes, and return their answers by node name."""
         return self._parts.queries.inquire(question, nodes)
+
+    def figures(self, nodes: Sequence[Node]) -> ClusterFigures:
+        """Return the current figures of the replicas on these nodes. It waits at most a second for other nodes."""
+        return self._figures.collect(nodes)
 
     def clocks_ms(self, max_age_ms: int) -> Sequence[int]:
         """Return the wall clock times of the nodes."""

@@ -105,6 +105,8 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
                 87, f"With /template, /secret must name values that were given: {', '.join(values)}.", "bad-argument"
             )
         resources = templates.find(chosen.argument or "").resources_for(name, values)
+        if "log" not in values:
+            resources = [_for_level(session, each) for each in resources]
         changes += secret_options.marked_by_value(resources, [values[each] for each in secret])
     session.progress(f"Creating resource group '{name}'...\n")
     for kind, method in (("properties", "set_properties"), ("privproperties", "set_private")):
@@ -121,6 +123,15 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
     common.wait_for_outcome(session, "group move", name, PLACED_WAIT_S)
     other_groups = [each[2] for each in changes[1:] if each[:2] == ("Group", "create")]
     return _table(session, name) if chosen is None else _created_screen(session, name, other_groups)
+
+
+def _for_level(session: Session, change: tuple[Any, ...]) -> tuple[Any, ...]:
+    """Leave out the default LogFile of a PostgreSQL server while the cluster may have nodes that do not know it."""
+    if change[:2] != ("Resource", "create") or not change[3].startswith("PostgreSQL"):
+        return change
+    if session.call("Cluster", "version").get("level", 0) >= 2:
+        return change
+    return (*change[:-1], [each for each in change[-1] if each["name"] != "LogFile"])
 
 
 def _created_screen(session: Session, name: str, other_groups: Sequence[str]) -> Screen:

@@ -214,6 +214,13 @@ def _force_primary(session: Session, name: str, node: str, *, confirmed: bool) -
             f"{', '.join(in_sync)}. Use one of these if it has the right data. If not, add /yes.",
             "may-lose-commits",
         )
+    if one.get("read_quorum") and one["state"] != "Online" and not confirmed:
+        raise CommandFailed(
+            87,
+            f"Commits did not wait for every replica, so {node} may lack some, which are then lost. Start the replicas"
+            f" on {one['read_quorum']} of {', '.join(in_sync)} if you can. If not, add /yes.",
+            "may-lose-commits",
+        )
     stale = any(each["node"].casefold() == node.casefold() and each["fitness"] < 0 for each in one.get("copies", ()))
     if stale and not in_sync and not confirmed:
         raise CommandFailed(

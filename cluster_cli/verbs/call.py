@@ -58,6 +58,11 @@ class Call:
         """Whether --wait or --timeout was given."""
         return self._wait is not None and not self._no_wait
 
+    @property
+    def wait_limit_s(self) -> int | None:
+        """The value of --timeout, 0 for --no-wait, or None."""
+        return int(self._wait.argument) if self._wait is not None and self._wait.argument else None
+
     def run(self, object_: str, *names: str | None, **options: OptionValue) -> Screen:
         """Run the operation that ``cluster OBJECT NAME /option:argument ...`` runs.
 

@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.model.user_input.text import width
-from cluster_cli.verbs import spelling, tables, terminal, units
+from cluster_cli.verbs import databases, spelling, tables, terminal, units
 from cluster_cli.verbs.terminal import Paint, cell, shortened
 
 Data = Mapping[str, Any]
@@ -123,7 +123,7 @@ def _replication(health: Data, paint: Paint, columns: int | None, lines: int) ->
     """Return a line for each group of replicas."""
     described = ((cell(group["name"]), replication_of(group)) for group in health["groups"])
     found = [f"Replication in {name}: {text}" for name, text in described if text]
-    whole = [line for each in found for line in _wrapped(each, columns, 2)]
+    whole = [line for each in found for line in _wrapped(each, columns, 3)]
     if len(whole) <= lines:
         return whole
     if len(found) > lines > 1:
@@ -142,6 +142,8 @@ def replication_of(group: Data) -> str:
         lag = f" (lag {units.rounded(one['lag_bytes'], 'B')})" if one.get("lag_bytes") else ""
         return f"{one['node']} {'in sync' if one['in_sync'] else 'out of sync'}{lag}"
 
+    if "database" in group and group["parallel"]:
+        return cell(databases.summary(group["database"]))
     members = [*group["instances"]]
     if not any(each.get("role") for each in members):
         return ""

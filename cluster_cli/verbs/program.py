@@ -30,6 +30,7 @@ COMMANDS: Final = {
     "log": "history:log",
     "availability": "history:availability",
     "notification": "notifications:notification",
+    "postgresql": "postgresql:postgresql",
     "type": "catalogue:type_",
     "template": "catalogue:template",
 }

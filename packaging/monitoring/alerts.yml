@@ -69,6 +69,7 @@ groups:
         expr: |
           max by (cluster, group, node) (clussvc_replica_in_sync and on (cluster, instance) clussvc_member == 1) == 0
             and on (cluster, group) max by (cluster, group) (clussvc_replica_primary) == 1
+            unless on (cluster, group, node) clussvc_replica_excluded == 1
         for: 15m
         labels: {severity: ticket}
         annotations:
@@ -77,12 +78,65 @@ groups:
 
       - alert: ClussvcReplicaLags
         expr: |
-          max by (cluster, group, node) (clussvc_replica_lag_bytes) > 64 * 1024 * 1024
-            or max by (cluster, group, node) (clussvc_replica_lag_seconds) > 60
+          (max by (cluster, group, node) (clussvc_replica_lag_bytes) > 64 * 1024 * 1024
+            or max by (cluster, group, node) (clussvc_replica_lag_seconds) > 60)
+            unless on (cluster, group, node) clussvc_replica_delay_seconds
         for: 5m
         labels: {severity: ticket}
         annotations:
           summary: The replica of {{ $labels.group }} on {{ $labels.node }} of {{ $labels.cluster }} lags by more than 64 MB or a minute
+
+      - alert: ClussvcReplicaReplayLags
+        expr: |
+          max by (cluster, group, node) (clussvc_replica_replay_lag_seconds)
+            - (max by (cluster, group, node) (clussvc_replica_delay_seconds)
+              or 0 * max by (cluster, group, node) (clussvc_replica_replay_lag_seconds)) > 60
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: The replica of {{ $labels.group }} on {{ $labels.node }} of {{ $labels.cluster }} replays WAL more than a minute late
+
+      - alert: ClussvcReplicaNotStreaming
+        expr: |
+          max by (cluster, group, node) (clussvc_problem{code="replica-not-streaming"})
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: The replica of {{ $labels.group }} on {{ $labels.node }} of {{ $labels.cluster }} does not stream
+
+      - alert: ClussvcCommitsBlocked
+        expr: |
+          max by (cluster, group) (clussvc_postgresql_commits_blocked) == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: The database {{ $labels.group }} of {{ $labels.cluster }} has too few replicas to acknowledge commits
+
+      - alert: ClussvcBackupFailed
+        expr: |
+          max by (cluster, group) (clussvc_postgresql_backup_failed) == 1
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: The backups of {{ $labels.group }} of {{ $labels.cluster }} fail
+
+      - alert: ClussvcBackupTooOld
+        expr: |
+          max by (cluster, group) (clussvc_postgresql_backups_configured) == 1
+            and max by (cluster, group) (clussvc_replica_primary) == 1
+            unless time() - max by (cluster, group) (clussvc_postgresql_last_backup_timestamp_seconds) < 2 * 86400
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: The database {{ $labels.group }} of {{ $labels.cluster }} has no backup from the last two days
+
+      - alert: ClussvcArchiveBacklog
+        expr: |
+          max by (cluster, group, node) (clussvc_postgresql_archive_backlog_seconds) > 600
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: WAL of {{ $labels.group }} of {{ $labels.cluster }} on {{ $labels.node }} is not being archived
 
       - alert: ClussvcFarmServesNobody
         expr: max by (cluster, farm) (clussvc_nlb_health{health="failed"}) == 1

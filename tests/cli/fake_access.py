@@ -49,6 +49,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.records import EVERYTHING, NOBODY, Author, HistoryEntry, Selection
 from clussvc.model.reports import Report
+from clussvc.model.resources.figures import ClusterFigures
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, TypeDeclaration
 from clussvc.model.security.redaction import Redactor
@@ -181,6 +182,9 @@ class FakeAccess:
 
     def audit(self, action, message, author, *, warning=False):
         self.audited.append((action, author.who, message))
+
+    def figures(self, nodes: object) -> ClusterFigures:
+        return {}
 
     def clocks_ms(self, max_age_ms):
         return [

@@ -205,8 +205,32 @@ def test_a_preview_of_a_shutdown_does_not_blame_the_quorum(run):
     assert "No node would be left running" in run("stop --all --dry-run").output
 
 
+OF_DATABASES = (
+    *(
+        f"{verb} WEB"
+        for verb in ("status", "durability", "backup", "backups", "kept", "promote", "update", "slot-list")
+    ),
+    *("configure-node WEB NODE1 --delay 1h", "slot-create WEB s", "slot-drop WEB s", "reinit WEB NODE1"),
+    *("setup-backups WEB --repository /r", "restore WEB --latest", "discard WEB label", "upgrade WEB --to 18"),
+    *("slot-sync WEB", "adopt WEB --rollback", "follow WEB --address 192.0.2.1/24 --source host=a"),
+)
+"""tests/postgresql runs these commands with real databases."""
+
+
+@pytest.mark.parametrize("line", OF_DATABASES)
+def test_a_database_command_refuses_a_group_of_another_kind(line, run, access):
+    run("group create WEB")
+    before = access.config()
+
+    refused = run(f"postgresql {line}")
+
+    assert refused.exit_code and "WEB" in refused.output and "Usage" not in refused.output
+    assert before.resources == access.config().resources
+
+
 def test_no_command_is_left_untested():
     tested = {program.split(shlex.split(line)).command for line in [*TOUR.splitlines(), *NEED_MORE]}
+    tested |= {program.split(["postgresql", *line.split()]).command for line in OF_DATABASES}
 
     assert [] == [path for path, command in program.all_commands() if command not in tested]
 

@@ -63,11 +63,12 @@ class Database:
                 (node.directory / "sql").mkdir()
             self.mount(node)
 
-    def create(self, *values: str) -> None:
+    def create(self, *values: str, settings: str = "", **properties: str) -> None:
         """Create the database, bring it online on NODE1, and create the clients' tables."""
         made = f"address={ADDRESS}/{PREFIX}", f"folder={MOUNT_POINT}", *values
         self.command("group", GROUP, "/create", "/template:postgresql-copies", *made)
-        self.command("res", f"{GROUP} Copy", "/priv", f"Access={RULE}")
+        properties |= {"Access": RULE, **({"Settings": settings} if settings else {})}
+        self.command("res", f"{GROUP} Copy", "/priv", *(f"{name}={value}" for name, value in properties.items()))
         self.command("group", GROUP, f"/online:{self.lab[1].name}", "/wait:60")
         self.create_tables()
 

@@ -24,7 +24,7 @@ from clussvc.model.settings import AUTO_START_MS, FAST, LAN, LOOPBACK, WAN, Timi
 from clussvc.model.states import ResourceState
 from tests.simulation.checker import Violation
 from tests.simulation.components import administrator as admin
-from tests.simulation.components.replicas import SimDatabase
+from tests.simulation.components.replicas import MODES, SimDatabase
 from tests.simulation.faults.steps import (
     DISK_KINDS,
     REVERT_KINDS,
@@ -112,6 +112,8 @@ class Scenario:
     witness: bool = False
     dynamic_votes: bool = False
     copies: bool = False
+    durability: str = "all"
+    """The mode of the replicated database, one of ``MODES``."""
 
     def __str__(self) -> str:
         ties = f"{', a witness' if self.witness else ''}{', dynamic votes' if self.dynamic_votes else ''}"
@@ -136,7 +138,7 @@ def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None
     if log == REPLICAS:
         scenario = draw_scenario(seed, nodes=nodes)
         kept = (step for step in scenario.steps if step.kind not in ("administration", "eviction"))
-        return replace(scenario, steps=tuple(kept), copies=True)
+        return replace(scenario, steps=tuple(kept), copies=True, durability=list(MODES)[seed % len(MODES)])
     nodes = 1 if log == LOCAL else nodes
     rng = random.Random(seed)
     drawn_nodes = rng.choices([1, 2, 3, 4, 5, 6, 7, 8, 9], [4, 12, 64, 8, 9, 1, 1, 0.5, 0.5])[0]
@@ -303,7 +305,7 @@ class _ScenarioRunner:
         world = self._world
         group = world.make_group("sql", {"leader": []})
         (resource,) = world.config.resources_of(group)
-        return SimDatabase(world, resource.id, self._scenario.seed)
+        return SimDatabase(world, resource.id, self._scenario.seed, self._scenario.durability)
 
     def _install_devices(self) -> None:
         """Add one or two fence devices to each node. A separate random generator keeps the scenario unchanged."""

@@ -38,6 +38,8 @@ KNOWN_SEEDS = {
     "assigned while owned": 1,
     "dropped but still promotable": 1,
     "any replica promotable": 1,
+    "promoted without catching up": 1,
+    "read quorum lowered early": 1,
     "resumed after it ran elsewhere": 2,
     "suspended among older releases": 1,
     "status from the log alone": 1,

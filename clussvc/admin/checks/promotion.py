@@ -14,6 +14,7 @@ from clussvc.model.ids import NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.resources.replicas.exclusions import node_options
 
 
 def possible_owners(config: Config, resource: Resource) -> list[NodeId]:
@@ -31,6 +32,17 @@ def force_refusal(config: Config, primary: Resource) -> Report | None:
     return bad_argument(
         f"Forcing {primary.name!r} past the promotion score of its agent needs functional level 2."
         " Upgrade all nodes and run 'cluster /upgrade', or repair the data so that the agent sets a score."
+    )
+
+
+def ban_refusal(config: Config, primary: Resource, node: NodeId) -> Report | None:
+    """Refuse to force a node that is never promoted, which would leave the group without any eligible node."""
+    if not (ban := node_options(config, primary, node).promotion_ban):
+        return None
+    name, group = config.node_name(node), config.groups[primary.group].name
+    return bad_argument(
+        f'The replica on {name} {ban}. Allow its promotion first: cluster postgresql configure-node "{group}" {name}'
+        " --promotable --delay 0"
     )
 
 

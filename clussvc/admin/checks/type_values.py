@@ -13,6 +13,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from clussvc.admin.checks.change_effects import effect_notes
+from clussvc.admin.checks.postgresql import postgresql_refusal
 from clussvc.admin.checks.property_mistakes import mistake_refusal
 from clussvc.admin.list_values import FREE_TEXT_LISTS, how_to_quote
 from clussvc.admin.many import DryRun
@@ -20,6 +21,7 @@ from clussvc.global_update.object_values import secret_texts
 from clussvc.global_update.result import with_resources
 from clussvc.global_update.updates import Batch, CreateResource, SetResourceProperties, Update
 from clussvc.groups.config_checks import check_on, checking_node, interface_nodes
+from clussvc.health.primary_address import REPLICA_TYPE
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
@@ -60,6 +62,9 @@ def _first_objection(
     notes: list[str],
     remarks: dict[ResourceId, dict[Remark, str]],
 ) -> Report | None:
+    for resource, names in _changed_resources(config, update):
+        if (refusal := postgresql_refusal(config, resource, names)) is not None:
+            return refusal
     if not config.types:
         return None  # Functional level 0: every node validates as release 0.1.0 did.
     for resource, names in _changed_resources(config, update):
@@ -96,15 +101,17 @@ def _server_problems(
         return ()
     desired = with_resources(config, [resource])
     if resource.type in INTERFACE_PROPERTIES:
-        return _interface_problems(access, desired, resource, names, notes)
+        return _problems_everywhere(access, desired, resource, names, notes)
+    if resource.type == REPLICA_TYPE and any(name.casefold().startswith("tls") for name in names):
+        return _problems_everywhere(access, desired, resource, names, notes)  # Each node has its own certificate.
     node = checking_node(desired, resource, access.node_id())
     return () if node is None else _problems_on(access, desired, resource, node, names, notes)
 
 
-def _interface_problems(
+def _problems_everywhere(
     access: ClusterAccess, desired: Config, resource: Resource, names: tuple[str, ...], notes: list[str]
 ) -> Sequence[str]:
-    """Check that the interface exists on every node that runs the resource, or else on at least one possible owner."""
+    """Require the check to pass on every node that runs the resource, or else on at least one possible owner."""
     nodes, running = interface_nodes(desired, resource)
     found: list[str] = []
     for node in nodes:

@@ -16,6 +16,7 @@ from clussvc.admin.handlers.maintenance import UpkeepHandler
 from clussvc.admin.handlers.network import NetInterfaceHandler, NetworkHandler
 from clussvc.admin.handlers.nlb import NlbHandler
 from clussvc.admin.handlers.node import NodeHandler
+from clussvc.admin.handlers.postgresql import PostgreSQLHandler
 from clussvc.admin.handlers.resource import ResourceHandler
 from clussvc.admin.handlers.resource_type import ResourceTypeHandler
 from clussvc.admin.roles import Caller
@@ -35,6 +36,7 @@ HANDLERS: Final[Mapping[str, type[Handler]]] = {
     "Insight": InsightHandler,
     "Upkeep": UpkeepHandler,
     "Nlb": NlbHandler,
+    "PostgreSQL": PostgreSQLHandler,
 }
 """The handler classes, by Pyro5 object name."""
 

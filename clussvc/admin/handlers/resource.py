@@ -12,7 +12,7 @@ from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.network_names import name_notes, name_refusal
 from clussvc.admin.checks.ocf_identity import instance_refusal, with_instance
 from clussvc.admin.checks.port_rule_references import delete_update, rename_update
-from clussvc.admin.checks.promotion import force_refusal, possible_owners, with_best_placement
+from clussvc.admin.checks.promotion import ban_refusal, force_refusal, possible_owners, with_best_placement
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.handlers.properties import common_rows, private_rows, raise_if_refused, without_instances
 from clussvc.admin.list_values import comma_notes
@@ -158,6 +158,8 @@ class ResourceHandler(Handler):
     def force_leader(self, name: str, node: str) -> Update:
         """Force the promotion of the replica on a node, although it may lack commits."""
         if (refusal := force_refusal(self.config, self.resource(name))) is not None:
+            raise Refused(refusal)
+        if (refusal := ban_refusal(self.config, self.resource(name), self.node(node).id)) is not None:
             raise Refused(refusal)
         return updates.ForcePrimary(resource=self.resource(name).id, node=self.node(node).id)
 

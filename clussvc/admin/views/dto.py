@@ -231,6 +231,7 @@ def resource_of(config: Config, resource: Resource, view: LiveView) -> Plain:
         **({"in_step": names_of(config, resource.in_step)} if resource.in_step else {}),
         **({"copies": [asdict(each) for each in resource.standings]} if resource.standings else {}),
         **({"position": asdict(at)} if resource.history and (at := resource.history.position) else {}),
+        **({"read_quorum": quorum} if resource.history and (quorum := resource.history.read_quorum) > 1 else {}),
         **({"awaited": list(resource.history.awaited)} if resource.history and resource.history.awaited else {}),
     }
 

@@ -8,6 +8,7 @@ from typing import Any
 
 from clussvc.groups.reporting.resilience import Resilience, ResilienceCache
 from clussvc.health.assessment import Assessment
+from clussvc.health.databases import database_nodes
 from clussvc.health.model import Health, Problem
 from clussvc.health.report import problem_rows
 from clussvc.health.tolerance import tolerance_obstacle
@@ -25,9 +26,10 @@ def assess(config: Config, view: LiveView) -> Assessment:
 
 
 def assess_with_history(access: ClusterAccess, config: Config, group: Group | None = None) -> Assessment:
-    """Assess the cluster now, with facts from the event history for the first problems or for one group."""
+    """Assess the cluster now, with replicas' figures and the history of the first problems or of one group."""
     history = RecordedHistory(config, lambda only, limit: access.history(after=0, limit=limit, only=only), group)
-    return Assessment(config, access.view(), time.time_ns() // 1_000_000, history)
+    figures = access.figures(nodes) if (nodes := database_nodes(config, group)) else {}
+    return Assessment(config, access.view(), time.time_ns() // 1_000_000, history, figures)
 
 
 def health_keys(health: Health, problems: Iterable[Problem]) -> dict[str, Any]:

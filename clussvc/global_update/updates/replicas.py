@@ -24,6 +24,8 @@ class SetSyncSet:
     """None starts a new term and leaves the set unchanged."""
     timeline: int = 0
     """With ``nodes``, the timeline that the primary reserves for its promotion."""
+    read_quorum: int = 0
+    """With ``nodes``, the new ``WalHistory.read_quorum``. 0 leaves it unchanged."""
 
 
 @tagged("ReportStandings")

@@ -47,6 +47,7 @@ from clussvc.model.view import LocalResourceView
 from clussvc.resources.checkpoints import checkpoint_specs, size_limits
 from clussvc.resources.known_types import find_type
 from clussvc.resources.monitor_pool import DEFAULT_MONITOR
+from clussvc.resources.replicas.exclusions import PRIMARY_TYPE, exclusions
 from clussvc.resources.restart_policy import RestartBackoff, count_recent
 from clussvc.resources.state_machine import LocalResource
 
@@ -127,6 +128,8 @@ class OwnedGroups:
         """The nodes that accept groups, according to the newest configuration."""
         self._replica_contexts: dict[ResourceId, tuple[int, Primary | None]] = {}
         """For each local replica, the replica count and primary that were last sent to it."""
+        self._exclusions: dict[ResourceId, dict[NodeId, str]] = {}
+        """For each local primary, the excluded nodes that were last sent to it."""
         self._migrations: dict[ResourceId, LiveMigration] = {}
         self._migrating: set[ResourceId] = set()
         self._migration_types: object = None
@@ -289,10 +292,15 @@ class OwnedGroups:
                     self._respecified.append(resource.id)
 
     def _note_primaries(self, config: Config, owned: Iterable[Group]) -> None:
-        """Notify the local replicas immediately when their primary changes."""
+        """Notify the local replicas immediately when their primary changes, and a primary when its exclusions do."""
         before, self._replica_contexts = self._replica_contexts, {}
+        excluded, self._exclusions = self._exclusions, {}
         instances = {group.id for group in owned if group.instance_of is not None}
         for leader in config.resources.values() if instances and config.types else ():
+            if leader.type == PRIMARY_TYPE and leader.group in self._sequencers:
+                self._exclusions[leader.id] = exclusions(config, leader)
+                if self._exclusions[leader.id] != excluded.get(leader.id, {}):
+                    self._respecify([config.groups[leader.group]])
             # Skip resources that have never promoted a replica.
             for replica in replicas_of(config, leader) if leader.term else ():
                 if replica.group in instances:
@@ -583,6 +591,7 @@ class OwnedGroups:
             copies=copies,
             leader=leader,
             peer_addresses=peer_addresses(config, resource, self._node),
+            excluded_nodes=tuple((config.node_name(node), why) for node, why in exclusions(config, resource).items()),
             journey=self._migrations.get(resource.id),
             suspend_ms=limit_ms and limit_ms + SUSPENSION_MARGIN_MS,
         )

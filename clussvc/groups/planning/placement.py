@@ -36,6 +36,7 @@ from dataclasses import dataclass, field
 from clussvc.groups.networks import failed_network_nodes
 from clussvc.groups.promotion import force_hint, is_leadership, promotion_obstacle, worse_candidates
 from clussvc.groups.readiness import unready_nodes
+from clussvc.groups.replica_users import READER_TYPE, reads_delayed_replica
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.states import MoveCause
@@ -163,6 +164,8 @@ def rejection(config: Config, resources: Iterable[Resource], node: NodeId, *, al
             return f"{member.name} is not a possible owner of {resource.name}"
         if out_of_sync_reason(config, resource, node) is not None:
             return f"the replica on {member.name} is out of sync and may lack commits"
+        if reads_delayed_replica(config, resource, node):
+            return f"the replica on {member.name} is delayed, so readers would see old data"
         if is_type_missing(config, node, resource):
             return f"the type {resource.type} of {resource.name} is not installed on {member.name}"
         if is_leadership(config, resource) and (reason := promotion_obstacle(config, resource, node)) is not None:
@@ -178,6 +181,7 @@ def constraining_resources(config: Config, resources: Iterable[Resource]) -> lis
         for each in resources
         if each.possible_owners is not None
         or each.in_step
+        or each.type == READER_TYPE
         or each.type.casefold() in missing
         or is_leadership(config, each)
     ]

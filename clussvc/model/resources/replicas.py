@@ -9,6 +9,7 @@ from typing import Final
 
 PROMOTION_SCORE_MAX: Final = 2**63 - 1
 STATUS_TEXT_MAX: Final = 400
+JOB_TOPIC: Final = "database job"
 NOT_STREAMING: Final = "is not streaming from the primary"
 """How the status text of a disconnected replica begins."""
 
@@ -67,3 +68,7 @@ class WalHistory:
     """
     forced_start: int = 0
     """Identifies the last start with force quorum. It is reset to 0 when an administrator chooses the primary."""
+    read_quorum: int = 1
+    """How many in-sync nodes a promotion must compare. With quorum commit it is above 1, and only one of any that many
+    nodes is sure to have ``position``.
+    """

@@ -33,6 +33,7 @@ them, but never removes them.
 ONE_SHOT: Final[Mapping[str, tuple[str, ...]]] = {
     "Generic Script": ("Initialize",),
     "PostgreSQL": ("Initialize",),
+    "PostgreSQL Copy": ("Standby",),
     "PostgreSQL Leader": ("Initialize",),
 }
 """One-time permissions, which the resource sets to 0 after using them. A configuration file does not change them once

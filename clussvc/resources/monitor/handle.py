@@ -110,7 +110,7 @@ class HandleSink:
         raise NotImplementedError
 
     def request_sync_set(
-        self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0
+        self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0, read_quorum: int = 0
     ) -> Copies:
         """See ``Resource.tell_copies``. Blocks."""
         raise NotImplementedError
@@ -186,6 +186,7 @@ class ResourceHandle:
         """The deadline of the suspension in progress, on the monotonic clock."""
         self.journey = spec.journey
         self._pending_timeout_ms = spec.pending_timeout_ms
+        self.excluded_nodes = dict(spec.excluded_nodes)
         self._notices = NoticeLimiter(self.id, sink.noticed, lambda level, text: sink.logged(self.id, level, text))
         self.properties = self._bag(spec)
 
@@ -257,6 +258,7 @@ class ResourceHandle:
     def apply_live_settings(self, spec: ResourceSpec) -> None:
         """Apply the settings that take effect immediately, even while running. The next call uses the new timeout."""
         self.properties.receive(spec.private)
+        self.excluded_nodes = dict(spec.excluded_nodes)
         self.journey = spec.journey
         self._pending_timeout_ms = spec.pending_timeout_ms
 
@@ -421,8 +423,10 @@ class ResourceHandle:
     def providers(self, type_name: str) -> tuple[ProviderHandle, ...]:
         return providers_in(self.spec, type_name)
 
-    def tell_copies(self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0) -> Copies:
-        return self._sink.request_sync_set(self.id, term, nodes, timeline)
+    def tell_copies(
+        self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0, read_quorum: int = 0
+    ) -> Copies:
+        return self._sink.request_sync_set(self.id, term, nodes, timeline, read_quorum)
 
     def tell_standings(
         self, standings: Iterable[ReplicaStatus], *, position: WalPosition | None = None, term: int = 0

@@ -384,19 +384,31 @@ class ResourceMonitor(HandleSink):
         self._loop.post(lambda: self._link.report(PropertyChanged(resource=resource, name=name, value=value)))
 
     def request_sync_set(
-        self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0
+        self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0, read_quorum: int = 0
     ) -> Copies:
-        return self._sync_set_client.request(resource, term, nodes, timeline)
+        return self._sync_set_client.request(resource, term, nodes, timeline, read_quorum)
 
     def _send_sync_set_request(
-        self, resource: ResourceId, ticket: int, term: int, nodes: tuple[str, ...] | None, timeline: int
+        self,
+        resource: ResourceId,
+        ticket: int,
+        term: int,
+        nodes: tuple[str, ...] | None,
+        timeline: int,
+        read_quorum: int,
     ) -> None:
         def notify() -> None:
             slot = self._states.slots.get(resource)
             epoch = slot.epoch if slot is not None else 0
             self._link.report(
                 SyncSetRequested(
-                    resource=resource, epoch=epoch, ticket=ticket, term=term, nodes=nodes, timeline=timeline
+                    resource=resource,
+                    epoch=epoch,
+                    ticket=ticket,
+                    term=term,
+                    nodes=nodes,
+                    timeline=timeline,
+                    read_quorum=read_quorum,
                 )
             )
 

@@ -24,17 +24,19 @@ class SyncSetClient:
     replies.
     """
 
-    def __init__(self, send: Callable[[ResourceId, int, int, tuple[str, ...] | None, int], None]) -> None:
-        """``send`` forwards resource, ticket, term, nodes and timeline to the service."""
+    def __init__(self, send: Callable[[ResourceId, int, int, tuple[str, ...] | None, int, int], None]) -> None:
+        """``send`` forwards resource, ticket, term, nodes, timeline and read quorum to the service."""
         self._send = send
         self._tickets = itertools.count(1)
         self._waiting: dict[int, queue.SimpleQueue[SyncSetAnswered | None]] = {}
 
-    def request(self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0) -> Copies:
+    def request(
+        self, resource: ResourceId, term: int, nodes: Iterable[str] | None, timeline: int = 0, read_quorum: int = 0
+    ) -> Copies:
         """Send a request and wait for the reply; see ``Resource.tell_copies``."""
         ticket, answers = next(self._tickets), queue.SimpleQueue[SyncSetAnswered | None]()
         self._waiting[ticket] = answers
-        self._send(resource, ticket, term, None if nodes is None else tuple(sorted(nodes)), timeline)
+        self._send(resource, ticket, term, None if nodes is None else tuple(sorted(nodes)), timeline, read_quorum)
         try:
             answer = answers.get(timeout=REPLY_TIMEOUT_S)
         except queue.Empty:

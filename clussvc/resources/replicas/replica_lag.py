@@ -9,22 +9,23 @@ This module is pure: the caller supplies the time and the WAL positions.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
 
+from clussvc.model.resources.durability import LAG_BYTES_MAX
 from clussvc.resources.replicas.sync_set import Names, ReplicationView
 
 DISCONNECTED_TIMEOUT_MS: Final = 400
 """How long a replica may be disconnected."""
 STALLED_TIMEOUT_MS: Final = 700
 """How long a connected replica may acknowledge nothing while writes are outstanding."""
-LAG_BYTES_MAX: Final = 16 * 1024 * 1024
-"""A replica with a larger replication lag is not added to the synchronous set yet, and so cannot be promoted."""
 REPLAY_TIMEOUT_MS: Final = 30_000
 """How long a replica may take to replay what it has received. PostgreSQL lets a query delay the replay that long by
 default, and an idle primary may leave the end of a record unsent for 15 s.
 """
+APPLY_TIMEOUT_MS: Final = 5_000
+"""With remote_apply, how long a replica may replay nothing of what it has received."""
 SAMPLES_MAX: Final = 600
 
 
@@ -35,6 +36,13 @@ class ReplicaConnection:
     name: str
     confirmed: int
     """The position up to which the replica has flushed everything to disk."""
+    applied: int | None = None
+    """The position up to which it has replayed everything, if commits wait for that."""
+
+    @property
+    def reached(self) -> int:
+        """The position that counts for commits."""
+        return self.confirmed if self.applied is None else min(self.applied, self.confirmed)
 
 
 class ReplicaTracker:
@@ -46,6 +54,12 @@ class ReplicaTracker:
         self._down = set(down)
         self._seen: dict[str, tuple[int, int]] = {}
         """For each replica, when it last made progress and what it had acknowledged by then."""
+        self._applied: dict[str, tuple[int, int]] = {}
+        """The same for its replay."""
+
+    def restart_clock(self, now_ms: int) -> None:
+        """Give the replicas that have not connected yet their usual time from now on."""
+        self._started_ms = now_ms
 
     def evaluate(
         self,
@@ -53,10 +67,11 @@ class ReplicaTracker:
         now_ms: int,
         required: Names,
         agreed: Names,
-        connected: Iterable[ReplicaConnection],
+        connected: Collection[ReplicaConnection],
         connecting: Collection[str] = (),
         written: int,
         mark: int,
+        lag_bytes_max: int = LAG_BYTES_MAX,
     ) -> ReplicationView:
         """Classify the replicas after one poll.
 
@@ -64,13 +79,14 @@ class ReplicaTracker:
         now, and ``mark`` its position when ``required`` took effect.
         """
         confirmed = {each.name: each.confirmed for each in connected}
-        near = {name for name, at in confirmed.items() if written - at <= LAG_BYTES_MAX}
+        reached = {each.name: each.reached for each in connected}
+        near = {name for name, at in reached.items() if written - at <= lag_bytes_max}
         for name, at in confirmed.items():
             _, before = self._seen.get(name, (0, -1))
             if at > before or at >= written:
                 self._seen[name] = now_ms, at
         self._down -= {*confirmed, *connecting}
-        lost = set()
+        lost = {each.name for each in connected if self._replay_has_stalled(each, now_ms)}
         for name in required | agreed | confirmed.keys():
             since_ms = now_ms - self._seen.get(name, (self._started_ms, 0))[0]
             if name in self._down or since_ms > (
@@ -81,9 +97,18 @@ class ReplicaTracker:
         return ReplicationView(
             required=required,
             streaming=streaming,
-            caught_up=frozenset(name for name in streaming if confirmed[name] >= mark),
+            caught_up=frozenset(name for name in streaming if reached[name] >= mark),
             lost=frozenset(lost),
+            lagging=frozenset(name for name, (_, at) in self._seen.items() if written - at > lag_bytes_max),
         )
+
+    def _replay_has_stalled(self, replica: ReplicaConnection, now_ms: int) -> bool:
+        if replica.reached == replica.confirmed:
+            self._applied.pop(replica.name, None)
+            return False
+        if replica.reached != self._applied.get(replica.name, (0, -1))[1]:
+            self._applied[replica.name] = now_ms, replica.reached
+        return now_ms - self._applied[replica.name][0] > APPLY_TIMEOUT_MS
 
 
 class ReplicationProgress:
@@ -123,6 +148,12 @@ class ReplicationProgress:
                 self.replicas[each.name] = self.written
             elif at_ms := next((ms for at, ms in reversed(self._recent) if at <= each.confirmed), before_ms):
                 self.replicas[each.name] = each.confirmed, at_ms
+
+    def written_by(self, wall_ms: int) -> int:
+        """Return a position that the primary had reached by that time, or 0 if none is known."""
+        if self.written[1] <= wall_ms:
+            return self.written[0]
+        return next((at for at, ms in reversed(self._recent) if ms <= wall_ms), 0)
 
 
 class ReplayWatch:

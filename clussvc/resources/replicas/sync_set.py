@@ -11,6 +11,8 @@ A replica is therefore added to the required set first, and to the agreed set on
 written before it became required. It is removed from the agreed set first and from the required set afterwards. While
 the outcome of a proposal is unknown, each step must be safe whether or not it was committed.
 
+:mod:`.durability` builds the other durability modes on these steps.
+
 This module is pure. The primary's manager polls its database, calls :func:`next_step`, performs that one step, and
 polls again.
 """
@@ -37,6 +39,8 @@ class ReplicationView:
     """Replicas that have everything written before ``required`` took effect."""
     lost: Names = frozenset()
     """Replicas that have not replicated for so long that commits should stop waiting for them."""
+    lagging: Names = frozenset()
+    """Replicas whose last known position is beyond the lag limit."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -95,7 +95,7 @@ class SyncSetProposals:
             nodes = None if report.nodes is None else tuple(ids[name] for name in report.nodes if name in ids)
             update = SetSyncSet(resource=resource, node=self._node, epoch=report.epoch, term=report.term, nodes=nodes)
             if config.level >= 2:
-                update = replace(update, timeline=report.timeline)
+                update = replace(update, timeline=report.timeline, read_quorum=report.read_quorum)
             found.append((resource, update, pending.request))
         return found
 

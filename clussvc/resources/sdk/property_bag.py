@@ -71,6 +71,18 @@ class PropertyBag(PropertyView):
         """Return the latest value received from the cluster."""
         return PropertyView(self._latest[0]).get(name)
 
+    def take_latest(self, names: Sequence[str]) -> bool:
+        """Use the cluster's latest values of these properties from now on. Return whether any has changed."""
+        latest = PropertyView(self._latest[0])
+        changed = [name for name in names if latest.get(name) != self.get(name)]
+        for name in changed:
+            known = self._names.get(name.casefold(), name)
+            if name in latest:
+                self._values[known], self._names[name.casefold()] = latest[name], known
+            else:
+                del self._names[name.casefold()], self._values[known]
+        return bool(changed)
+
     def is_stored(self, name: str) -> bool:
         """Return whether the cluster has confirmed the value that the resource set last."""
         return not self._unconfirmed.get(name.casefold())

@@ -204,7 +204,11 @@ class Resource(Protocol):
 
     @property
     def peer_addresses(self) -> Sequence[tuple[str, str]]:
-        """For address resources: the addresses of the other nodes, as pairs of node name and address."""
+        """For addresses and PostgreSQL primaries: the other nodes' addresses, as pairs of node name and address."""
+
+    @property
+    def excluded_nodes(self) -> Mapping[str, str]:
+        """For a PostgreSQL primary: the nodes that must stay out of the synchronous set now, each with the reason."""
 
     @property
     def may_serve(self) -> bool:
@@ -358,11 +362,14 @@ class Resource(Protocol):
     def unwatch_fd(self, fd: int) -> None:
         """Stop watching ``fd``, after which it may be closed. Does not wait for a handler that is running."""
 
-    def tell_copies(self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0) -> Copies:
+    def tell_copies(
+        self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0, read_quorum: int = 0
+    ) -> Copies:
         """Record the synchronous set, the nodes that may be promoted (:mod:`clussvc.resources.replicas.sync_set`).
 
         ``nodes=None`` begins a new term, and must precede any write. The result holds the in-sync nodes and the term to
         pass in later calls. ``timeline`` reserves that number for a promotion, so that no later primary uses it again.
+        ``read_quorum`` records how many of the nodes the next promotion must compare; 0 leaves that unchanged.
 
         Returns once the replicated log has accepted the change. Raises ClusterError: ``copies-refused`` (nothing was
         changed, for example because another node is now the primary), ``outcome-unknown`` (repeat the same call).

@@ -41,6 +41,7 @@ BUILT_IN: Final[Mapping[str, str]] = {
     "Network Name": "network.network_name:NetworkName",
     "NFS Share": "shares.nfs_share:NFSShare",
     "OCF Agent": "ocf.ocf_agent:OcfAgent",
+    "PgBouncer Control": "postgresql.pgbouncer.control:PgBouncerControl",
     "Physical Disk": "disk.physical_disk:PhysicalDisk",
     "PostgreSQL": "postgresql.shared_disk:PostgreSQL",
     "PostgreSQL Copy": "postgresql.replica:PostgreSQLReplica",

@@ -9,6 +9,7 @@
   keys       see :mod:`clussvc.service.pki.key_rotation`
   restart    see :mod:`clussvc.service.hot_restart`
   samples    see :mod:`clussvc.service.workers.sampler`
+  figures    see :mod:`clussvc.service.queries.figures`
   clock      only ``ahead_ms``
   sessions   the console ``sessions``, or those that were closed because their id or name is ``end``
   nlb        the ``verdict`` or ``status`` of the NLB host; see :mod:`clussvc.nlb.host.claim_relay`
@@ -24,7 +25,8 @@
   history    ``entries`` of the event history ``after`` a cursor, up to the first gap
   =========  =========================================================================================================
 
-The quorum topics are in :mod:`clussvc.service.queries.quorum`.
+The quorum topics are in :mod:`clussvc.service.queries.quorum`, and PostgreSQL jobs in
+:mod:`clussvc.service.queries.database_jobs`.
 
 Each reply has ``ahead_ms``, the offset of that node's clock from this one's. A failed query has only ``silent``, the
 reason.
@@ -57,12 +59,16 @@ from clussvc.membership.connectivity import reported_interface
 from clussvc.model.config import Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import GAP
+from clussvc.model.resources.figures import FIGURES_TOPIC
 from clussvc.model.resources.probes import PROBE_TOPIC
+from clussvc.model.resources.replicas import JOB_TOPIC
 from clussvc.model.states import ResourceState
 from clussvc.ports import ClusterAccess
 from clussvc.resources.checkpoints import PATHS_TOPIC
 from clussvc.service.pki.key_files import load_tls_contexts
 from clussvc.service.queries import config_checks
+from clussvc.service.queries.database_jobs import answer_job
+from clussvc.service.queries.figures import answer_figures
 from clussvc.service.queries.probes import answer_probes
 from clussvc.service.queries.suspension import answer_suspension
 from clussvc.service.resource_types.inspector import TypeInspector
@@ -166,6 +172,8 @@ class NodeQueries:
             config_checks.TOPIC: lambda question: config_checks.answer_check(self._inspector, question),
             PATHS_TOPIC: lambda question: {"paths": archives.describe(question["paths"])},
             "suspension": lambda question: answer_suspension(self._access, self._inspector, question),
+            JOB_TOPIC: lambda question: answer_job(self._access, self._node_config.run, question),
+            FIGURES_TOPIC: lambda _: answer_figures(self._node_config.run),
             "log": self._log,
             "history": self._history,
         }

@@ -139,6 +139,60 @@ tests:
             exp_annotations:
               summary: The replica of SQL on N2 of C lags by more than 64 MB or a minute
 
+  - name: replay lag, backups and the archive raise alerts, and a delayed replica raises none
+    interval: 1m
+    input_series:
+      - {series: 'clussvc_member{cluster="C", instance="a"}', values: '1x90'}
+      - {series: 'clussvc_replica_primary{cluster="C", group="SQL", node="N1", instance="a"}', values: '1x90'}
+      - {series: 'clussvc_replica_replay_lag_seconds{cluster="C", group="SQL", node="N2", instance="a"}', values: '90x90'}
+      - {series: 'clussvc_problem{cluster="C", group="SQL", node="N2", code="replica-not-streaming", instance="a"}', values: '1x90'}
+      - {series: 'clussvc_replica_replay_lag_seconds{cluster="C", group="SQL", node="N3", instance="a"}', values: '3610x90'}
+      - {series: 'clussvc_replica_lag_seconds{cluster="C", group="SQL", node="N3", instance="a"}', values: '900x90'}
+      - {series: 'clussvc_replica_delay_seconds{cluster="C", group="SQL", node="N3", instance="a"}', values: '3600x90'}
+      - {series: 'clussvc_replica_in_sync{cluster="C", group="SQL", node="N3", instance="a"}', values: '0x90'}
+      - {series: 'clussvc_replica_excluded{cluster="C", group="SQL", node="N3", instance="a"}', values: '1x90'}
+      - {series: 'clussvc_postgresql_commits_blocked{cluster="C", group="SQL", instance="a"}', values: '1x90'}
+      - {series: 'clussvc_postgresql_backup_failed{cluster="C", group="SQL", instance="a"}', values: '1x90'}
+      - {series: 'clussvc_postgresql_backups_configured{cluster="C", group="SQL", instance="a"}', values: '1x90'}
+      - {series: 'clussvc_postgresql_archive_backlog_seconds{cluster="C", group="SQL", node="N2", instance="a"}', values: '700x90'}
+      - {series: 'clussvc_postgresql_archive_backlog_seconds{cluster="C", group="SQL", node="N1", instance="a"}', values: '5x90'}
+      - {series: 'clussvc_replica_primary{cluster="C", group="GOOD", node="N1", instance="a"}', values: '1x90'}
+      - {series: 'clussvc_postgresql_backups_configured{cluster="C", group="GOOD", instance="a"}', values: '1x90'}
+      - {series: 'clussvc_postgresql_last_backup_timestamp_seconds{cluster="C", group="GOOD", instance="a"}', values: '1x90'}
+    alert_rule_test:
+      - {eval_time: 70m, alertname: ClussvcReplicaLags, exp_alerts: []}
+      - {eval_time: 70m, alertname: ClussvcReplicaOutOfSync, exp_alerts: []}
+      - eval_time: 70m
+        alertname: ClussvcReplicaReplayLags
+        exp_alerts:
+          - exp_labels: {cluster: C, group: SQL, node: N2, severity: ticket}
+            exp_annotations: {summary: The replica of SQL on N2 of C replays WAL more than a minute late}
+      - eval_time: 70m
+        alertname: ClussvcReplicaNotStreaming
+        exp_alerts:
+          - exp_labels: {cluster: C, group: SQL, node: N2, severity: ticket}
+            exp_annotations: {summary: The replica of SQL on N2 of C does not stream}
+      - eval_time: 70m
+        alertname: ClussvcCommitsBlocked
+        exp_alerts:
+          - exp_labels: {cluster: C, group: SQL, severity: page}
+            exp_annotations: {summary: The database SQL of C has too few replicas to acknowledge commits}
+      - eval_time: 70m
+        alertname: ClussvcBackupFailed
+        exp_alerts:
+          - exp_labels: {cluster: C, group: SQL, severity: ticket}
+            exp_annotations: {summary: The backups of SQL of C fail}
+      - eval_time: 70m
+        alertname: ClussvcBackupTooOld
+        exp_alerts:
+          - exp_labels: {cluster: C, group: SQL, severity: ticket}
+            exp_annotations: {summary: The database SQL of C has no backup from the last two days}
+      - eval_time: 70m
+        alertname: ClussvcArchiveBacklog
+        exp_alerts:
+          - exp_labels: {cluster: C, group: SQL, node: N2, severity: page}
+            exp_annotations: {summary: WAL of SQL of C on N2 is not being archived}
+
   - name: a farm or a rule that serves nobody pages once, and a degraded farm opens a ticket
     interval: 30s
     input_series:

@@ -99,7 +99,7 @@ def test_a_real_prometheus(tmp_path):
         for panel in panels():
             for asked in panel["targets"]:
                 answer = get(port, "query", query=asked["expr"].replace("$cluster", "DEMO"))
-                empty_is_good = panel["title"] in ("Group owners", "Resource failures")
+                empty_is_good = panel["title"].startswith(("Group owners", "Resource failures", "PostgreSQL"))
                 assert answer["result"] or empty_is_good, panel["title"]
     finally:
         prometheus.terminate()

@@ -116,7 +116,9 @@ def recover_from_a_bad_change(lab, page):
 
 
 def create_database(database, page):
-    create_group(page, "SQL", "postgresql-ha", address=f"{ADDRESS}/{PREFIX}", folder=MOUNT_POINT)
+    create_group(
+        page, "SQL", "postgresql-ha", address=f"{ADDRESS}/{PREFIX}", folder=MOUNT_POINT, log=f"{MOUNT_POINT}/log"
+    )
     press(page, "Start SQL")
     confirm(page, "Start")
     move_database(page, "NODE2")

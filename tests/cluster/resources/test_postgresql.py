@@ -35,7 +35,7 @@ def owner(cluster: Cluster) -> Iterator[Node]:
         file.truncate(DISK_BYTES)
     subprocess.run(["mkfs.ext4", "-q", "-F", disk], check=True)
     cluster.command(
-        *("group", "SQL", "/create", "/template:postgresql"),
+        *("group", "SQL", "/create", "/template:postgresql", "log=/run/sql-log/server.log"),
         *(f"address={ADDRESS}/24", f"disk={disk}", "mount=/run/SQL"),
     )
     cluster.command("group", "SQL", f"/online:{first.name}", "/wait:60")

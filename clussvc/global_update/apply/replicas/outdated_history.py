@@ -71,4 +71,4 @@ def without_waiting(history: WalHistory | None) -> WalHistory | None:
     if history is None:
         return None
     leap = TIMELINE_LEAP if history.awaited else 0
-    return replace(history, awaited=(), forced_start=0, allotted=history.allotted + leap)
+    return replace(history, awaited=(), forced_start=0, read_quorum=1, allotted=history.allotted + leap)

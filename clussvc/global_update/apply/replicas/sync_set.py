@@ -52,8 +52,9 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
     nodes = tuple(sorted(set(update.nodes) & config.nodes.keys()))
     if update.node not in nodes:
         return bad_argument(f"Who leads {resource.name!r} is in step with itself.")
-    if update.timeline and config.level >= 2:
+    if (update.timeline or update.read_quorum) and config.level >= 2:
         history = resource.history or WalHistory()
+        history = replace(history, read_quorum=update.read_quorum or history.read_quorum)
         resource = replace(resource, history=replace(history, allotted=max(history.allotted, update.timeline)))
         config = with_resources(config, [resource])
     if nodes == resource.in_step:

@@ -19,21 +19,31 @@ import contextlib
 import os
 import shutil
 import signal
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from typing import Any, ClassVar, Final, TypeVar
 
 from clussvc.linux.process.tree import started_at
 from clussvc.linux.syscalls import pidfd_open
 from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.reloading import needing_restart
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Copies, Resource, ResourceType
-from clussvc.resources.types.postgresql.replication import promotion
-from clussvc.resources.types.postgresql.replication.sync import SyncStandbyManager, create_slot_sql
+from clussvc.resources.types.postgresql.replication import blockers, promotion
+from clussvc.resources.types.postgresql.replication.catch_up import CatchUp
+from clussvc.resources.types.postgresql.replication.durability import MODE_PROPERTIES
+from clussvc.resources.types.postgresql.replication.peers import Peer
+from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster
+from clussvc.resources.types.postgresql.replication.sync import SyncStandbyManager
 from clussvc.resources.types.postgresql.server import data_directory as data
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, SERVER_FULL, SqlSession, driver_problems
+from clussvc.resources.types.postgresql.server.data_sets import make_directory
 from clussvc.resources.types.postgresql.server.health import STALL_TIMEOUT_S, WriteProbe, free_connections
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin, origin_of, record_origin
+from clussvc.resources.types.postgresql.server.recovery import recovery_state, wait_while_recovering
+from clussvc.resources.types.postgresql.server.shutdown import only_archiver_remains
 from clussvc.resources.types.postgresql.server.timelines import fill_gaps, newest_timeline
 from clussvc.resources.types.postgresql.server.waiting import wait_for
 
@@ -70,8 +80,7 @@ class PostgreSQLPrimary(ResourceType):
                 kind="D",
                 default=0,
                 maximum=1,
-                doc="1: commits wait for no replica, and a failover loses the newest ones. Takes effect at the "
-                "next online.",
+                doc="1: commits wait for no replica, and a failover loses the newest ones.",
             ),
             PropertyInfo(
                 name="Timeline",
@@ -79,11 +88,12 @@ class PostgreSQLPrimary(ResourceType):
                 default=1,
                 doc="The timeline of the data at their first promotion. Set automatically.",
             ),
+            *MODE_PROPERTIES,
         ),
         looks_alive_interval_ms=1_000,
         is_alive_interval_ms=10_000,
         leads="Of",
-        version=3,
+        version=4,
     )
     processes_only: ClassVar[bool] = True
     suspension_limits: ClassVar[str] = "It is resumed only together with the replica that it has promoted."
@@ -93,7 +103,22 @@ class PostgreSQLPrimary(ResourceType):
         self._sync: SyncStandbyManager | None = None
         self._probe: WriteProbe | None = None
         self._record: dict[str, Any] = {}
+        self._standby: ReplicaLayout | None = None
+        """In a standby cluster: the local replica, which is only watched."""
         self._pidfd = -1
+        self._senders: dict[int, int | None] = {}
+        self._recovery: tuple[str, int] | None = None
+        """The state of the crash recovery when the server last failed to answer."""
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Refuse durability modes that contradict each other."""
+        names = [name for name in ("SynchronousCount", "Strict") if values.get(name) and values.get("Asynchronous")]
+        return [f"{name} needs synchronous replication; set either {name}=0 or Asynchronous=0" for name in names]
+
+    def reload(self, changed: Sequence[str]) -> bool:
+        """Accept a new durability mode, which the sync standby manager reads at its next poll."""
+        return not needing_restart(self.info.name, changed)
 
     def open(self) -> None:
         """Load the client library before a failover needs it."""
@@ -102,16 +127,28 @@ class PostgreSQLPrimary(ResourceType):
     def online(self) -> None:
         """Promote the local replica, in an order that loses no acknowledged commit."""
         layout = ReplicaLayout.of(self.resource.provider(REPLICA_TYPE).properties)
+        self._standby = layout if is_standby_cluster(self.resource.provider(REPLICA_TYPE).properties) else None
+        if self._standby:
+            wait_for(self.resource, layout.responds, "the standby did not answer", limit_ms=NO_LIMIT_MS)
+            return
         copies = self.resource.tell_copies(None)
         if not copies.nodes and not layout.has_data:
             self._make_data(layout)
+        with blockers.ending_readers(self.resource, layout):
+            self._take_over(layout, copies)
+        self._probe = WriteProbe(layout)
+
+    def _take_over(self, layout: ReplicaLayout, copies: Copies) -> None:
         copies = self._check_data(layout, copies)
         first, me = not copies.nodes, self.resource.node_name
         if first:
             copies = self._begin_history(layout, copies)
         timeline = promotion.next_timeline(self.resource, layout, copies, first=first)
         if copies.history is not None or copies.down - {me}:
-            copies = self.resource.tell_copies(copies.nodes - (copies.down - {me}), term=copies.term, timeline=timeline)
+            kept = promotion.recorded_set(copies).with_nodes(copies.nodes - (copies.down - {me}))
+            copies = self.resource.tell_copies(
+                kept.nodes, term=copies.term, timeline=timeline, read_quorum=kept.read_quorum
+            )
         server = layout.postmaster_pid()
         self._record = {"folder": str(layout.directory), "port": layout.port, "user": layout.user}
         self._record |= {"server": server, "started": started_at(server)}
@@ -126,10 +163,8 @@ class PostgreSQLPrimary(ResourceType):
             limit_ms=QUERY_TIMEOUT_MS,
             every_ms=20,
         )
-        for node in copies.nodes - {me}:
-            sync.query(create_slot_sql(node))  # The replicas connect while this server is being promoted.
+        sync.prepare()
         self._promote(layout, sync, copies, timeline)
-        self._probe = WriteProbe(layout)
 
     def _check_data(self, layout: ReplicaLayout, copies: Copies) -> Copies:
         """Wait for the local standby, and refuse to promote it unless it has what the cluster recorded."""
@@ -146,21 +181,37 @@ class PostgreSQLPrimary(ResourceType):
         restoring = layout.has_data and origin_of(layout) is Origin.RESTORE
         while restoring and promotion.recorded_position(copies):
             copies = promotion.await_confirmation(self.resource, copies)
-        # If other replicas can be promoted, do not make clients wait for a long recovery here.
-        limit_ms = NO_LIMIT_MS if restoring else RECOVERY_TIMEOUT_MS if len(copies.nodes) > 1 else None
+        with self._await_standby(layout, copies, restoring=restoring) as session:
+            if restoring:
+                promotion.finish_restore(self.resource, layout, session)
+                return copies
+            session.query("select pg_wal_replay_resume() where pg_is_wal_replay_paused()")
+            if promotion.recorded_set(copies).read_quorum == 1 or CatchUp(self.resource, layout, session, copies).run():
+                if recorded := promotion.recorded_position(copies):
+                    promotion.require_position(self.resource, layout, session, recorded)
+                return copies
+        return self._check_data(layout, self.resource.tell_copies(None))
 
-        def standby_session() -> SqlSession | None:
+    def _await_standby(self, layout: ReplicaLayout, copies: Copies, *, restoring: bool) -> SqlSession:
+        """Wait for a session with the local standby. Give up on a long recovery only if another node can take over."""
+        resource, me, session = self.resource, self.resource.node_name, None
+        others = copies.nodes - copies.down - {me, *resource.excluded_nodes}
+
+        def connect() -> SqlSession | None:
             return self._with_free_connection(layout, lambda: self._standby_session(layout))
 
         problem = f"the replica on {me} must be online, but its server did not accept connections"
-        session = wait_for(self.resource, standby_session, problem, limit_ms=limit_ms, every_ms=20)
+        if restoring or others:
+            try:
+                limit_ms = NO_LIMIT_MS if restoring else RECOVERY_TIMEOUT_MS
+                session = wait_for(resource, connect, problem, limit_ms=limit_ms, every_ms=20)
+            except ClusterError as error:
+                recovers = error.code == "not-in-time" and recovery_state(layout.data) is not None
+                if not recovers or any(Peer(resource, layout, node).responds() for node in others):
+                    raise
+        session = session or wait_while_recovering(resource, layout.data, connect, problem, every_ms=20)
         assert session is not None
-        with session:
-            if restoring:
-                promotion.finish_restore(self.resource, layout, session)
-            elif recorded := promotion.recorded_position(copies):
-                promotion.require_position(self.resource, layout, session, recorded)
-        return copies
+        return session
 
     def _await_data(self, layout: ReplicaLayout, copies: Copies) -> None:
         """Fail for an empty data directory. If other nodes are in sync, first give its disk time to be mounted."""
@@ -186,7 +237,9 @@ class PostgreSQLPrimary(ResourceType):
         def promotion_finished() -> bool:
             return sync.query("select pg_is_in_recovery()") == [("f",)]
 
-        wait_for(self.resource, promotion_finished, "the promotion did not finish", every_ms=5)
+        wait_while_recovering(
+            self.resource, layout.data, promotion_finished, "the promotion did not finish", every_ms=5
+        )
         if not origin.is_own:
             record_origin(layout, Origin.ADOPTED)
         promotion.clear_recovery_targets(layout, sync.query)
@@ -199,10 +252,13 @@ class PostgreSQLPrimary(ResourceType):
 
     def prepare_offline(self) -> None:
         """Run a checkpoint while clients are still served, and wait for synchronous replicas that are reconnecting."""
+        if self._standby:
+            return
         with self._layout.connect(self.resource.pending_timeout_ms / 2_000) as session:
             session.query("checkpoint")
             if self._sync is not None:
                 self._sync.await_standbys(session)
+            self._senders = blockers.logical_senders(session)
 
     def offline(self) -> None:
         """Shut down cleanly, so that the replicas receive all WAL and the next primary continues from its end."""
@@ -215,13 +271,18 @@ class PostgreSQLPrimary(ResourceType):
                 layout.mark_stopped(server)
                 os.kill(server, signal.SIGINT)
                 limit_ms = self.resource.pending_timeout_ms * 3 // 4
-                wait_for(
-                    self.resource,
-                    lambda: started_at(server) != self._record["started"],
-                    "the primary did not stop",
-                    limit_ms=limit_ms,
-                    every_ms=5,
-                )
+                with blockers.ending_senders(self._senders):
+                    wait_for(
+                        self.resource,
+                        lambda: started_at(server) != self._record["started"] or only_archiver_remains(layout.data),
+                        "the primary did not stop",
+                        limit_ms=limit_ms,
+                        every_ms=5,
+                    )
+                if only_archiver_remains(layout.data):
+                    # The server can no longer write. The replica resource ends it, and archives the remaining WAL.
+                    self._record = {}
+                    self.resource.forget()
         self.terminate()
 
     def terminate(self) -> None:
@@ -247,6 +308,8 @@ class PostgreSQLPrimary(ResourceType):
 
     def resume(self) -> None:
         """Check that the promoted server has survived, and do not count the suspension as a stalled disk."""
+        if self._standby:
+            return
         if not self._record or started_at(self._record["server"]) != self._record["started"]:
             raise ClusterError("not-alive", "the database server was stopped during the suspension")
         if self._probe is not None:
@@ -254,6 +317,8 @@ class PostgreSQLPrimary(ResourceType):
 
     def looks_alive(self) -> bool:
         """Check that the promoted server runs and, if another replica could take over, that it has disk space."""
+        if self._standby:
+            return self._standby.responds()
         if (
             (sync := self._sync)
             and sync.has_sync_standby
@@ -266,10 +331,19 @@ class PostgreSQLPrimary(ResourceType):
 
     def is_alive(self) -> bool:
         """Check that the server answers as a primary. Waits for one that is in crash recovery after a backend died."""
+        if self._standby:
+            problem = "the standby did not answer"
+            return wait_for(self.resource, self._standby.responds, problem, limit_ms=QUERY_TIMEOUT_MS)
         problem = "the server did not answer as a primary"
-        return self.looks_alive() and bool(
-            wait_for(self.resource, self.answers_as_primary, problem, limit_ms=QUERY_TIMEOUT_MS)
-        )
+        if not self.looks_alive():
+            return False
+        try:
+            return wait_for(self.resource, self.answers_as_primary, problem, limit_ms=QUERY_TIMEOUT_MS)
+        except ClusterError:
+            before, self._recovery = self._recovery, recovery_state(self._layout.data)
+            if self._recovery in (None, before) or (self._sync and self._sync.has_sync_standby):
+                raise
+        return True  # No other node can take over, and a restart would begin the advancing recovery again.
 
     @classmethod
     def clean(cls, record: Mapping[str, Any]) -> None:
@@ -294,6 +368,7 @@ class PostgreSQLPrimary(ResourceType):
                 "them, or set Initialize=1 to create a new database",
             )
         programs = data.find_programs(str(self.resource.provider(REPLICA_TYPE).ProgramFolder))
+        wal = self.resource.provider(REPLICA_TYPE).properties.get("WalFolder")
         # Small segments: a new primary copies its last WAL segment and sends all of it to each replica while clients
         # wait.
         data.initdb(
@@ -302,6 +377,7 @@ class PostgreSQLPrimary(ResourceType):
             programs,
             layout.user,
             "--wal-segsize=4",
+            *([f"--waldir={make_directory(layout, Path(str(wal)))}"] if wal else []),
             mark=lambda new: record_origin(layout, Origin.MADE, new),
         )
         self.resource.log_information(f"a new database was created in {layout.data}")

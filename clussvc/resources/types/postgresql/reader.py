@@ -1,18 +1,23 @@
 """PostgreSQL Reader resource type: keeps an address for read-only clients on a node with a healthy read replica.
 
 The resource belongs in an ordinary group with the readers' address. The group then leaves a node whose replica has
-stopped, or is becoming stale because it receives or replays no WAL. The resource starts nothing.
+stopped, is delayed, or exceeds a limit of its lag. The resource starts nothing.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import ClassVar, Final
 
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
-from clussvc.resources.replicas.replica_lag import REPLAY_TIMEOUT_MS, ReplayWatch
+from clussvc.model.resources.figures import Figures
+from clussvc.resources.reloading import needing_restart
+from clussvc.resources.replicas.replica_lag import REPLAY_TIMEOUT_MS
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, ResourceType
+from clussvc.resources.types.postgresql.monitoring.figure_files import figure_file, read_figures
+from clussvc.resources.types.postgresql.monitoring.lag import SERVER_STATE, LagMeter, ServerState
 from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, driver_problems
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.waiting import wait_for
@@ -21,15 +26,14 @@ GRACE_MS: Final = 5_000
 """How long a replica may be without a primary. It covers a failover of the primary, during which readers are still
 served.
 """
-READER_STATE: Final = """
-select pg_is_in_recovery(), receiver.status = 'streaming',
-       clock_timestamp() - receiver.last_msg_receipt_time > current_setting('wal_receiver_timeout')::interval,
-       pg_last_wal_receive_lsn() - '0/0'::pg_lsn, pg_last_wal_replay_lsn() - '0/0'::pg_lsn
-from (values (1)) as one left join pg_stat_wal_receiver as receiver on true
-"""
-"""A WAL receiver that hangs keeps the status "streaming". One that works asks an idle primary for a message after half
-of wal_receiver_timeout, so a longer silence is never mere idleness.
-"""
+NOT_REPLICATING: Final = "the replica on this node is not replicating from a primary"
+LIMITS: Final = (
+    ("MaxReceiveLag", "receive_lag_ms", 1, "ms"),
+    ("MaxReceiveLagMB", "receive_lag_bytes", 2**20, "MB"),
+    ("MaxReplayLag", "replay_lag_ms", 1, "ms"),
+    ("MaxReplayLagMB", "replay_lag_bytes", 2**20, "MB"),
+)
+"""Each limit with the figure that it applies to, and the size and name of its unit."""
 
 
 class PostgreSQLReader(ResourceType):
@@ -46,47 +50,63 @@ class PostgreSQLReader(ResourceType):
                 name="Port", kind="D", default=5432, minimum=1, maximum=65_535, doc="The Port of the replica."
             ),
             PropertyInfo(name="User", kind="S", default="postgres", doc="The User of the replica."),
+            PropertyInfo(
+                name="MaxReceiveLag",
+                kind="D",
+                doc="The limit of the receive lag in milliseconds; 0 for none.",
+            ),
+            PropertyInfo(name="MaxReceiveLagMB", kind="D", doc="The limit of the receive lag in MB; 0 for none."),
+            PropertyInfo(
+                name="MaxReplayLag",
+                kind="D",
+                doc="The limit of the replay lag in milliseconds, by default 30000; 0 for none.",
+            ),
+            PropertyInfo(name="MaxReplayLagMB", kind="D", doc="The limit of the replay lag in MB; 0 for none."),
         ),
         looks_alive_interval_ms=1_000,
-        version=2,
+        version=3,
     )
     processes_only: ClassVar[bool] = True
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
-        self._replay = ReplayWatch()
+        self._meter = LagMeter()
 
     def open(self) -> None:
         """Load the client library before a failover needs it."""
         driver_problems()
 
     def online(self) -> None:
-        """Do nothing. ``is_alive`` is called next."""
+        """Fail at once on a replica that is delayed or is known to lag, so that the next node is tried."""
+        self._meter = LagMeter()
+        self._check_lag(self._published())
 
     def offline(self) -> None:
         """Do nothing. The replica keeps running."""
 
+    def reload(self, changed: Sequence[str]) -> bool:
+        """Accept changed limits, which the next check reads."""
+        return not needing_restart(PostgreSQLReader.info.name, changed)
+
     def looks_alive(self) -> bool:
-        """Check that the local server answers, and is the primary or receives and replays its WAL."""
+        """Check that the local server answers, and is the primary or streams within the limits."""
+        # The replica has measured for longer than this resource, and needs no free connection.
+        self._check_lag(published := self._published())
         try:
-            session = ReplicaLayout.of(
-                {name: self.resource.properties[name] for name in self.resource.properties}
-            ).connect()
+            session = self._layout.connect()
         except ClusterError as error:
             if error.code != SERVER_FULL:
                 raise
+            if published.get("streaming") == 0:
+                raise ClusterError("not-alive", NOT_REPLICATING) from error
             return True  # The readers who use up its connections would do the same on the next node.
         with session:
-            ((standby, streaming, silent, received, replayed),) = session.query(READER_STATE)
-        if standby != "t":
-            return True
-        if streaming != "t":
-            raise ClusterError("not-alive", "the replica on this node is not replicating from a primary")
-        if silent == "t":
+            state = ServerState.of(session.query(SERVER_STATE)[0])
+        self._check_lag(self._meter.measure(state, monotonic_ms()))
+        if state.in_recovery and not state.streaming:
+            raise ClusterError("not-alive", NOT_REPLICATING)
+        if state.in_recovery and state.silent:
             raise ClusterError("not-alive", "the WAL receiver on this node has stalled, so readers would see old data")
-        if self._replay.is_late(int(received or 0), int(replayed or 0), monotonic_ms()):
-            problem = f"the replica on this node has WAL that it has not replayed for {REPLAY_TIMEOUT_MS // 1000} s"
-            raise ClusterError("not-alive", f"{problem}, so readers would see old data")
         return True
 
     def is_alive(self) -> bool:
@@ -94,3 +114,21 @@ class PostgreSQLReader(ResourceType):
         return wait_for(
             self.resource, self.looks_alive, "the server on this node was not ready for readers", limit_ms=GRACE_MS
         )
+
+    @property
+    def _layout(self) -> ReplicaLayout:
+        return ReplicaLayout.of({name: self.resource.properties[name] for name in self.resource.properties})
+
+    def _published(self) -> Figures:
+        found = read_figures(figure_file(self.resource.run_folder.parent, self._layout.port))
+        return found.figures if found else {}
+
+    def _check_lag(self, figures: Figures) -> None:
+        if figures.get("in_recovery") and figures.get("delay_ms"):
+            raise ClusterError("not-alive", "the replica on this node is delayed, so readers would see old data")
+        for name, figure, size, unit in LIMITS:
+            limit = int(str(self.resource.properties.get(name, REPLAY_TIMEOUT_MS if name == "MaxReplayLag" else 0)))
+            if limit and figures.get(figure, 0) > limit * size:
+                problem = f"the replica on this node lags by more than {name} ({limit} {unit})"
+                cause = " because its replay is paused" if figures.get("replay_paused") else ""
+                raise ClusterError("not-alive", f"{problem}{cause}, so readers would see old data")

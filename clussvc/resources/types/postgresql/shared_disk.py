@@ -18,6 +18,7 @@ import contextlib
 import os
 import signal
 import socket
+import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ClassVar, Final
@@ -37,13 +38,23 @@ from clussvc.resources.types.needs import missing
 from clussvc.resources.types.postgresql.config.checks import check_running_server
 from clussvc.resources.types.postgresql.config.effects import remark_on_shared_disk
 from clussvc.resources.types.postgresql.server import data_directory as data
+from clussvc.resources.types.postgresql.server import shared_files
 from clussvc.resources.types.postgresql.server.probe import find_server
+from clussvc.resources.types.postgresql.server.recovery import wait_while_recovering
+from clussvc.resources.types.postgresql.server.server_log import LOG_FILE, ServerLog
+from clussvc.resources.types.postgresql.server.shutdown import only_archiver_remains
 from clussvc.resources.types.postgresql.server.waiting import wait_for
+from clussvc.resources.value_rules import check_absolute
 
 QUERY_TIMEOUT_MS: Final = 10_000
 """Timeout for the health query."""
 CONNECT_TIMEOUT_S: Final = 3.0
 QUIT_TIMEOUT_MS: Final = 1_000
+STOP_POLL_INTERVAL_MS: Final = 50
+ARCHIVE_BACKLOG_TIMEOUT_MS: Final = 500
+"""How long a stop waits for the archiver to work off its backlog. The next start archives the rest."""
+ARCHIVE_FILE_TIMEOUT_MS: Final = 10_000
+"""How long it then waits for the file in progress, because many archive commands cannot overwrite a partial one."""
 WILDCARD_TEST_ADDRESS: Final = "127.0.0.2"
 """A second loopback address. A port that is in use there is assumed to be bound to the wildcard address."""
 
@@ -97,9 +108,10 @@ class PostgreSQL(ResourceType):
                 doc="1: create a database at the next online if the data directory is missing or empty; it then "
                 "becomes 0.",
             ),
+            LOG_FILE,
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",)),),
-        version=3,
+        version=4,
     )
     processes_only: ClassVar[bool] = True
 
@@ -108,17 +120,22 @@ class PostgreSQL(ResourceType):
         self._server: Process | None = None
         self._pidfd = -1
         self._last_warning = ""
+        self._log = ServerLog(resource)
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
         """Check the rules that do not depend on the node."""
-        return data.property_problems(values)
+        return [*data.property_problems(values), *check_absolute(values, "LogFile")]
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
         """Have the running server check HealthQuery and, for ``validate``, the files that its next start will read."""
         remark_on_shared_disk(values, trial)
-        return check_running_server(values, trial)
+        problems, directory = check_running_server(values, trial), trial.path_on_disk(str(values["DataFolder"]))
+        if directory is not None and not trial.changed:
+            points = (each.properties.get("MountPoint") for each in trial.providers("Physical Disk"))
+            problems += shared_files.stray_links(directory, [Path(str(each)) for each in points if each])
+        return problems
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -147,17 +164,24 @@ class PostgreSQL(ResourceType):
             # Initialize only once. If the disk is ever not mounted, the empty directory must not get a new database.
             self.resource.properties["Initialize"] = 0
         data.check(directory, user)
-        self.resource.properties["Version"] = data.version_of(directory)
         data.refuse_second_server(directory)
+        rules = shared_files.use_copied_rule_files(directory, self._disks(), is_first_start=not self._text("Version"))
+        for name, path in rules.items():
+            self.resource.log_information(f"{name} named a file outside the group's disks; {path} is used instead")
+        self.resource.properties["Version"] = data.version_of(directory)
+        if (wal := directory / "pg_wal").is_symlink() and not wal.exists():
+            problem = f"the WAL directory {wal.readlink()} does not exist on this node. Move it to a disk of the group"
+            raise ClusterError("data-unusable", problem)
         data.await_shared_memory_release(directory)
         data.remove_stale_locks(directory)
-        settings = data.settings_for(directory, addresses(self.resource), self._port())
+        settings = data.settings_for(directory, addresses(self.resource), self._port()) | rules
         argv = [str(self._programs(directory) / "postgres"), "-D", str(directory)]
         argv += [arg for name, value in settings.items() for arg in ("-c", f"{name}={value}")]
-        self._server = self.resource.start_process(argv, user=user, essential=False)
+        self._server = self._log.start(argv, user)
         self._pidfd = pidfd_open(self._server.pid)
         self.resource.watch_fd(self._pidfd, self._on_exit)
-        wait_for(self.resource, self.looks_alive, "the server did not start", every_ms=10)
+        wait_while_recovering(self.resource, directory, self.looks_alive, "the server did not start", every_ms=10)
+        self._warn_of_local_files()
         if fault := self._check_health():
             raise ClusterError("query-failed", fault)
 
@@ -176,13 +200,36 @@ class PostgreSQL(ResourceType):
             mode = self._text("StopMode")
             os.kill(server.pid, data.STOP_SIGNALS[mode])
             limit_ms = self.resource.pending_timeout_ms * 9 // 10
-            if mode == "smart" and server.wait(limit_ms // 2) is None:
+            if mode == "smart" and not self._await_stop(server, limit_ms // 2):
                 self.resource.log_warning("clients are still connected and are disconnected now")
                 os.kill(server.pid, signal.SIGINT)
                 limit_ms //= 2
-            if server.wait(limit_ms) is None:
+            if not self._await_stop(server, limit_ms):
                 raise ClusterError(STILL_RUNNING, f"the server did not stop within {limit_ms / 1000:g} s")
         self.close()
+
+    def _await_stop(self, server: Process, limit_ms: int) -> bool:
+        """Wait for a stopping server, but not for its archive. Return whether it has exited."""
+        deadline_s, directory = time.monotonic() + limit_ms / 1000, self._data_directory()
+        while server.wait(STOP_POLL_INTERVAL_MS) is None and (left_s := deadline_s - time.monotonic()) > 0:
+            if only_archiver_remains(directory) and server.wait(ARCHIVE_BACKLOG_TIMEOUT_MS) is None:
+                self._stop_archiver(server, min(ARCHIVE_FILE_TIMEOUT_MS, int(left_s * 500)))
+        return server.ended is not None
+
+    def _stop_archiver(self, server: Process, limit_ms: int) -> None:
+        """Let the archiver finish its current file. SIGTERM keeps it from starting another."""
+        self.resource.log_information("the stop does not wait for the WAL archive; the next start archives the rest")
+        for pid in data.processes_in(self._data_directory()):
+            with contextlib.suppress(OSError):
+                if pid != server.pid and b" archiver" in Path(f"/proc/{pid}/cmdline").read_bytes():
+                    os.kill(pid, signal.SIGTERM)
+        if server.wait(limit_ms) is None:
+            self.resource.log_warning(
+                f"archive_command did not finish within {limit_ms / 1000:g} s and is interrupted. If it leaves a"
+                " partial file in the archive, remove that file"
+            )
+            os.kill(server.pid, signal.SIGQUIT)
+            server.wait(limit_ms)
 
     def terminate(self) -> None:
         """Request an immediate shutdown, since a killed server leaves shared memory behind. Skipped after a
@@ -225,6 +272,7 @@ class PostgreSQL(ResourceType):
     def is_alive(self) -> bool:
         """Check that the server answers the health query and listens at every address."""
         fault = self._check_health()
+        self._warn_of_local_files()
         for address in addresses(self.resource) if not fault else ():
             try:
                 socket.create_connection((address, self._port()), timeout=CONNECT_TIMEOUT_S).close()
@@ -269,10 +317,28 @@ class PostgreSQL(ResourceType):
 
     # --- helpers ------------------------------------------------------------------------------------------------------
 
+    def _warn_of_local_files(self) -> None:
+        directory, disks = self._data_directory(), self._disks()
+        with contextlib.suppress(OSError):  # A tablespace can be dropped at any time.
+            names = " and ".join(shared_files.local_rule_files(directory, disks))
+            rules = names and (
+                f"the rules in {names} do not move with the group, and can differ between nodes. Copy them into"
+                f" {directory}, and remove {names} from postgresql.conf"
+            )
+            for key, text in (("rules", rules), ("links", next(shared_files.stray_links(directory, disks), ""))):
+                if text:
+                    self.resource.raise_warning(key, text)
+                else:
+                    self.resource.clear_warning(key)
+
+    def _disks(self) -> list[Path]:
+        points = (each.properties.get("MountPoint") for each in self.resource.providers("Physical Disk"))
+        return [Path(str(each)) for each in points if each]
+
     def _on_exit(self) -> None:
         self.resource.unwatch_fd(self._pidfd)
         if self._server is not None:
-            output = data.failure_reason(self.resource.last_output()) if (self._server.ended or 0) > 0 else ""
+            output = data.failure_reason(self._log.tail()) if (self._server.ended or 0) > 0 else ""
             self.resource.failed(output or self._server.describe_end())
 
     def _data_directory(self) -> Path:

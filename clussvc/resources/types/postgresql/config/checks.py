@@ -50,6 +50,17 @@ def check_properties(values: Mapping[str, PropertyValue], trial: Trial) -> list[
     return problems
 
 
+def check_programs(values: Mapping[str, PropertyValue], trial: Trial) -> list[str]:
+    """Return the problem if ProgramFolder does not have the major version of a replica's data."""
+    wanted = data_directory.version_of(ReplicaLayout.of(values).data)
+    server = data_directory.find_programs(str(values["ProgramFolder"]), wanted) / "postgres"
+    found = re.search(r"\) (\d+)", trial.run([str(server), "--version"], user=str(values["User"])).output)
+    if not wanted or not found or found[1] == wanted:
+        return []
+    problem = f"ProgramFolder has PostgreSQL {found[1]}, but the data on {trial.node} are from version {wanted}"
+    return [f"{problem}. Correct it, or use 'cluster postgresql upgrade'"]
+
+
 def check_settings(settings: Sequence[str], layout: ReplicaLayout, programs: Path, trial: Trial) -> list[str]:
     """Return the problems that ``postgres -C`` and :func:`harmful_settings` find in the property Settings."""
     given = [each.partition("=")[0].strip().lower() for each in settings]

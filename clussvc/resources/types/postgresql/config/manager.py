@@ -6,7 +6,7 @@ A change causes a hot reload, or a restart of the replica if a setting requires 
 from __future__ import annotations
 
 import threading
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final
 
@@ -26,16 +26,21 @@ IS_PRIMARY: Final = (
 class ConfigManager:
     """Manages the configuration of one server. Both the follower thread and ``reload`` use it."""
 
-    def __init__(self, resource: Resource, layout: ReplicaLayout, programs: Path) -> None:
+    def __init__(
+        self, resource: Resource, layout: ReplicaLayout, programs: Path, managed: Callable[[], dict[str, str]]
+    ) -> None:
+        """``managed`` returns the settings that follow from properties other than Settings."""
+        self._managed = managed
         self._resource = resource
         self.settings = ServerSettings(resource, layout, programs)
         self._access = HbaRules(layout)
         self._lock = threading.Lock()
+        self._unwritten = False
 
     def prepare_start(self, origin: Origin, *, is_restart: bool) -> None:
         """Write the settings for the next start. Raises ClusterError(``bad-property``) if none are valid."""
         with self._lock:
-            self.settings.origin = origin
+            self.settings.origin, self.settings.managed = origin, self._managed()
             self.settings.read()
             self.settings.write(is_primary=False)
             if is_restart:
@@ -61,7 +66,15 @@ class ConfigManager:
         ((standby, paused),) = session.query(RECOVERY_STATE)
         with self._lock:
             settings.started()
-            if (settings.read() or paused == "t" or settings.raised) and settings.write(is_primary=standby != "t"):
+            before, settings.managed = settings.managed, self._managed()
+            self._unwritten |= before != settings.managed
+            self._unwritten |= settings.read() or paused == "t" or bool(settings.raised)
+            written = self._unwritten and settings.write(is_primary=standby != "t")
+            self._unwritten = False
+            for name in settings.altered_managed:
+                session.query(f"alter system reset {name}")
+                self._resource.report_event(f"ALTER SYSTEM was reset for {name}, because the cluster sets it")
+            if written or settings.altered_managed:
                 session.query("select pg_reload_conf()")
             self._warn("settings", settings.problem)
             names = ", ".join(settings.overridden)

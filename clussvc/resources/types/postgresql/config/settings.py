@@ -26,9 +26,10 @@ from clussvc.resources.types.postgresql.server.conf_files import (
     STOP_TARGETS,
     conf_text,
     listed,
+    quoted,
     read_settings,
 )
-from clussvc.resources.types.postgresql.server.layout import ReplicaLayout, slot_of
+from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.origin import Origin
 
 FILE: Final = "settings.conf"
@@ -37,7 +38,7 @@ GOOD: Final = "settings.good"
 STARTED: Final = "settings.started"
 FAILED: Final = "settings.failed"
 ALTER_SYSTEM_SWITCH_VERSION: Final = 17
-REWRITTEN: Final = ("primary_conninfo", "synchronous_standby_names")
+REWRITTEN: Final = ("primary_conninfo", "synchronous_standby_names", "synchronized_standby_slots")
 """Settings that the cluster itself changes frequently with ALTER SYSTEM. Changes to them trigger no check."""
 AT_LEAST_PRIMARY: Final = {
     "max_connections": "max_connections",
@@ -49,15 +50,14 @@ AT_LEAST_PRIMARY: Final = {
 """Settings that must be at least the primary's, each with its name in the control file."""
 FIXED: Final = {
     "hot_standby": "on",
-    "synchronous_commit": "on",
     "fsync": "on",
     "wal_log_hints": "on",
-    "wal_retrieve_retry_interval": "100ms",
     "wal_receiver_status_interval": "1s",
     "wal_receiver_timeout": "5s",
     "wal_sender_timeout": "5s",
 }
 RESERVED: Final = frozenset(FIXED) | {
+    *("synchronous_commit", "wal_retrieve_retry_interval"),
     *("data_directory", "config_file", "hba_file", "listen_addresses", "port", "unix_socket_directories"),
     *("primary_conninfo", "primary_slot_name", "synchronous_standby_names", "wal_keep_size", "max_slot_wal_keep_size"),
 }
@@ -90,6 +90,8 @@ class ServerSettings:
         self._configured: dict[str, int] = {}
         self.raised: dict[str, int] = {}
         """Settings that are raised above their configured values to match the primary."""
+        self.managed: dict[str, str] = {}
+        """Settings that follow from other properties. They override the configured ones."""
         self.origin = Origin.MADE
         """The origin of the data, which decides how the server recovers."""
         self.diverged = False
@@ -112,12 +114,13 @@ class ServerSettings:
             "unix_socket_directories": layout.directory,
             "config_file": layout.directory / file,
             "hba_file": layout.directory / "access.conf",
-            "primary_slot_name": slot_of(self._resource.node_name),
-            "wal_keep_size": keep,
             "max_slot_wal_keep_size": keep,
             **self._recovery(),
             **({} if first else self._pinned),
         }
+        ident = "" if first else read_settings(layout.directory / file).get("ident_file")
+        if ident and not Path(ident).exists():
+            settings["ident_file"] = layout.data / "pg_ident.conf"  # The configured file is on another machine.
         if int(data.version_of(layout.data).partition(".")[0]) >= ALTER_SYSTEM_SWITCH_VERSION:
             settings["allow_alter_system"] = "on"
         args = (arg for name, value in settings.items() for arg in ("-c", f"{name}={value}"))
@@ -230,6 +233,11 @@ class ServerSettings:
             if value != self._running[name] and (name in self._altered or name in self._pinned)
         )
 
+    @property
+    def altered_managed(self) -> list[str]:
+        """The managed settings that ALTER SYSTEM overrides."""
+        return sorted(self.managed.keys() & self._altered.keys())
+
     def _stored(self, name: str) -> str:
         path = self._layout.directory / name
         return path.read_text() if path.exists() else ""
@@ -244,6 +252,7 @@ class ServerSettings:
         needed = {name: int(control.get(f"{known} setting", 0)) for name, known in AT_LEAST_PRIMARY.items()}
         self.raised = {name: value for name, value in needed.items() if value > self._configured[name]}
         text = self._text + "".join(f"{name} = {value}\n" for name, value in self.raised.items())
+        text += "".join(f"{name} = {quoted(value)}\n" for name, value in self.managed.items())
         if text == self._written:
             return False
         self._layout.write(FILE, text)

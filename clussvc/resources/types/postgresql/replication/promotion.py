@@ -12,6 +12,7 @@ from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
+from clussvc.resources.replicas.durability import SyncSet
 from clussvc.resources.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, STOP_TARGETS, read_settings
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, Row, SqlSession
@@ -25,6 +26,11 @@ CONFIRM_EVERY_MS: Final = 1_000
 def recorded_position(copies: Copies) -> WalPosition | None:
     """Return the position that a node must have reached to be promoted."""
     return copies.history.position if copies.history else None
+
+
+def recorded_set(copies: Copies) -> SyncSet:
+    """Return the synchronous set with its read quorum."""
+    return SyncSet(nodes=copies.nodes, read_quorum=copies.history.read_quorum if copies.history else 1)
 
 
 def await_confirmation(resource: Resource, copies: Copies) -> Copies:

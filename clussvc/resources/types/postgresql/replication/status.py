@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Final
 
+from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
 from clussvc.resources.replicas.replica_lag import ReplicationProgress
 from clussvc.resources.types.postgresql.config.settings import AT_LEAST_PRIMARY, PENDING
 from clussvc.resources.types.postgresql.server.connection import Row
 
-ASYNCHRONOUS: Final = (
-    "commits wait for no replica (Asynchronous=1): a failover loses the commits that the next primary lacks"
-)
 HEAVY_SLOTS: Final = """
 select slot_name, wal_status = 'lost' from pg_replication_slots
 where wal_status = 'lost' or (not active and safe_wal_size < pg_current_wal_lsn() - restart_lsn) order by 1 limit 3
@@ -27,10 +25,10 @@ from pg_settings as used where pending_restart order by name
 """Query for the value in use and the configured value of each setting that waits for a restart."""
 
 
-def remarks(run_query: Callable[[str], list[Row]], *, waits: bool, unlogged: bool = False) -> Iterator[str]:
+def remarks(run_query: Callable[[str], list[Row]], *, mode: Durability, unlogged: bool = False) -> Iterator[str]:
     """Yield notes on the primary for administrators."""
-    if not waits:
-        yield ASYNCHRONOUS
+    if mode.remark:
+        yield mode.remark
     if pending := run_query(PENDING)[0][0]:
         yield f"a restart is pending to apply {pending}"
         if lowered := [name for name, used, wanted in run_query(PENDING_VALUES) if _is_lowered(name, used, wanted)]:
@@ -50,19 +48,33 @@ def _is_lowered(name: str, used: str, wanted: str) -> bool:
 
 
 def replica_statuses(
-    primary: str, timeline: int, progress: ReplicationProgress, *, in_sync: Collection[str], remarked: Collection[str]
+    primary: str,
+    timeline: int,
+    progress: ReplicationProgress,
+    *,
+    in_sync: Collection[str],
+    remarked: Collection[str],
+    late: Mapping[str, int],
+    excluded: Mapping[str, str],
 ) -> Iterator[ReplicaStatus]:
     """Yield the status of the primary and of each replica.
 
     ``in_sync`` are the replicas that have every acknowledged commit. They get the primary's promotion score, so that
-    the preferred owners decide among them.
+    the preferred owners decide among them. Those that are ``late`` in replay get their replay position instead,
+    because their promotion would take longer.
     """
     written, written_ms = progress.written
     text = "; ".join([f"is the primary on timeline {timeline}", *remarked])
     yield ReplicaStatus(node=primary, fitness=written, until_ms=written_ms, words=text)
     for node, (at, at_ms) in progress.replicas.items():
         text = describe_replica(node, timeline, progress)
-        yield ReplicaStatus(node=node, fitness=written if node in in_sync else at, until_ms=at_ms, words=text)
+        if node in excluded:
+            text += f"; it {excluded[node]}"
+        elif node in late:
+            text += "; its replay is late"
+        yield ReplicaStatus(
+            node=node, fitness=late.get(node, written) if node in in_sync else at, until_ms=at_ms, words=text
+        )
 
 
 def describe_replica(node: str, timeline: int, progress: ReplicationProgress) -> str:

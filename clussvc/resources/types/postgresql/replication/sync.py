@@ -1,7 +1,7 @@
 """Synchronous replication on a PostgreSQL primary: manages ``synchronous_standby_names`` and the synchronous set.
 
-A commit waits for every replica in the synchronous set, so this is not PostgreSQL's quorum commit. The manager polls
-the database, gets one step from :func:`clussvc.resources.replicas.sync_set.next_step`, carries it out, and polls again.
+The manager polls the database, gets one step from :func:`clussvc.resources.replicas.durability.next_step`, carries it
+out, and polls again.
 
 **Which replicas count.** A server trusts the WAL positions that a replica reports. A replica that was ahead of this
 primary at its promotion, however, reports positions on another timeline. A replica's application_name therefore
@@ -12,7 +12,10 @@ Each promotion has its own timeline.
 can still acknowledge a commit. Every change therefore moves each name to another position in the list, and the manager
 waits until all senders show the new priorities. The checkpointer maintains the flag for whether commits wait at all,
 and reloads the settings before each checkpoint. If no standby was required before, the manager therefore also runs
-checkpoints.
+checkpoints. With ``ANY``, all priorities are 1, so such a value is preceded by a ``FIRST`` value without that priority.
+
+**Logical failover slots.** ``synchronized_standby_slots`` lists the required replicas and changes with them. No
+subscriber therefore gets a change that the next primary could lack.
 
 **Suspension.** The manager rests while the node has no lease. A request that was in progress may have been dropped, or
 refused for its old epoch. Its outcome counts as unknown, so it is repeated after the resume.
@@ -28,16 +31,22 @@ import re
 import threading
 import time
 from collections.abc import Callable, Collection
+from dataclasses import replace
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.durability import Durability
 from clussvc.model.resources.replicas import ReplicaStatus, WalPosition
+from clussvc.resources.replicas.durability import CommitRule, SyncSet, commit_rule, eligible, next_step
 from clussvc.resources.replicas.replica_lag import ReplicaConnection, ReplicationProgress, ReplicaTracker
-from clussvc.resources.replicas.sync_set import Names, SetPromotable, SetRequired, next_step
+from clussvc.resources.replicas.sync_set import Names, ReplicationView
 from clussvc.resources.types.base import Copies, Resource
 from clussvc.resources.types.postgresql.replication.alerts import ReplicaAlerts
-from clussvc.resources.types.postgresql.replication.promotion import SkippedTimelines
+from clussvc.resources.types.postgresql.replication.blockers import END_EXCESS_COMMITS, END_SLOT_SYNC
+from clussvc.resources.types.postgresql.replication.promotion import SkippedTimelines, recorded_set
+from clussvc.resources.types.postgresql.replication.slots import STANDBY_SLOTS, uses_failover_slots
 from clussvc.resources.types.postgresql.replication.status import remarks, replica_statuses
+from clussvc.resources.types.postgresql.replication.switches import Switch
 from clussvc.resources.types.postgresql.replication.wal_floor import WalFloor
 from clussvc.resources.types.postgresql.server.connection import SERVER_FULL, Row, SqlSession, literal
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
@@ -48,6 +57,8 @@ FAST_POLL_INTERVAL_S: Final = 0.03
 FAST_POLL_PERIOD_S: Final = 1.0
 """Poll faster for this long after a promotion, because commits wait until the standbys are known."""
 STATUS_INTERVAL_S: Final = 5.0
+REPLAY_LATE_MS: Final = 3_000
+"""A replica that has not replayed what was written this long ago ranks below the others."""
 RECORD_EVERY_S: Final = 1.0
 """How often a new WAL position is written to the Raft log."""
 LAST_RECORD_TIMEOUT_S: Final = 0.3
@@ -68,7 +79,7 @@ REWIND_FUNCTIONS: Final = (
 REPLICATION_STATE: Final = f"""
 select current_setting('synchronous_standby_names'), pg_current_wal_flush_lsn() - '0/0'::pg_lsn,
        application_name, flush_lsn - '0/0'::pg_lsn, sync_priority, state,
-       pg_current_wal_insert_lsn() - '0/0'::pg_lsn
+       pg_current_wal_insert_lsn() - '0/0'::pg_lsn, replay_lsn - '0/0'::pg_lsn
 from (values (1)) as one left join pg_stat_replication
   on usename = '{ROLE}' and state <> 'backup'
 """  # noqa: S608
@@ -85,27 +96,36 @@ PRIORITIES: Final = "select application_name, sync_priority from pg_stat_replica
 STREAMING: Final = "select application_name from pg_stat_replication where state = 'streaming'"
 
 
-def standby_names(copies: Collection[str], before: str) -> str:
-    """Return a value of synchronous_standby_names that requires all these names.
+def standby_names(copies: Collection[str], before: str, count: int | None = None, *, shift: int = 0) -> str:
+    """Return a value of synchronous_standby_names that requires the first ``count`` of these names, by default all.
 
-    Each name gets a different position than it has in the previous value, ``before``.
+    Each name gets a different position than it has in the previous value, ``before``, and one above ``shift``.
     """
-    if not copies:
+    count = len(copies) if count is None else count
+    if not count:
         return ""
     old = priorities_in(before)
     names = sorted(copies)
-    shift = 0
+    shift = max(shift, count - len(names))
     while any(old.get(name) == at + shift for at, name in enumerate(names, 1)):
         shift += 1
     listed = [*(f"{PADDING_PREFIX}{number}" for number in range(shift)), *names]
-    return f"FIRST {len(names)} ({', '.join(_quoted(name) for name in listed)})"
+    return f"FIRST {count} ({', '.join(_quoted(name) for name in listed)})"
+
+
+def standby_settings(names: Collection[str], count: int, before: str) -> list[str]:
+    """Return the values of synchronous_standby_names that lead to a wait for any ``count`` of these names."""
+    if not 0 < count < len(names):
+        return [standby_names(names, before, count)]
+    quorum = f"ANY {count} ({', '.join(map(_quoted, sorted(names)))})"
+    return [standby_names(names, before, count, shift=1), quorum] if 1 in priorities_in(before).values() else [quorum]
 
 
 def priorities_in(setting: str) -> dict[str, int]:
-    """Return the names in a value from ``standby_names``, each with its position (priority)."""
+    """Return the names in a value from ``standby_settings``, each with its priority."""
     found = re.findall(r'"((?:[^"]|"")+)"', setting)
-    names = [name.replace('""', '"') for name in found]
-    return {name: at for at, name in enumerate(names, 1) if not name.startswith(PADDING_PREFIX)}
+    names, equal = [name.replace('""', '"') for name in found], setting.startswith("ANY")
+    return {name: 1 if equal else at for at, name in enumerate(names, 1) if not name.startswith(PADDING_PREFIX)}
 
 
 def application_name(node: str, timeline: int) -> str:
@@ -136,15 +156,18 @@ class SyncStandbyManager:
         self._layout = layout
         self._me = resource.node_name
         self._term = copies.term
-        self._agreed: Names = copies.nodes
+        self._agreed = recorded_set(copies)
         self._forced_start = copies.history.forced_start if copies.history else 0
-        self._proposed: Names | None = None
+        self._proposed: SyncSet | None = None
         self._followers = ReplicaTracker(now_ms=_now_ms(), down=copies.down)
         self._on_deposed = on_deposed
         self._session: SqlSession | None = None
         self._mark = 0
-        self._synchronous = not resource.properties.get("Asynchronous")
-        self._required: Names = frozenset()
+        self._records_quorum = copies.history is not None
+        self._mode = self.mode
+        """The mode as of the current poll."""
+        self._rule = CommitRule()
+        self._standby_slots: str | None = ""
         self._progress = ReplicationProgress()
         self._alerts = ReplicaAlerts(resource)
         self._status_at_s = 0.0
@@ -166,8 +189,20 @@ class SyncStandbyManager:
         self._interrupted = False
         """Whether the lease was lost since the current poll began."""
 
+    @property
+    def mode(self) -> Durability:
+        """The configured mode. Commits wait for all replicas if the functional level cannot record a read quorum."""
+        mode = Durability.of(self._resource.properties)
+        return mode if self._records_quorum else replace(mode, count=0)
+
+    def prepare(self) -> None:
+        """Set up the slots before the promotion, during which replicas and subscribers already connect."""
+        self._prepare_slots(self._counted)
+        if uses_failover_slots(self._layout):
+            self.query(f"select pg_reload_conf(); {END_SLOT_SYNC}")
+
     def start(self, skipped: Collection[int] = ()) -> None:
-        """Make commits wait for the whole synchronous set, and start the manager's thread.
+        """Make commits wait for the synchronous set, and start the manager's thread.
 
         ``skipped`` are the timelines whose placeholder history files must be archived.
         """
@@ -175,9 +210,10 @@ class SyncStandbyManager:
         self._timeline = int(timeline[:8], 16)
         self._skipped = SkippedTimelines(self._layout, skipped)
         self._mark_forced_start()
-        self._require(self._agreed - {self._me})
+        self._require(commit_rule(self._mode, self._counted, self._agreed))
         self._layout.write_access(is_primary=True)
         self.query("select pg_reload_conf()")
+        self._followers.restart_clock(_now_ms())  # No replica could stream this timeline before now.
         self._thread.start()
         threading.Thread(target=self._checkpoint, name="checkpoint", daemon=True).start()
 
@@ -191,7 +227,7 @@ class SyncStandbyManager:
     @property
     def has_sync_standby(self) -> bool:
         """Whether another replica is in sync."""
-        return len(self._agreed) > 1
+        return len(self._agreed.nodes) > 1
 
     def await_standbys(self, session: SqlSession) -> None:
         """Wait until each in-sync replica streams under its final name or has left the set, before a shutdown.
@@ -201,7 +237,7 @@ class SyncStandbyManager:
         """
         deadline_s = time.monotonic() + RECONNECT_TIMEOUT_S
         while time.monotonic() < deadline_s:
-            wanted = {application_name(node, self._timeline) for node in self._agreed - {self._me}}
+            wanted = {application_name(node, self._timeline) for node in self._agreed.nodes - {self._me}}
             if wanted <= {name for (name,) in session.query(STREAMING)} or self._stopping.wait(FAST_POLL_INTERVAL_S):
                 return
 
@@ -294,10 +330,14 @@ class SyncStandbyManager:
         return self._resource.may_serve and not self._resource.suspended
 
     def _do_periodic_work(self, *, is_idle: bool) -> None:
+        if self._rule.count > len(self._rule.replicas):
+            self.query(END_EXCESS_COMMITS)
         if is_idle and time.monotonic() >= self._status_at_s:
             self._status_at_s = time.monotonic() + STATUS_INTERVAL_S
             self._keep_password()
             self._report_status()
+            if not self._records_quorum and Durability.of(self._resource.properties).count:
+                self._proposed = self._agreed  # The answer shows whether the level has been raised in this term.
         if time.monotonic() >= self._record_at_s:
             self._record_at_s = time.monotonic() + RECORD_EVERY_S
             if self._floor.offset != self._recorded:
@@ -326,13 +366,19 @@ class SyncStandbyManager:
             self._password = password, self.query(ROLE_STATE)
 
     def _report_status(self) -> None:
-        whole = self._agreed if self._synchronous else frozenset()
-        remarked = list(remarks(self.query, waits=self._synchronous, unlogged=self._has_unlogged_tables()))
-        self._statuses = list(
-            replica_statuses(self._me, self._timeline, self._progress, in_sync=whole, remarked=remarked)
-        )
-        self._report()
         replay = {node_of(name): (int(got), int(done)) for name, got, done in self.query(REPLAY_STATE) if node_of(name)}
+        due = self._progress.written_by(time.time_ns() // 1_000_000 - REPLAY_LATE_MS)
+        statuses = replica_statuses(
+            self._me,
+            self._timeline,
+            self._progress,
+            in_sync=() if self._mode.asynchronous else self._agreed.nodes,
+            remarked=list(remarks(self.query, mode=self._mode, unlogged=self._has_unlogged_tables())),
+            late={node: done for node, (_, done) in replay.items() if done < due},
+            excluded=self._alerts.excluded,
+        )
+        self._statuses = list(statuses)
+        self._report()
         self._alerts.check_replay(replay, _now_ms())
 
     def _has_unlogged_tables(self) -> bool:
@@ -351,79 +397,111 @@ class SyncStandbyManager:
         position = WalPosition(system=self._system, timeline=self._timeline, offset=offset) if offset else None
         self._resource.tell_standings(self._statuses, position=position, term=self._term)
 
-    def _observe(self, rows: list[Row]) -> dict[str, int]:
-        """Advance the WAL floor, and return the flush position of each replica on this timeline."""
-        confirmed = {
-            node_of(name): int(at or 0)
-            for _, _, name, at, _, state, _ in rows
+    @property
+    def _counted(self) -> Names:
+        """The replicas that are in the synchronous set, or may be."""
+        return (self._agreed.nodes | (self._proposed or self._agreed).nodes) - {self._me}
+
+    def _observe(self, rows: list[Row]) -> list[ReplicaConnection]:
+        """Advance the WAL floor, and return the replicas on this timeline."""
+        applies = not self._mode.asynchronous and Switch.REMOTE_APPLY.is_on(self._layout)
+        connected = [
+            ReplicaConnection(name=node_of(name), confirmed=int(at or 0), applied=int(done or 0) if applies else None)
+            for _, _, name, at, _, state, _, done in rows
             if state == "streaming" and name == application_name(node_of(name), self._timeline)
-        }
-        replicas = (self._required | self._agreed | (self._proposed or frozenset())) - {self._me}
-        self._floor.update(inserted=int(rows[0][6]), flushed=int(rows[0][1]), confirmed=confirmed, replicas=replicas)
-        return confirmed
+        ]
+        self._floor.update(
+            inserted=int(rows[0][6]),
+            flushed=int(rows[0][1]),
+            confirmed={each.name: each.confirmed for each in connected},
+            replicas=self._rule.replicas | self._counted,
+            spare=self._rule.spare,
+        )
+        return connected
 
     def _step(self) -> bool:
         """Poll the server and carry out one step. Return whether there was one."""
         rows = self.query("execute look")
         if self._interrupted:
             return True  # The rows may be from before the suspension.
-        setting, written = rows[0][0], int(rows[0][1])
-        if setting != self._effective:  # It was changed manually, or our own change did not complete.
-            self._require((self._agreed | (self._proposed or frozenset())) - {self._me})
+        if (wanted := (self.mode, self._resource.excluded_nodes)) != (self._mode, self._alerts.excluded):
+            (self._mode, self._alerts.excluded), self._status_at_s = wanted, 0.0
+        setting = rows[0][0]
+        # The setting differs if it was changed manually, or if our own change did not complete.
+        if setting != self._effective or self._slots_for(self._rule.replicas) != self._standby_slots:
+            self._require(commit_rule(self._mode, self._counted, self._agreed, self._proposed))
             return True
         required = priorities_in(setting)
-        if any(name in required and priority == "0" for _, _, name, _, priority, _, _ in rows):
+        if any(name in required and priority == "0" for _, _, name, _, priority, *_ in rows):
             self.query("select pg_reload_conf()")  # A sender has priority 0 if it started before the promotion.
-        counts = self._observe(rows)
-        connected = [ReplicaConnection(name=name, confirmed=at) for name, at in counts.items()]
-        if counts.keys() != self._progress.connected:
+        step = next_step(self._me, self._mode, self._agreed, self._proposed, self._rule, self._view(rows))
+        if isinstance(step, CommitRule):
+            self._require(step)
+        elif step is not None:
+            self._proposed = step
+            answer = self._resource.tell_copies(step.nodes, term=self._term, read_quorum=step.read_quorum)
+            self._records_quorum = answer.history is not None
+            self._agreed, self._proposed, self._status_at_s = recorded_set(answer), None, 0.0
+        return step is not None
+
+    def _view(self, rows: list[Row]) -> ReplicationView:
+        """Classify the replicas after a poll, and report their incidents."""
+        connected, written = self._observe(rows), int(rows[0][1])
+        names = {each.name for each in connected}
+        if names != self._progress.connected:
             self._status_at_s = 0.0  # A rolling restart waits for this status.
         self._progress.sample(written, connected, time.time_ns() // 1_000_000)
         seen = self._followers.evaluate(
             now_ms=_now_ms(),
-            required=self._required,
-            agreed=self._agreed,
+            required=self._rule.replicas,
+            agreed=self._agreed.nodes,
             connected=connected,
-            connecting={node_of(row[2]) for row in rows} - counts.keys(),
+            connecting={node_of(row[2]) for row in rows} - names,
             written=written,
             mark=self._mark,
+            lag_bytes_max=self._mode.lag_bytes_max,
         )
         self._progress.stalled = seen.lost & self._progress.connected
-        self._alerts.check_sync(self._progress, self._agreed, self._timeline, _now_ms())
-        match next_step(self._me, self._agreed, self._proposed, seen):
-            case SetRequired(replicas=copies):
-                self._require(copies)
-            case SetPromotable(nodes=nodes):
-                self._proposed = nodes
-                self._agreed = self._resource.tell_copies(nodes, term=self._term).nodes
-                self._proposed, self._status_at_s = None, 0.0
-            case None:
-                return False
-        return True
+        self._alerts.check_sync(self._progress, self._agreed.nodes, self._timeline, _now_ms())
+        self._alerts.check_commits(self._rule.count - len(self._rule.replicas), _now_ms())
+        return eligible(self._mode, seen, frozenset(self._alerts.excluded))
 
-    def _require(self, copies: Names) -> None:
-        """Make every commit wait for these replicas, and return when that is effective."""
-        for name in copies:
+    def _slots_for(self, replicas: Names) -> str:
+        return ",".join(sorted(map(slot_of, replicas))) if uses_failover_slots(self._layout) else ""
+
+    def _prepare_slots(self, replicas: Names) -> None:
+        """Create the replicas' slots. From the next reload on, subscribers get only what these replicas have."""
+        for name in replicas:
             self.query(create_slot_sql(name))
-        before = self.query("show synchronous_standby_names")[0][0]
-        setting = standby_names(
-            [application_name(node, self._timeline) for node in copies if self._synchronous], before
-        )
+        slots = self._slots_for(replicas)
+        if slots != self._standby_slots:
+            self._standby_slots = None
+            value = ", ".join(map(literal, slots.split(","))) if slots else "default"
+            self.query(f"alter system set {STANDBY_SLOTS} = {value}")
+            self._standby_slots = slots
+
+    def _require(self, rule: CommitRule) -> None:
+        """Make every commit follow this rule, and return when that is effective."""
         self._effective = None
-        self._waits = self._waits and bool(before) and bool(setting)
-        self.query(f"alter system set synchronous_standby_names = {literal(setting)}")
-        self.query("select pg_reload_conf()")
-        deadline_s = time.monotonic() + APPLY_TIMEOUT_S
-        while not self._is_effective(setting):
-            if time.monotonic() > deadline_s:
-                raise ClusterError("not-in-time", "the server did not apply the new synchronous_standby_names")
-            time.sleep(0.005)
-        if setting and not self._waits:
+        self._prepare_slots(rule.replicas)
+        before = self.query("show synchronous_standby_names")[0][0]
+        self._waits = self._waits and bool(before) and bool(rule.count)
+        names = [application_name(node, self._timeline) for node in rule.replicas]
+        settings = standby_settings(names, rule.count, before)
+        for setting in settings:
+            self.query(f"alter system set synchronous_standby_names = {literal(setting)}")
+            self.query("select pg_reload_conf()")
+            deadline_s = time.monotonic() + APPLY_TIMEOUT_S
+            while not self._is_effective(setting):
+                if time.monotonic() > deadline_s:
+                    raise ClusterError("not-in-time", "the server did not apply the new synchronous_standby_names")
+                time.sleep(0.005)
+        if rule.count and not self._waits:
             for _ in range(2):  # The first checkpoint may have begun before the change.
                 self.query("checkpoint", limit_s=CHECKPOINT_TIMEOUT_S)
             self._waits = True
         self._mark = int(self.query("select pg_current_wal_flush_lsn() - '0/0'::pg_lsn")[0][0])
-        self._effective, self._required = setting, copies
+        self._effective, self._rule = settings[-1], rule
 
     def _is_effective(self, setting: str) -> bool:
         """Return whether a new session and every WAL sender have loaded the setting."""

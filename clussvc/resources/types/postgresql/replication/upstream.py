@@ -1,28 +1,32 @@
-"""The upstream primary as a replica sees it over the network: replication slot, pg_basebackup and pg_rewind.
+"""The upstream primary as a replica sees it over the network: connection, replication slot and pg_rewind.
 
-A former primary is resynced with pg_rewind. If that is impossible, the replica is recloned from a new base backup
-(Patroni: reinit). The slot provides WAL retention. The upstream is always the primary; there is no cascading
-replication.
+The upstream is the primary or, in a standby cluster, the source. There is no cascading replication.
 """
 
 from __future__ import annotations
 
-import re
-import shutil
 import socket
-import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
 from clussvc.resources.types.base import Resource, text_property
+from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveSpool
+from clussvc.resources.types.postgresql.config.node_files import save_node_files
+from clussvc.resources.types.postgresql.config.tls import tls_parameters
+from clussvc.resources.types.postgresql.replication.standby_cluster import (
+    PASSWORD_FILE,
+    is_standby_cluster,
+    source_parameters,
+)
 from clussvc.resources.types.postgresql.replication.sync import FORCED_START, application_name, create_slot_sql
 from clussvc.resources.types.postgresql.server import data_directory as data
+from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.connection import NO_LIMIT_MS, literal
 from clussvc.resources.types.postgresql.server.layout import ROLE, ReplicaLayout, slot_of
-from clussvc.resources.types.postgresql.server.origin import Origin, discard_code, may_replace, origin_of, record_origin
+from clussvc.resources.types.postgresql.server.origin import Origin, discard_code, origin_of, record_origin
 from clussvc.resources.types.postgresql.server.replay import Replay
 from clussvc.resources.types.postgresql.server.timelines import (
     Lineage,
@@ -33,10 +37,10 @@ from clussvc.resources.types.postgresql.server.timelines import (
 
 CHECKPOINT_TIMEOUT_MS: Final = 600_000
 QUERY_TIMEOUT_MS: Final = 5_000
-RETRY_S: Final = 1.0
-RETRY_MAX_S: Final = 120.0
-"""The pause after a failed base backup doubles up to this limit: each attempt costs the primary a WAL segment."""
-SESSION: Final = {"PGOPTIONS": "-c statement_timeout=0"}
+SESSION: Final = {
+    "PGOPTIONS": "-c statement_timeout=0 -c wal_sender_timeout=5min -c search_path=pg_catalog",
+    "LC_ALL": "C",
+}
 KEEPALIVES: Final = "keepalives_idle=2 keepalives_interval=2 keepalives_count=30"
 """A client that waits for an answer sends nothing, so without probes it would not notice that the address has moved.
 The new owner resets the connection at the first probe. An outage of the network is tolerated for a minute."""
@@ -85,14 +89,6 @@ class Upstream:
         self._resource = resource
         self._layout = layout
         self._programs = programs
-        self._last_error = ""
-        self._pause_s = RETRY_S
-        self._retry_at_s = 0.0
-
-    @property
-    def may_base_backup(self) -> bool:
-        """Whether the pause after a failed base backup is over."""
-        return time.monotonic() >= self._retry_at_s
 
     def ensure_slot(self) -> str:
         """Create this replica's slot on the primary, replacing a lost one. Return the primary's
@@ -100,7 +96,7 @@ class Upstream:
         """
         slot = literal(slot_of(self._resource.node_name))
         lost = f"from pg_replication_slots where slot_name = {slot} and wal_status = 'lost' and not active"
-        return self._query(
+        return self.query(
             f"select pg_drop_replication_slot(slot_name) {lost}",
             create_slot_sql(self._resource.node_name),
             "show synchronous_standby_names",
@@ -108,7 +104,7 @@ class Upstream:
 
     def refuse_other_database(self, identifier: str) -> None:
         """Raise ClusterError(``data-unusable``) unless the local version and system identifier match the primary's."""
-        version, _, theirs = self._query(IDENTITY).partition("|")
+        version, _, theirs = self.query(IDENTITY).partition("|")
         own = data.version_of(self._layout.data)
         if (version, theirs) != (own, identifier):
             raise self.unusable_error(
@@ -138,7 +134,7 @@ class Upstream:
         """
         with self._layout.connect() as session:
             ((mark,),) = session.query(FORCED_START)
-            if self._query(FORCED_START, limit_ms=QUERY_TIMEOUT_MS) in ("", mark):
+            if self.query(FORCED_START, limit_ms=QUERY_TIMEOUT_MS) in ("", mark):
                 return
             ours = Replay(self._layout).wait(self._resource, session).lineage
         if not self.lineage().continues(ours):
@@ -183,19 +179,17 @@ class Upstream:
         """Return the end of the primary's WAL and its history."""
         timeline = self.timeline()
         path = literal(f"pg_wal/{history_name(timeline)}")
-        system, offset, history = self._query(LINEAGE.format(path), limit_ms=QUERY_TIMEOUT_MS).split("|")
+        system, offset, history = self.query(LINEAGE.format(path), limit_ms=QUERY_TIMEOUT_MS).split("|")
         ancestors = parse_history(bytes.fromhex(history).decode(errors="replace"))
         return Lineage(end=WalPosition(system=system, timeline=timeline, offset=int(offset)), ancestors=ancestors)
 
     def timeline(self) -> int:
         """Return the primary's current timeline."""
-        return int(
-            self._query("select pg_walfile_name(pg_current_wal_insert_lsn())", limit_ms=QUERY_TIMEOUT_MS)[:8], 16
-        )
+        return int(self.query("select pg_walfile_name(pg_current_wal_insert_lsn())", limit_ms=QUERY_TIMEOUT_MS)[:8], 16)
 
-    def _query(self, *queries: str, limit_ms: int = CHECKPOINT_TIMEOUT_MS) -> str:
+    def query(self, *queries: str, limit_ms: int = CHECKPOINT_TIMEOUT_MS) -> str:
         """Run queries on the primary with psql, and return the last line of the output."""
-        argv = [str(self._programs() / "psql"), "-XAtqw", "-d", f"{self._client_conninfo()} dbname=postgres"]
+        argv = [str(self._programs() / "psql"), "-XAtqw", "-d", self.client_conninfo()]
         argv += [arg for query in queries for arg in ("-c", query)]
         done = self._resource.run(argv, user=self._layout.user, limit_ms=limit_ms, environment=SESSION)
         if done.status:
@@ -207,11 +201,15 @@ class Upstream:
         origin = origin_of(self._layout)
         if not origin.is_own:
             raise self.unusable_error("were not created by the cluster and cannot replicate from the primary")
+        if kept := data_sets.kept_inside(self._layout):
+            self._resource.log_warning(f"the replica cannot be rewound, because pg_rewind would remove {kept[0]}")
+            return False
         self._resource.report_event(
             f"the data in {self._layout.data} have diverged from the primary and are rewound, which discards any "
             "changes that the primary lacks"
         )
-        source = f"--source-server={self._client_conninfo()} dbname=postgres"
+        source = f"--source-server={self.client_conninfo()}"
+        save_node_files(self._layout)
         self._layout.clear_standby_mark()
         self._layout.write("rewinding", "", durable=True)
         failed = self._run_without_timeout("pg_rewind", f"--target-pgdata={self._layout.data}", source)
@@ -222,54 +220,9 @@ class Upstream:
             )
             return False
         remove_abandoned_segments(self._layout.data)
+        ArchiveSpool(self._layout).forget_ready()
         (self._layout.directory / "rewinding").unlink()
         return True
-
-    def base_backup(self, *, discard: bool = False) -> None:
-        """Replace the data by a base backup. A failed backup is logged. Raises ClusterError(``data-unusable``).
-
-        ``discard`` means that an administrator has allowed the present data to be discarded (property Discard). The old
-        directory is removed once the backup is complete.
-        """
-        layout, new = self._layout, self._layout.directory / "new"
-        if not discard:
-            self._refuse_to_replace()
-        replaced = not data.is_empty(layout.data)
-        shutil.rmtree(new, ignore_errors=True)
-        try:
-            self.ensure_slot()
-            self._resource.log_information(f"taking a base backup of the primary into {layout.data}")
-            if self._run_without_timeout("pg_basebackup", "-D", str(new), "-c", "fast", "-d", self._client_conninfo()):
-                raise ClusterError("not-copied", data.failure_reason(self._resource.last_output()))
-        except ClusterError as error:
-            if error.code == "not-permitted":
-                raise
-            self._base_backup_failed(error)
-            return
-        self._pause_s, self._last_error = RETRY_S, ""
-        self._resource.clear_warning("base-backup")
-        if not discard:
-            self._refuse_to_replace()  # Data may have been put there meanwhile.
-        layout.install(new, lambda directory: record_origin(layout, Origin.MADE, directory))
-        if replaced:
-            self._resource.report_event(f"the data in {layout.data} were replaced by a base backup of the primary")
-
-    def _base_backup_failed(self, error: ClusterError) -> None:
-        """Report the cause, and set the time of the next attempt."""
-        started = error.code == "not-copied"
-        if started or error.message == self._last_error:  # A new primary refuses replicas for a moment.
-            cause = error.message
-            if found := re.search(r'directory "(.*)" exists but is not empty', cause):
-                cause = f"the tablespace directory {found[1]} is not empty. Move its contents away on this node"
-            self._resource.raise_warning("base-backup", f"the base backup failed and will be retried: {cause}")
-        self._last_error = error.message
-        self._retry_at_s = time.monotonic() + (self._pause_s if started else RETRY_S)
-        if started:
-            self._pause_s = min(2 * self._pause_s, RETRY_MAX_S)
-
-    def _refuse_to_replace(self) -> None:
-        if not may_replace(self._layout):
-            raise self.unusable_error("were not created by the cluster and cannot replicate from the primary")
 
     def _run_without_timeout(self, program: str, *argv: str) -> int | None:
         """Run a PostgreSQL program without a timeout, and return its exit status."""
@@ -280,7 +233,9 @@ class Upstream:
         return process.ended
 
     def is_listening(self) -> bool:
-        """Return whether anything listens at the primary's address."""
+        """Return whether anything listens at the primary's address. A source is assumed to."""
+        if is_standby_cluster(self._resource.properties):
+            return True
         address = text_property(self._resource, "LeaderAddress")
         try:
             socket.create_connection((address, self._layout.port), timeout=1.0).close()
@@ -288,19 +243,35 @@ class Upstream:
             return False
         return True
 
-    def _client_conninfo(self) -> str:
+    def client_conninfo(self) -> str:
         """Return the connection string for psql, pg_basebackup and pg_rewind."""
         return f"{self.conninfo()} {KEEPALIVES}"
 
     def conninfo(self, timeline: int = 0) -> str:
         """Return the libpq connection string for the primary, with this replica's application_name."""
+        properties = self._resource.properties
+        if is_standby_cluster(properties):
+            own = {"passfile": self._layout.directory / PASSWORD_FILE, "application_name": self._source_name}
+            source = text_property(self._resource, "Source")
+            return source and conninfo_text({**source_parameters(source), **own})
         parameters = {
             "host": text_property(self._resource, "LeaderAddress"),
             "port": self._layout.port,
             "user": ROLE,
+            "dbname": "postgres",
             "passfile": self._layout.directory / "password",
             "application_name": application_name(self._resource.node_name, timeline),
             "connect_timeout": 2,
         }
-        escaped = {name: str(value).replace("\\", "\\\\").replace("'", "\\'") for name, value in parameters.items()}
-        return " ".join(f"{name}='{value}'" for name, value in escaped.items())
+        return conninfo_text(parameters | tls_parameters({name: properties[name] for name in properties}))
+
+    @property
+    def _source_name(self) -> str:
+        """The application_name on a source. It is no node name, which the source might choose as synchronous."""
+        return f"clussvc standby {self._resource.node_name}"
+
+
+def conninfo_text(parameters: Mapping[str, object]) -> str:
+    """Return a libpq connection string."""
+    escaped = {name: str(value).replace("\\", "\\\\").replace("'", "\\'") for name, value in parameters.items()}
+    return " ".join(f"{name}='{value}'" for name, value in escaped.items())

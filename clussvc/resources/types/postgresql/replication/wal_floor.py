@@ -23,10 +23,13 @@ class WalFloor:
         """0 until the first position is confirmed."""
         self._samples: deque[int] = deque()
 
-    def update(self, *, inserted: int, flushed: int, confirmed: Mapping[str, int], replicas: Collection[str]) -> None:
+    def update(
+        self, *, inserted: int, flushed: int, confirmed: Mapping[str, int], replicas: Collection[str], spare: int = 0
+    ) -> None:
         """Update the floor from the WAL positions of the primary and its replicas.
 
-        ``replicas`` names those that are in sync or may become so.
+        ``replicas`` names those that are in sync or may become so. With quorum commit, the slowest ``spare``
+        of them are left out.
         """
         if inserted % PAGE_BYTES in PAGE_HEADER_BYTES:
             inserted -= inserted % PAGE_BYTES  # The previous record ended with its page.
@@ -34,6 +37,6 @@ class WalFloor:
             if len(self._samples) == SAMPLES_MAX:
                 self._samples.pop()
             self._samples.append(inserted)
-        reached = min([flushed, *(confirmed.get(name, 0) for name in replicas)])
+        reached = min([flushed, *sorted(confirmed.get(name, 0) for name in replicas)[spare:]])
         while self._samples and self._samples[0] <= reached:
             self.offset = self._samples.popleft()

@@ -43,7 +43,12 @@ def conf_text(base: Path | None, settings: Sequence[str]) -> str:
 
 def _quoted(value: str) -> str:
     """Quote a value for a configuration file, whether or not it was typed with quotes."""
-    return literal(re.sub(r"^'(.*)'$", r"\1", value.strip())).replace("\\", "\\\\")
+    return quoted(re.sub(r"^'(.*)'$", r"\1", value.strip()))
+
+
+def quoted(value: str) -> str:
+    """Quote a value for a configuration file."""
+    return literal(value).replace("\\", "\\\\")
 
 
 def _entries(path: Path, depth: int) -> Iterator[tuple[str, str]]:

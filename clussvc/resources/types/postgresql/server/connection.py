@@ -44,6 +44,8 @@ SESSION_SETTINGS: Final = {
     "default_transaction_isolation": r"read\ committed",
     "statement_timeout": "0",
     "lock_timeout": "0",
+    # A superuser must not call functions that other users may have created.
+    "search_path": "pg_catalog,pg_temp",
 }
 _CONNECTION_PARAMETERS: Final = {
     "dbname": "postgres",

@@ -9,6 +9,7 @@ import re
 import shutil
 import signal
 import stat
+import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -135,6 +136,8 @@ def check(directory: Path, user: str) -> None:
 
 def processes_in(directory: Path) -> list[int]:
     """Return the pids of all PostgreSQL processes that run on this data directory."""
+    if not directory.exists():
+        return []
     found, here = [], directory.stat()
     for pid in sorted(int(name) for name in os.listdir("/proc") if name.isdecimal()):
         with contextlib.suppress(OSError):
@@ -142,6 +145,16 @@ def processes_in(directory: Path) -> list[int]:
             name = (process / "comm").read_text().strip()
             if name in ("postgres", "postmaster") and os.path.samestat((process / "cwd").stat(), here):
                 found.append(pid)
+    return found
+
+
+def running_here() -> set[Path]:
+    """Return the data directories of all PostgreSQL servers on this machine."""
+    found = set()
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if (process / "comm").read_text().strip() in ("postgres", "postmaster"):
+                found.add((process / "cwd").readlink())
     return found
 
 
@@ -269,6 +282,13 @@ def version_of(directory: Path) -> str:
     with contextlib.suppress(FileNotFoundError, NotADirectoryError):
         return (directory / "PG_VERSION").read_text().strip()
     return ""
+
+
+def system_identifier(directory: Path) -> int:
+    """Return the system identifier, with which the control file begins, or 0 if there is no such file."""
+    with contextlib.suppress(FileNotFoundError, NotADirectoryError):
+        return int.from_bytes((directory / "global" / "pg_control").read_bytes()[:8], sys.byteorder)
+    return 0
 
 
 def _account(user: str) -> pwd.struct_passwd:

@@ -12,6 +12,7 @@
 - ``password``: the replication password.
 - ``made``: the inode number of a data directory that the cluster created, and may therefore replace.
 - ``stopped``: the process id of a server that the primary's resource stopped. It is restarted as a standby.
+- ``data.LABEL`` and ``exchanging``: see :mod:`.data_sets`.
 - ``rewinding``: a rewind is in progress, and no server may use the data until it has finished.
 
 A server always starts as a standby: with ``standby.signal``, and with a dummy synchronous standby that never connects.
@@ -27,7 +28,7 @@ import shutil
 import signal
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -50,6 +51,8 @@ SLOT_PREFIX: Final = "clussvc_"
 KILL_TIMEOUT_S: Final = 5.0
 MARK_TIMEOUT_S: Final = 0.2
 ACCEPTED_RULES: Final = "access.good"
+EXCHANGING: Final = "exchanging"
+TLS_REQUIRED: Final = "tls"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -73,7 +76,8 @@ class ReplicaLayout:
     @property
     def has_data(self) -> bool:
         """Whether there are data that a server can use."""
-        return bool(data_directory.version_of(self.data)) and not (self.directory / "rewinding").exists()
+        changing = any((self.directory / name).exists() for name in ("rewinding", EXCHANGING))
+        return bool(data_directory.version_of(self.data)) and not changing
 
     def connect(self, limit_s: float = 3.0) -> SqlSession:
         """Open a session as the server's own user."""
@@ -114,7 +118,12 @@ class ReplicaLayout:
     @property
     def own_rules(self) -> str:
         """The authentication rules for the cluster's own connections."""
-        return f"local all {self.user} trust\nhost replication,postgres {ROLE} all scram-sha-256\n"
+        replicas = f"replication,postgres {ROLE} all scram-sha-256"
+        if (self.directory / TLS_REQUIRED).exists():
+            replicas = f"hostssl {replicas} clientcert=verify-ca\nhost replication,all {ROLE} all reject"
+        else:
+            replicas = f"host {replicas}"
+        return f"local all {self.user} trust\n{replicas}\n"
 
     @property
     def accepted_rules(self) -> str:
@@ -140,18 +149,6 @@ class ReplicaLayout:
 
     # --- ownership of the data ----------------------------------------------------------------------------------------
 
-    def install(self, new: Path, mark: Callable[[Path], None]) -> None:
-        """Move a data directory that the cluster created into place. ``mark`` records its origin."""
-        old = self.directory / "old"
-        self.clear_standby_mark()
-        shutil.rmtree(old, ignore_errors=True)
-        if self.data.exists():
-            os.rename(self.data, old)
-        mark(new)
-        os.rename(new, self.data)
-        (self.directory / "rewinding").unlink(missing_ok=True)
-        shutil.rmtree(old, ignore_errors=True)
-
     def names_data(self, mark: str) -> bool:
         """Return whether the file ``mark`` holds the inode number of the data directory."""
         path = self.directory / mark
@@ -174,10 +171,11 @@ class ReplicaLayout:
 
     # --- the server -----------------------------------------------------------------------------------------------
 
-    def configure_standby(self, conninfo: str, *, restoring: bool = False) -> None:
+    def configure_standby(self, conninfo: str, *, managed: Collection[str] = (), restoring: bool = False) -> None:
         """Configure the stopped server to start as a standby of the primary at ``conninfo``.
 
         Recovery targets are removed unless a backup is being restored, because a replica would stop at them.
+        So are the values that ALTER SYSTEM or a backup tool has given to the ``managed`` settings.
         """
         data_directory.remove_stale_locks(self.data)
         unfinished = (f"data/{name}.[0-9]*-{'[0-9]' * 9}*" for name in ("postgresql.auto.conf", "standby.signal"))
@@ -191,12 +189,17 @@ class ReplicaLayout:
         ours = {"synchronous_standby_names": DUMMY_STANDBY, "primary_conninfo": conninfo}
         kept = [line for line in lines if name_in(line) not in ours]
         kept = [line for line in kept if restoring or not name_in(line).startswith("recovery_target")]
+        kept = [line for line in kept if restoring or not (name_in(line) in managed or self._is_own_restore(line))]
         kept += [f"{name} = {literal(value)}" for name, value in ours.items()]
         self.write("data/postgresql.auto.conf", "\n".join([*kept, ""]), durable=True)
         self.write("data/standby.signal", "", durable=True)
         (self.data / "recovery.signal").unlink(missing_ok=True)  # With it the server would promote itself.
         self.write("follows", str(self.data.stat().st_ino), durable=True)
         self.write("access.conf", self.own_rules)
+
+    def _is_own_restore(self, line: str) -> bool:
+        """Return whether a restore with the cluster's pgBackRest configuration has left this line."""
+        return name_in(line) == "restore_command" and f"{self.directory}/pgbackrest.conf" in line
 
     def postmaster_pid(self) -> int:
         """Return the process id of the postmaster. Raises OSError or ValueError if no server runs."""
@@ -219,13 +222,23 @@ class ReplicaLayout:
 
         Raises ClusterError(``still-running``).
         """
+        descriptor = -1
         if started is not None and started_at(server) == started:
             # The write may never return if the disk hangs.
             marking = threading.Thread(target=self.mark_stopped, args=(server,), name="stop mark", daemon=True)
             marking.start()
             marking.join(MARK_TIMEOUT_S)
+            with suppress(OSError):
+                descriptor = os.open(f"/proc/{server}/cwd", os.O_PATH)  # The directory may have been moved or deleted.
+        try:
+            self._kill_all(self.data if descriptor < 0 else Path(f"/proc/self/fd/{descriptor}"), server, started)
+        finally:
+            if descriptor >= 0:
+                os.close(descriptor)
+
+    def _kill_all(self, data: Path, server: int, started: int | None) -> None:
         deadline_s = time.monotonic() + KILL_TIMEOUT_S
-        while left := [pid for pid in data_directory.processes_in(self.data) if not _is_doomed(pid)]:
+        while left := [pid for pid in data_directory.processes_in(data) if not _is_doomed(pid)]:
             if started_at(server) != started and (self.data / "standby.signal").exists():
                 return  # These belong to the next server, which starts only when no old process is left.
             if time.monotonic() > deadline_s:

@@ -15,6 +15,7 @@ from enum import Enum
 from pathlib import Path
 from typing import Final
 
+from clussvc.resources.types.base import Resource
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, STOP_TARGETS, read_settings
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
@@ -103,6 +104,12 @@ def discard_code(layout: ReplicaLayout, what: str = "data") -> str:
     if _recorded(layout) is None:
         return ""
     return hashlib.sha256(f"{what} {_read(layout.data / TOKEN)}".encode()).hexdigest()[:CODE_LENGTH]
+
+
+def is_discarded(resource: Resource, layout: ReplicaLayout, what: str = "data") -> bool:
+    """Return whether the property Discard allows ``what`` to be discarded."""
+    code = discard_code(layout, what)
+    return bool(code) and code == str(resource.properties.latest("Discard") or "").strip()
 
 
 def unlogged_tables(data: Path) -> int:

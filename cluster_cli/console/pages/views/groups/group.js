@@ -10,6 +10,7 @@ import {
   patch, resourceLink, sentences, show, stat, table, toneOf,
 } from "../../widgets/index.js";
 import { actionBar, groupActions, instanceActions, resourceActions } from "./actions.js";
+import { databaseParts } from "./database.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
 import { addressesOf, byNode, nodesOf, none, problemsCard, replicationOf, stateBadge, stateBadges } from "./status.js";
 
@@ -72,6 +73,7 @@ function liveParts(group, replicas, health) {
     pageHeader(group.name, { parent: ["Groups", "#groups"], badges: stateBadges(group), actions }),
     figures(group, health.at_ms),
     h("div", problemsCard(group.problems, group.problems.length, health.at_ms)),
+    ...(group.database ? databaseParts(group.database) : []),
     resourcesCard(group),
     columns(
       instancesCard(group, "Instances"),

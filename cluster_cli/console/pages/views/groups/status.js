@@ -40,10 +40,11 @@ export function nodesOf({ node, instances }) {
 }
 
 // Describes a replica, such as "Replica, in sync, lag 0 B". Empty for an instance that does not replicate.
-export function replicationOf({ role, in_sync: inSync, lag_bytes: lagBytes, lag_ms: lagMs }) {
+export function replicationOf({ role, in_sync: inSync, lag_bytes: lagBytes, lag_ms: lagMs, exclusion }) {
   if (role !== "replica") return capitalized(role);
   const lag = lagBytes !== null && `lag ${bytes(lagBytes)}${lagBytes && lagMs ? ` (${duration(lagMs)})` : ""}`;
-  return ["Replica", inSync !== null && (inSync ? "in sync" : "not in sync"), lag].filter(Boolean).join(", ");
+  const sync = inSync ? "in sync" : (exclusion?.replace(/^is /, "") ?? "not in sync");
+  return ["Replica", inSync !== null && sync, lag].filter(Boolean).join(", ");
 }
 
 function subjectHref({ kind, object, group }) {

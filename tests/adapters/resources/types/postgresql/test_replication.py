@@ -129,6 +129,7 @@ class Pair:
 
     def query(self, query: str) -> str:
         with self.home.connect() as talk:
+            talk.query("set search_path = public")
             return "".join(talk.query(query)[0]) if query.startswith("select") else str(talk.query(query))
 
     def log_text(self) -> str:
@@ -184,11 +185,11 @@ def test_a_killed_server_fails_both_resources(pair: Pair) -> None:
 def test_a_terminated_primary_accepts_no_more_writes(pair: Pair) -> None:
     """Even an open session cannot write, and the replica resource does not fail."""
     with pair.home.connect() as session:
-        session.query("create table t(n int)")
+        session.query("create table public.t(n int)")
         pair.driver.send(TerminateResource(resource=pair.leader.resource, epoch=1))
         pair.driver.wait_state(pair.leader, ResourceState.OFFLINE)
         with pytest.raises(ClusterError, match="does not answer"):
-            session.query("insert into t values (1)")
+            session.query("insert into public.t values (1)")
     wait_until(lambda: is_standby(pair), "it is a copy")
     assert not [one for one in pair.driver.reports if getattr(one, "state", None) is ResourceState.FAILED]
 
@@ -211,7 +212,7 @@ def test_a_manually_promoted_replica_acknowledges_no_commit(
     driver.wait_state(pair.copy, ResourceState.ONLINE)
     pair.query("select pg_promote()")
     with pytest.raises(ClusterError, match="does not answer"), home.connect(limit_s=0.5) as session:
-        session.query("set synchronous_commit = on; create table t(n int)")
+        session.query("set synchronous_commit = on; create table public.t(n int)")
     pair.in_sync = ("NODE1",)
     pair.start(pair.leader)
     assert ResourceState.ONLINE is pair.answer_until(pair.leader, ResourceState.ONLINE, ResourceState.FAILED).state

@@ -305,7 +305,7 @@ def test_a_server_without_free_connections_is_promoted_and_stays_online(node: No
         session.query("alter system set synchronous_standby_names = 'other'")
         session.query("select pg_reload_conf()")
         wait_until(lambda: session.query("show synchronous_standby_names") == [("",)], "the keeper corrects it")
-        session.query("create table t()")
+        session.query("create table public.t()")
         written = int(session.query("select pg_current_wal_flush_lsn() - '0/0'")[0][0])
         node.driver.wait(ReplicaStatusReported, lambda each: each.position and each.position.offset >= written)
     assert not [each for each in node.driver.reports if getattr(each, "state", None) is FAILED]

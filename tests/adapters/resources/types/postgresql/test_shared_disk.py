@@ -443,3 +443,61 @@ def test_ready_reports_a_missing_major_version() -> None:
     values = complete_private(TYPE.info, {"DataFolder": "data", "Version": "9.6"})
     (said,) = call_ready(TYPE, values).problems
     assert "install postgresql-9.6 here" in said
+
+
+def configure(folder: Path, **settings: object) -> None:
+    """Append settings to postgresql.conf."""
+    with (folder / "data/postgresql.conf").open("a") as file:
+        file.writelines(f"{name} = '{value}'\n" for name, value in settings.items())
+
+
+def test_a_copied_database_uses_the_rules_that_came_with_it(driver: Driver, folder: Path, new_data: Path) -> None:
+    """An established resource keeps the files of its node if they exist. A new one switches permanently."""
+    local, copies = new_data / "pg_hba.conf", [f"{folder}/data/pg_hba.conf", f"{folder}/data/pg_ident.conf"]
+    configure(folder, data_directory=new_data, hba_file=local, ident_file=new_data / "missing")
+    version = PROGRAMS.parent.name
+    for epoch, (known, expected) in enumerate([(version, [str(local), copies[1]]), ("", copies), (version, copies)], 1):
+        wanted = database(folder, Version=known)
+        assert ResourceState.ONLINE is driver.online(wanted, epoch=epoch).state, log_text(driver)
+        assert expected == ask(folder, wanted.private["Port"], "show hba_file; show ident_file").split()
+        stop(driver, wanted, epoch=epoch)
+    assert "hba_file and ident_file do not move with the group" in str(driver.reports)
+
+
+def test_wal_and_tablespaces_outside_the_disks_are_reported(driver: Driver, folder: Path, tmp_path: Path) -> None:
+    shutil.rmtree(folder / "data/pg_wal")
+    (folder / "data/pg_wal").symlink_to(tmp_path / "wal")
+    (folder / "data/pg_tblspc/20000").symlink_to(tmp_path / "local")
+    (folder / "data/pg_tblspc/20001").symlink_to(folder / "shared")
+    wanted = database(folder)
+
+    problems = run_check(
+        TYPE, ConfigCheck(type="PostgreSQL", name="db", values=wanted.private, providers=wanted.providers)
+    )
+
+    expected = [f"the tablespace {tmp_path}/local", f"the WAL directory {tmp_path}/wal"]
+    assert expected == [each.partition(" is on no disk")[0] for each in problems]
+    assert f"{tmp_path}/wal does not exist on this node" in driver.online(wanted).detail
+
+
+def test_a_stop_finishes_one_archive_file_and_leaves_the_backlog(driver: Driver, folder: Path) -> None:
+    """The archive command writes in two steps and never overwrites, so an interrupted file would block it."""
+    slow, file = folder / "slow", f"{folder}/%f"
+    slow.touch()
+    command = f"test ! -e {file} && touch {file} && (test ! -e {slow} || sleep 2) && echo whole > {file}"
+    configure(folder, archive_mode="on", archive_command=command)
+    wanted = database(folder, LogFile=f"{folder}/server.log")
+    assert ResourceState.ONLINE is driver.online(wanted).state, log_text(driver)
+    for number in range(8):
+        ask(folder, wanted.private["Port"], f"create table t{number} (); select pg_switch_wal()")
+
+    stop(driver, wanted)
+
+    backlog = [each.stem for each in folder.glob("data/pg_wal/archive_status/*.ready")]
+    assert backlog
+    assert {"whole\n"} == {each.read_text() for each in folder.glob("0000*")}
+    assert "database system is shut down" in (folder / "server.log").read_text()
+    slow.unlink()
+    assert ResourceState.ONLINE is driver.online(wanted, epoch=2).state, log_text(driver)
+    wait_until(lambda: all((folder / name).exists() for name in backlog), "the backlog is archived")
+    stop(driver, wanted, epoch=2)

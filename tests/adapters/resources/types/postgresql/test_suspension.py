@@ -53,9 +53,9 @@ def test_a_primary_continues_its_term_or_never_commits_again(pair: Pair) -> None
     """
     promote(pair)
     with pair.home.connect(WAIT_S) as session, ThreadPoolExecutor(1) as client:
-        session.query("create table t(n int)")
+        session.query("create table public.t(n int)")
         suspend(pair)
-        first = client.submit(session.query, "insert into t values (1)")
+        first = client.submit(session.query, "insert into public.t values (1)")
         with pytest.raises(TimeoutError):
             first.result(0.2)
         resume(pair, 2)
@@ -63,7 +63,7 @@ def test_a_primary_continues_its_term_or_never_commits_again(pair: Pair) -> None
         assert 1 == pair.term
 
         suspend(pair)
-        second = client.submit(session.query, "insert into t values (2)")
+        second = client.submit(session.query, "insert into public.t values (2)")
         pair.driver.renew_lease()
         pair.driver.send(TerminateResource(resource=pair.leader.resource, epoch=2))
         pair.driver.wait_state(pair.leader, OFFLINE)

@@ -21,6 +21,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import ResourceSpec, WarningChanged
 from clussvc.model.resources.replicas import WalHistory
 from clussvc.resources.monitor.wait import poll_until_true
+from clussvc.resources.types.postgresql.replication.clone import CloneWorker
 from clussvc.resources.types.postgresql.replication.upstream import Upstream
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
 from clussvc.resources.types.postgresql.server.waiting import wait_for
@@ -54,12 +55,12 @@ def second_node(node: Node) -> ResourceSpec:
 
 
 def test_the_pause_after_a_failed_base_backup_doubles_up_to_a_limit(home: ReplicaLayout) -> None:
-    source = Upstream(SimpleNamespace(raise_warning=print), home, lambda: PROGRAMS)
+    source = CloneWorker(SimpleNamespace(resource=SimpleNamespace(raise_warning=print), layout=home, upstream=None))
     pauses = []
     for _ in range(9):
-        source._base_backup_failed(ClusterError("not-copied", "no space"))
+        source._failed(ClusterError("not-copied", "no space"))
         pauses.append(round(source._retry_at_s - time.monotonic()))
-    assert [1, 2, 4, 8, 16, 32, 64, 120, 120] == pauses and not source.may_base_backup
+    assert [1, 2, 4, 8, 16, 32, 64, 120, 120] == pauses and not source.may_clone
 
 
 def test_a_failed_base_backup_names_the_tablespace_and_is_retried(node: Node) -> None:
@@ -95,7 +96,7 @@ def test_later_commits_from_before_a_forced_quorum_are_kept_unless_the_primary_w
     second_node(node)
 
     class Primary(Upstream):
-        def _query(self, *queries: str, limit_ms: int = 0) -> str:
+        def query(self, *queries: str, limit_ms: int = 0) -> str:
             place = f"host=127.0.0.1 port={node.home.port} user=clussvc dbname=postgres"
             words = [f"{PROGRAMS}/psql", "-XAtc", queries[-1], place]
             return subprocess.check_output(words, env={"PGPASSWORD": node.home.password}, text=True).strip()

@@ -1,0 +1,100 @@
+"""The durability mode of a replicated PostgreSQL database and the options of its nodes, as read from properties."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final, Protocol
+
+LAG_BYTES_MAX: Final = 16 * 1024 * 1024
+"""A replica with a larger replication lag is not added to the synchronous set yet, and so cannot be promoted."""
+REMARK_PREFIX: Final = "commits wait for "
+DELAYED: Final = "is delayed"
+DELAY_MAX_S: Final = 2_147_483
+"""The limit of recovery_min_apply_delay."""
+
+
+class Values(Protocol):
+    """Private properties."""
+
+    def get(self, name: str, /) -> object:
+        """Return the value, or None."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeOptions:
+    """What the properties of the replica resource specify for one node."""
+
+    never_synchronous: bool = False
+    never_promoted: bool = False
+    delay_s: int = 0
+
+    @classmethod
+    def of(cls, values: Values, node: str) -> NodeOptions:
+        """Read the options of a node."""
+        name = node.casefold()
+        return cls(
+            never_synchronous=name in node_entries(values, "NeverSynchronous"),
+            never_promoted=name in node_entries(values, "NeverPromoted"),
+            delay_s=parse_delay(node_entries(values, "Delays").get(name, "")),
+        )
+
+    @property
+    def promotion_ban(self) -> str:
+        """Why the node is not promoted in any mode, as words that follow "the replica on NODE". Empty if it may be."""
+        if self.delay_s:
+            return f"{DELAYED} by {self.delay_s} s"
+        return "is never promoted" if self.never_promoted else ""
+
+
+def parse_delay(text: str) -> int:
+    """Return a delay in seconds, or 0 if the text is not a valid one."""
+    return int(text) if text.isdecimal() and len(text) < 10 and int(text) <= DELAY_MAX_S else 0
+
+
+def node_entries(values: Values, name: str) -> dict[str, str]:
+    """Parse a list of NODE or NODE=VALUE. The keys are case-folded."""
+    value = values.get(name)
+    parts = (str(each).partition("=") for each in (value if isinstance(value, tuple | list) else [value]) if each)
+    return {node.strip().casefold(): text.strip() for node, _, text in parts}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Durability:
+    """The mode that an administrator has chosen."""
+
+    count: int = 0
+    """How many replicas a commit waits for. 0 means all that are in sync."""
+    strict: bool = False
+    asynchronous: bool = False
+    lag_bytes_max: int = LAG_BYTES_MAX
+
+    @classmethod
+    def of(cls, values: Values) -> Durability:
+        """Read the properties of a primary resource. If they contradict each other, the safer one wins."""
+        count, strict = int(str(values.get("SynchronousCount") or 0)), bool(values.get("Strict"))
+        return cls(
+            count=count,
+            strict=strict,
+            asynchronous=bool(values.get("Asynchronous")) and not (count or strict),
+            lag_bytes_max=int(str(values.get("MaxLagMB") or 0)) << 20 or LAG_BYTES_MAX,
+        )
+
+    @property
+    def minimum(self) -> int:
+        """The number of replicas without which no commit is acknowledged."""
+        return max(self.count, 1) if self.strict else 0
+
+    @property
+    def remark(self) -> str:
+        """The mode as the primary's status shows it. Empty for the default mode."""
+        if self.asynchronous:
+            loss = "a failover loses the commits that the next primary lacks"
+            return f"{REMARK_PREFIX}no replica (Asynchronous=1): {loss}"
+        if not self.count and not self.strict:
+            return ""
+        which = f"any {self.count} of the" if self.count else "all"
+        return f"{REMARK_PREFIX}{which} in-sync replicas{' (strict)' if self.strict else ''}"
+
+    def read_quorum(self, nodes: frozenset[str]) -> int:
+        """Return the read quorum that this mode needs for a synchronous set, which includes the primary."""
+        return max(len(nodes) - self.count, 1) if self.count else 1

@@ -1,0 +1,44 @@
+"""The replicas of a PostgreSQL database that an administrator keeps out of the synchronous set."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from clussvc.model.config import Config, Resource
+from clussvc.model.ids import NodeId
+from clussvc.model.resources.durability import NodeOptions
+
+PRIMARY_TYPE: Final = "PostgreSQL Leader"
+
+
+def node_options(config: Config, primary: Resource, node: NodeId) -> NodeOptions:
+    """Return the options of a node for the database of this primary resource."""
+    if config.level < 2 or primary.type != PRIMARY_TYPE:
+        return NodeOptions()
+    replica = config.resource_named(str(primary.private.get("Of", "")))
+    return NodeOptions.of(replica.private if replica else {}, config.node_name(node))
+
+
+def exclusions(config: Config, primary: Resource) -> dict[NodeId, str]:
+    """Return the nodes that are deliberately out of sync, each with words that follow "the replica on NODE"."""
+    if primary.type != PRIMARY_TYPE:
+        return {}
+    limits = [each.possible_owners for each in config.resources_of(primary.group) if each.possible_owners is not None]
+    found = {}
+    for node in config.nodes:
+        options = node_options(config, primary, node)
+        if options.promotion_ban:
+            found[node] = options.promotion_ban
+        elif any(node not in limit for limit in limits):
+            found[node] = f"is never promoted, because its node is not a possible owner of {primary.name}"
+        elif options.never_synchronous and not primary.private.get("Asynchronous"):
+            found[node] = "is never synchronous"
+    return found
+
+
+def missing_strict_replicas(primary: Resource) -> int:
+    """Return how many more replicas must be in sync before an online primary in strict mode acknowledges commits."""
+    if primary.type != PRIMARY_TYPE or not primary.private.get("Strict") or not primary.in_step:
+        return 0
+    wanted = primary.private.get("SynchronousCount")
+    return max((wanted if isinstance(wanted, int) and wanted else 1) - (len(primary.in_step) - 1), 0)

@@ -1,0 +1,1 @@
+"""WAL archiving and backups."""

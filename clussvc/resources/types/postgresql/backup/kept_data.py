@@ -1,0 +1,70 @@
+"""The data sets that a restore prepares, and that restores and upgrades keep. ``LABEL.json`` describes a set."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc.linux.files import sync_directory
+from clussvc.resources.types.postgresql.server import data_sets
+from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, name_in, quoted
+from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+
+STAGED: Final = "restore"
+_OF_RECOVERY: Final = re.compile(r"recovery_target.*|restore_command|primary_conninfo")
+
+
+def kept_labels(layout: ReplicaLayout) -> list[str]:
+    """Return the labels of the sets that only an administrator removes."""
+    return [each for each in data_sets.labels(layout) if each == STAGED or each.startswith("before-")]
+
+
+def read_record(layout: ReplicaLayout, name: str) -> dict[str, Any]:
+    """Return a record; empty if there is none."""
+    try:
+        return dict(json.loads((layout.directory / f"{name}.json").read_text()))
+    except FileNotFoundError:
+        return {}
+
+
+def write_record(layout: ReplicaLayout, name: str, record: Mapping[str, Any]) -> None:
+    """Write a record durably."""
+    layout.write(f"{name}.json", json.dumps(record), durable=True)
+
+
+def remove_record(layout: ReplicaLayout, name: str) -> None:
+    """Remove a record durably, if there is one."""
+    with contextlib.suppress(FileNotFoundError):
+        (layout.directory / f"{name}.json").unlink()
+        sync_directory(layout.directory)
+
+
+def discard(layout: ReplicaLayout, label: str) -> None:
+    """Delete a set. Its record goes first, so that a partly deleted set is never used."""
+    remove_record(layout, label)
+    data_sets.remove(layout, label)
+
+
+def size_bytes(data: Path) -> int:
+    """Return the disk space of a set, with its tablespaces and WAL."""
+    total = 0
+    for root in (data, *data_sets.links_in(data).values()):
+        for directory, _, names in os.walk(root):
+            for name in names:
+                with contextlib.suppress(FileNotFoundError):
+                    total += Path(directory, name).lstat().st_blocks * 512
+    return total
+
+
+def set_recovery(layout: ReplicaLayout, data: Path, settings: Mapping[str, str]) -> None:
+    """Replace the recovery settings of a set. The replica resource then recognises it as a restore."""
+    lines = (data / AUTO_CONF).read_text().splitlines() if (data / AUTO_CONF).exists() else []
+    lines = [each for each in lines if not _OF_RECOVERY.fullmatch(name_in(each))]
+    lines += [f"{name} = {quoted(value)}" for name, value in settings.items()]
+    layout.write(f"{data.name}/{AUTO_CONF}", "\n".join([*lines, ""]), durable=True)
+    layout.write(f"{data.name}/recovery.signal", "", durable=True)

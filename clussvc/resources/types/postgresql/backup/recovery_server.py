@@ -1,0 +1,194 @@
+"""A temporary server that replays archived WAL into a restored backup, beside the running database.
+
+It has no TCP port, archives nothing, and is never promoted. Its log shows when the replay has ended, which a query
+could not do before the data are consistent.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import shutil
+import signal
+import threading
+import time
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.resources.types.postgresql.backup import pgbackrest
+from clussvc.resources.types.postgresql.backup.catalog import offset_of
+from clussvc.resources.types.postgresql.backup.repository import Repository
+from clussvc.resources.types.postgresql.jobs.job import Job
+from clussvc.resources.types.postgresql.server import data_directory, data_sets
+from clussvc.resources.types.postgresql.server.conf_files import STOP_TARGETS, conf_text
+
+RESERVE_BYTES: Final = 256 << 20
+"""The disk space that a restore leaves to the running database."""
+ANSWER_TIMEOUT_S: Final = 60.0
+NOT_REACHED: Final = "target-not-reached"
+ISOLATED: Final = {
+    **dict.fromkeys(("primary_conninfo", "archive_cleanup_command", "recovery_end_command", *STOP_TARGETS), ""),
+    **dict.fromkeys(("archive_mode", "logging_collector", "ssl", "huge_pages", "wal_recycle"), "off"),
+    "recovery_min_apply_delay": "0",
+    "wal_keep_size": "128MB",  # The last commit is looked up there.
+    **dict.fromkeys(("hot_standby", "fsync"), "on"),
+    "recovery_target_action": "pause",
+    "wal_retrieve_retry_interval": "1h",
+    "shared_buffers": "256MB",
+    "lc_messages": "C",
+    "log_destination": "stderr",
+    "log_min_messages": "warning",
+    "log_error_verbosity": "default",
+}
+POSITION: Final = """
+select pg_last_wal_replay_lsn() - '0/0', pg_last_wal_replay_lsn(), pg_size_bytes(current_setting('wal_segment_size')),
+       to_char(pg_last_xact_replay_timestamp() at time zone 'UTC', 'YYYY-MM-DD HH24:MI:SS.US "UTC"')
+"""
+HALF_DROPPED: Final = "select datname from pg_database where datconnlimit = -2"
+_LOW_LIMIT: Final = re.compile(r"(max_\w+) = \d+ is a lower setting than on the primary .* value was (\d+)")
+_NEW_TABLESPACE: Final = re.compile(r"WAL redo at (\w+/\w+) for Tablespace/CREATE")
+
+
+class RecoveryServer:
+    """One recovery. After ``run``, the attributes describe where it has ended."""
+
+    def __init__(self, context: Job, repository: Repository, data: Path, programs: Path) -> None:
+        self._context, self._repository, self._data, self._programs = context, repository, data, programs
+        self._private = replace(context.layout, directory=Path(str(repository.values["Folder"])))
+        self._limits: dict[str, str] = {}
+        self._error: ClusterError | None = None
+        self._consistent = self._accepts = self._ended = self._stopping = False
+        self._timer: threading.Timer | None = None
+        self.at_target = False
+        self.half_dropped: list[str] = []
+        self.offset = self.segment_bytes = 0
+        self.lsn = self.last_commit = self.archive_error = ""
+
+    def run(self, configuration: Path, target: Mapping[str, str]) -> None:
+        """Replay up to the target or to the end of the archive, and shut down. Raises ClusterError."""
+        private = self._private
+        private.write("hba.conf", private.own_rules)
+        private.write("server.conf", conf_text(configuration, pgbackrest.entries(self._context.values, "Settings")))
+        options = f"--pg1-path={self._data}", "--no-archive-async"
+        settings = {
+            **data_directory.settings_for(self._data, [], private.port),
+            **{name: value for name, value in ISOLATED.items() if name not in target},
+            **target,
+            "unix_socket_directories": private.directory,
+            "config_file": private.directory / "server.conf",
+            "hba_file": private.directory / "hba.conf",
+            "external_pid_file": private.directory / "pid",
+            "restore_command": pgbackrest.restore_command(self._repository.values, *options),
+        }
+        # A replayed CREATE TABLESPACE would link to the files of the running database. This makes it fail instead.
+        (self._data / "pg_tblspc").chmod(0o500)
+        while True:
+            limits = dict(self._limits)
+            output = self._run_once(settings | limits)
+            if limits == self._limits:
+                break
+        self._check(output)
+        (self._data / "pg_tblspc").chmod(0o700)
+
+    def after_last_commit(self) -> str:
+        """Return the LSN target that ends with the last replayed commit, or "" if its segment is gone."""
+        for segment in sorted((self._data / "pg_wal").glob("[0-9A-F]" * 24), reverse=True):
+            output = self._context.run([self._programs / "pg_waldump", "--rmgr=Transaction", segment]).output
+            starts = map(offset_of, re.findall(r"lsn: (\w+/\w+), prev \S+ desc: COMMIT", output))
+            if end := max((each + 1 for each in starts if each < self.offset), default=0):
+                return f"{end >> 32:X}/{end & 0xFFFFFFFF:X}"
+        return ""
+
+    def _run_once(self, settings: Mapping[str, object]) -> str:
+        self._consistent = self._accepts = self._ended = self._stopping = False
+        data_directory.remove_stale_locks(self._data)
+        arguments = (word for name, value in settings.items() for word in ("-c", f"{name}={value}"))
+        done = self._context.run([self._programs / "postgres", "-D", self._data, *arguments], on_line=self._on_line)
+        if self._timer is not None:
+            self._timer.cancel()
+        if done.status:
+            self.offset = 0
+        return done.output
+
+    def _on_line(self, line: str) -> None:
+        if self._stopping:
+            return
+        try:
+            self._follow(line)
+        except (ClusterError, OSError) as error:
+            self._error = error if isinstance(error, ClusterError) else ClusterError("recovery-failed", str(error))
+            self._stop()
+
+    def _follow(self, line: str) -> None:
+        if found := re.search(r'restored log file "(\w{24})"', line):
+            self.archive_error = ""
+            self._context.progress(f"replaying the WAL segment {found[1]}")
+            require_reserve(self._data)
+        elif "ERROR: [" in line:
+            self.archive_error = pgbackrest.failure_reason(line)
+        elif found := _LOW_LIMIT.search(line):
+            self._limits[found[1]] = found[2]
+            self._stop()
+        elif "selected new timeline ID" in line:
+            raise ClusterError(NOT_REACHED, "the server cannot pause at the target. Choose an earlier --backup")
+        self._consistent |= "consistent recovery state reached" in line
+        self._accepts |= "ready to accept read" in line
+        self.at_target |= "pausing at the end of recovery" in line
+        if not self._ended and (self.at_target or "waiting for WAL to become available" in line):
+            self._ended = True
+            self._timer = threading.Timer(ANSWER_TIMEOUT_S if self._consistent else 0, self._stop)
+            self._timer.start()
+        if self._ended and self._accepts:
+            with self._private.connect(ANSWER_TIMEOUT_S) as session:
+                ((offset, self.lsn, size, self.last_commit),) = session.query(POSITION)
+                self.half_dropped = [name for (name,) in session.query(HALF_DROPPED)]
+            self.offset, self.segment_bytes = int(offset), int(size)
+            self._stop()
+
+    def _stop(self) -> None:
+        self._stopping = True
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            os.kill(int((self._data / "postmaster.pid").read_text().split()[0]), signal.SIGINT)
+
+    def _check(self, output: str) -> None:
+        if self._error is not None:
+            raise self._error
+        if self.archive_error and not self.at_target:
+            raise self._repository.failure(self.archive_error)
+        if self.offset:
+            return
+        if found := _NEW_TABLESPACE.search(output):
+            problem = (
+                "a tablespace was created before the target or as the next change, which cannot be replayed safely"
+            )
+            remedy = f"Stop before it with --lsn {found[1]}, choose a target after the next backup, or restore by hand"
+            raise ClusterError("recovery-failed", f"{problem}. {remedy}")
+        if "before consistent recovery point" in output:
+            raise ClusterError(NOT_REACHED, "the target is before the end of the backup. Choose a later target")
+        reason = "the archive lacks WAL that the backup needs" if self._ended else data_directory.failure_reason(output)
+        raise ClusterError("recovery-failed", f"the recovery failed: {reason}. Correct that, or try another --backup")
+
+
+def require_reserve(data: Path) -> None:
+    """Raise ClusterError(``disk-full``) if a disk of this data set is almost full."""
+    for path in (data, *data_sets.links_in(data).values()):
+        if shutil.disk_usage(path).free < RESERVE_BYTES:
+            raise ClusterError(
+                "disk-full", f"the disk of {path} is almost full. Free some space, or use another --node"
+            )
+
+
+def stop_leftover_server(data: Path) -> None:
+    """Stop the temporary server of a job that was killed."""
+    deadline_s = time.monotonic() + ANSWER_TIMEOUT_S
+    while data.exists() and (pids := data_directory.processes_in(data)):
+        if time.monotonic() > deadline_s:
+            raise ClusterError("still-running", f"the processes {pids} use {data}. Stop them")
+        for pid in pids:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGQUIT)
+        time.sleep(0.1)

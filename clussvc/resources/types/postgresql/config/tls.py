@@ -1,0 +1,144 @@
+"""TLS with mutual verification between the nodes of a replicated database.
+
+Each node has a certificate that is valid for the primary's address, since any node can become the primary. The same
+certificate identifies the node when it connects as a replica.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import pwd
+import ssl
+import stat
+import time
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Final
+
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.type_info import PropertyInfo
+from clussvc.resources.types.postgresql.server.layout import TLS_REQUIRED
+from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
+from clussvc.resources.value_rules import check_absolute
+
+FILES: Final = ("TlsCertificate", "TlsKey", "TlsAuthority")
+EXPIRY_WARNING_S: Final = 30 * 86_400
+CHECK_EVERY_S: Final = 3_600
+
+
+def tls_parameters(values: Mapping[str, PropertyValue]) -> dict[str, str]:
+    """Return the libpq parameters with which a replica connects to the primary."""
+    if not values.get("TlsAuthority"):
+        return {}
+    parameters = dict(zip(("sslcert", "sslkey", "sslrootcert"), (str(values[name]) for name in FILES), strict=True))
+    if values.get("TlsServerName"):
+        parameters |= {"host": str(values["TlsServerName"]), "hostaddr": str(values["LeaderAddress"])}
+    return {**parameters, "sslmode": "verify-full", "gssencmode": "disable"}
+
+
+class TlsWorker(Worker):
+    """Turns TLS on, reloads renewed certificates, and warns of unusable ones."""
+
+    properties = (
+        PropertyInfo(name="TlsCertificate", kind="S", doc="The node's certificate file, for server and client use."),
+        PropertyInfo(name="TlsKey", kind="S", doc="The path of the unencrypted key of TlsCertificate."),
+        PropertyInfo(
+            name="TlsAuthority", kind="S", doc="A CA file. If set, nodes must verify each other's certificates with it."
+        ),
+        PropertyInfo(name="TlsServerName", kind="S", doc="The name in all certificates. The default is LeaderAddress."),
+    )
+    interval_s = 5.0
+
+    def __init__(self, server: LocalServer) -> None:
+        super().__init__(server)
+        self._loaded: tuple[object, ...] = ()
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> Iterator[str]:
+        """Require all three files or none."""
+        yield from check_absolute(values, *FILES)
+        if len({bool(values.get(name)) for name in FILES}) > 1:
+            yield "TlsCertificate, TlsKey and TlsAuthority belong together. Set all three in one command"
+
+    @classmethod
+    def ready(cls, values: Mapping[str, PropertyValue]) -> list[str]:
+        """Check the files with a TLS handshake in memory."""
+        if not values.get("TlsAuthority"):
+            return []
+        problem = _file_problem(values) or _handshake(values)[0]
+        return [problem] if problem else []
+
+    def prepare(self) -> None:
+        """Record for the access rules whether replicas need a certificate."""
+        if self.server.values.get("TlsAuthority"):
+            self.server.layout.write(TLS_REQUIRED, "")
+        else:
+            (self.server.layout.directory / TLS_REQUIRED).unlink(missing_ok=True)
+
+    def settings(self) -> dict[str, str]:
+        """Turn TLS on, unless the files would keep the server from starting."""
+        values = self.server.values
+        if not values.get("TlsAuthority") or _file_problem(values):
+            return {}
+        certificate, key, authority = (str(values[name]) for name in FILES)
+        return {"ssl": "on", "ssl_cert_file": certificate, "ssl_key_file": key, "ssl_ca_file": authority}
+
+    def poll(self) -> None:
+        """Check the files when they change, and once an hour."""
+        values, resource = self.server.values, self.server.resource
+        if not values.get("TlsAuthority"):
+            resource.clear_warning("tls")
+            return
+        times = [path.exists() and path.stat().st_ctime_ns for path in (Path(str(values[name])) for name in FILES)]
+        state = (times, tls_parameters(values), time.time() // CHECK_EVERY_S)
+        if state == self._loaded:
+            return
+        problem, expires_s = (found, 0.0) if (found := _file_problem(values)) else _handshake(values)
+        if not problem and state[:1] != self._loaded[:1]:
+            with self.server.layout.connect() as session:
+                session.query("select pg_reload_conf()")
+        if not problem and expires_s - time.time() < EXPIRY_WARNING_S:
+            day = time.strftime("%Y-%m-%d", time.gmtime(expires_s))
+            problem = f"{values['TlsCertificate']} expires on {day}, and replication stops then. Renew it"
+        if problem:
+            resource.raise_warning("tls", problem)
+        else:
+            resource.clear_warning("tls")
+        self._loaded = state
+
+
+def _file_problem(values: Mapping[str, PropertyValue]) -> str:
+    for name in FILES:
+        if not Path(str(values[name])).is_file():
+            return f"{name} is {values[name]}, which does not exist. Install it on every node"
+    key, user = Path(str(values["TlsKey"])), str(values["User"])
+    found = key.stat()
+    with contextlib.suppress(KeyError):
+        is_private = found.st_uid == pwd.getpwnam(user).pw_uid and not found.st_mode & 0o077
+        if not is_private and (found.st_uid or not found.st_gid or stat.S_IMODE(found.st_mode) & 0o077 != 0o040):
+            return f"PostgreSQL refuses the permissions of {key}. Run: chown {user} {key}; chmod 0600 {key}"
+    return ""
+
+
+def _handshake(values: Mapping[str, PropertyValue]) -> tuple[str, float]:
+    """Connect the node to itself. Return the problem, or "" and the time at which the certificate expires."""
+    certificate, key, authority = (str(values[name]) for name in FILES)
+    name = str(values.get("TlsServerName") or values["LeaderAddress"])
+    client, server = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
+    try:
+        for context in (client, server):
+            context.load_cert_chain(certificate, key, password="")
+            context.load_verify_locations(authority)
+            context.verify_mode = ssl.CERT_REQUIRED
+        ends = client.wrap_bio(down, up, server_hostname=name), server.wrap_bio(up, down, server_side=True)
+        for end in ends * 4:
+            with contextlib.suppress(ssl.SSLWantReadError):
+                end.do_handshake()
+        return "", ssl.cert_time_to_seconds(str((ends[0].getpeercert() or {})["notAfter"]))
+    except ssl.SSLCertVerificationError as error:
+        remedy = f"Use one from TlsAuthority that is valid for {name}, for both server and client authentication"
+        return f"the certificate {certificate} is not accepted: {error.verify_message.rstrip('.')}. {remedy}", 0.0
+    except (OSError, ValueError) as error:
+        cause = getattr(error, "reason", None) or error
+        return f"the TLS files cannot be loaded ({cause}). Use PEM files, and the certificate's unencrypted key", 0.0

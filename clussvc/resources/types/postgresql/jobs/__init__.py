@@ -1,0 +1,1 @@
+"""Jobs that the ``cluster postgresql`` commands run on a node."""

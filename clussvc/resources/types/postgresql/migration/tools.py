@@ -1,0 +1,50 @@
+"""Helpers for running PostgreSQL's programs in a job."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import shutil
+import tempfile
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+from clussvc.model.errors import ClusterError
+from clussvc.resources.types.postgresql.jobs.job import Job
+from clussvc.resources.types.postgresql.server.conf_files import quoted
+from clussvc.resources.types.postgresql.server.data_directory import failure_reason
+
+
+def output_of(context: Job, *argv: str | Path, environment: Mapping[str, str] | None = None) -> str:
+    """Run a program as the server's user, and return its output. Raises ClusterError if it fails."""
+    done = context.run(argv, environment=environment)
+    if done.status:
+        raise ClusterError("failed", f"{Path(argv[0]).name} failed: {failure_reason(done.output)}")
+    return done.output
+
+
+def control_of(context: Job, programs: Path, data: Path) -> dict[str, str]:
+    """Return the fields of a control file."""
+    lines = output_of(context, programs / "pg_controldata", data).splitlines()
+    return {name: value.strip() for name, _, value in (line.partition(":") for line in lines)}
+
+
+def installed_version(context: Job, programs: Path) -> str:
+    """Return the full version of the server program, such as 17.4."""
+    found = re.search(r"\(PostgreSQL\) (\d\S*)", output_of(context, programs / "postgres", "--version"))
+    if found is None:
+        raise ClusterError("program-not-found", f"{programs}/postgres is not PostgreSQL. Name its bin directory")
+    return found[1]
+
+
+def settings_text(settings: Mapping[str, str]) -> str:
+    """Return a configuration file with these settings."""
+    return "".join(f"{name} = {quoted(value)}\n" for name, value in settings.items())
+
+
+@contextlib.contextmanager
+def scratch_directory(context: Job) -> Iterator[Path]:
+    """Provide a temporary directory that only the server's user can enter."""
+    with tempfile.TemporaryDirectory(prefix="clussvc-postgresql-") as name:
+        shutil.chown(name, context.layout.user)
+        yield Path(name)

@@ -1,0 +1,1 @@
+"""Measurements of a PostgreSQL server for status and metrics."""

@@ -1,0 +1,1 @@
+"""The PgBouncer Control type, which pauses connection poolers during a switchover."""

@@ -1,0 +1,302 @@
+"""Builds the data of a replica from the primary (pg_basebackup) or from the newest backup (pgBackRest).
+
+The new data are prepared beside the old ones, which are removed only afterwards; see :mod:`..server.data_sets`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import shutil
+import time
+from collections.abc import Iterator, Mapping
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.type_info import PropertyInfo
+from clussvc.resources.types.postgresql.backup import pgbackrest
+from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
+from clussvc.resources.types.postgresql.backup.catalog import History
+from clussvc.resources.types.postgresql.backup.repository import Repository
+from clussvc.resources.types.postgresql.config.inherited import adapt_inherited
+from clussvc.resources.types.postgresql.config.node_files import save_node_files
+from clussvc.resources.types.postgresql.replication.standby_cluster import is_standby_cluster, repository_values
+from clussvc.resources.types.postgresql.replication.transfer import transfer
+from clussvc.resources.types.postgresql.replication.upstream import SESSION
+from clussvc.resources.types.postgresql.server import data_directory, data_sets
+from clussvc.resources.types.postgresql.server.origin import Origin, may_replace, origin_of, record_origin
+from clussvc.resources.types.postgresql.server.worker import LocalServer, Worker
+from clussvc.resources.value_rules import check_absolute
+
+NEW: Final = "clussvc-new"
+OLD: Final = "clussvc-old"
+"""These sets are removed without a check, so their names must not be ones that an administrator would choose."""
+CATCHING_UP: Final = "catching-up"
+"""While this file exists, the replica reads the archive. Otherwise it does not, since that would slow a promotion."""
+FROM_BACKUP: Final = "from-backup"
+"""Data from a backup have not reached the primary yet. If they must be replaced, the primary is copied."""
+REPOSITORY_TIMEOUT_MS: Final = 300_000
+CLONES_MAX: Final = 3
+RETRY_S: Final = 1.0
+RETRY_MAX_S: Final = 120.0
+"""The pause after a failed base backup doubles up to this limit: each attempt costs the primary a WAL segment."""
+TABLESPACES: Final = """
+select json_build_array(current_setting('server_version_num')::int / 10000, array(
+    select pg_tablespace_location(oid) from pg_tablespace where pg_tablespace_location(oid) like '/%'))
+"""
+
+
+class CloneWorker(Worker):
+    """Clones the database for one replica."""
+
+    properties = (
+        PropertyInfo(
+            name="CloneFrom",
+            kind="S",
+            doc="Where a new replica gets its data: primary (the default), or backup with the primary as fallback.",
+        ),
+        PropertyInfo(
+            name="CloneRateMB",
+            kind="D",
+            maximum=1024,
+            doc="MB per second at which a new replica is built. 0 means no limit.",
+        ),
+        PropertyInfo(
+            name="WalFolder",
+            kind="S",
+            doc="A directory for the WAL of new replicas, usually on a separate disk. By default it is pg_wal.",
+        ),
+    )
+
+    def __init__(self, server: LocalServer) -> None:
+        super().__init__(server)
+        self._layout, self._resource, self._upstream = server.layout, server.resource, server.upstream
+        self._new = data_sets.directory_of(server.layout, NEW)
+        self._staged: list[Path] = []
+        self._clones = 0
+        """How many clones were completed since the replica last streamed."""
+        self._last_error = ""
+        self._pause_s, self._retry_at_s = RETRY_S, 0.0
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> Iterator[str]:
+        """Check CloneFrom and WalFolder."""
+        yield from check_absolute(values, "WalFolder")
+        if values.get("CloneFrom", "primary") not in ("primary", "backup"):
+            yield f"CloneFrom is {values['CloneFrom']!r}; it must be primary or backup"
+        wal, data = Path(str(values.get("WalFolder") or "")), Path(str(values.get("Folder")), "data")
+        if wal.is_absolute() and (wal.is_relative_to(data) or data.is_relative_to(wal)):
+            yield f"WalFolder overlaps {data}. Give a directory of its own"
+
+    def settings(self) -> dict[str, str]:
+        """Let a replica that is catching up read the archive."""
+        if pgbackrest.is_configured(self.server.values) and (self._layout.directory / CATCHING_UP).exists():
+            return {"restore_command": pgbackrest.restore_command(self.server.values)}
+        return {}
+
+    def before_start(self) -> None:
+        """Keep the archive away from data that an administrator has put there."""
+        if not origin_of(self._layout).is_own:
+            self.caught_up()
+
+    def use_archive(self) -> None:
+        """Fetch missing WAL from the archive until ``caught_up``."""
+        self._layout.write(CATCHING_UP, "", durable=True)
+
+    def caught_up(self) -> None:
+        """Record that the server streams from the primary, or is the primary."""
+        self._clones = 0
+        for name in (CATCHING_UP, FROM_BACKUP):
+            (self._layout.directory / name).unlink(missing_ok=True)
+        self._resource.clear_warning("base-backup")
+
+    @property
+    def may_clone(self) -> bool:
+        """Whether the pause after a failed attempt is over."""
+        return time.monotonic() >= self._retry_at_s
+
+    def is_futile(self) -> bool:
+        """Return whether new data have repeatedly failed to catch up, and warn if so."""
+        if self._clones >= CLONES_MAX:
+            self._resource.raise_warning(
+                "base-backup",
+                f"{self._clones} base backups in a row did not catch up, so no more are taken. If the server log"
+                " reports removed WAL, raise KeepMB or set up backups. Then restart this replica",
+            )
+        return self._clones >= CLONES_MAX
+
+    def clone(self, *, discard: bool = False) -> None:
+        """Replace the data. A failure causes a warning. Raises ClusterError(``data-unusable``).
+
+        ``discard`` means that an administrator has allowed the present data to be discarded (property Discard).
+        """
+        layout = self._layout
+        self._require_permission(discard)
+        replaced = not data_directory.is_empty(layout.data)
+        self._remove_staged()
+        data_sets.remove(layout, OLD)
+        try:
+            data_sets.require_movable(layout)
+            self.server.worker(ArchiveWorker).protect_backlog()
+            source = self._stage()
+            self._require_permission(discard)  # Data may have been put there meanwhile.
+            save_node_files(layout)
+            record_origin(layout, Origin.MADE, self._new)
+            data_sets.exchange(layout, use=NEW, keep_as=OLD)
+        except ClusterError as error:
+            if error.code in ("not-permitted", "data-unusable"):
+                raise
+            self._remove_staged()
+            self._failed(error)
+            self._make_room(error.message, discard)
+            return
+        data_sets.remove(layout, OLD)
+        self._pause_s, self._last_error = RETRY_S, ""
+        self._resource.clear_warning("base-backup")
+        self._clones += 1
+        if replaced:
+            self._resource.report_event(f"the data in {layout.data} were replaced by {source}")
+
+    def _stage(self) -> str:
+        """Prepare the new data, and return a description of their source."""
+        values = self.server.values
+        if not is_standby_cluster(values):
+            self._upstream.ensure_slot()
+        source = "the newest backup"
+        if is_standby_cluster(values) and not values.get("Source"):
+            self._restore_backup()
+        elif not self._try_backup():
+            source = "a base backup of the primary"
+            self._copy_primary()
+        if is_standby_cluster(values):
+            self._adapt()
+        return source
+
+    def _try_backup(self) -> bool:
+        values, tried = self.server.values, self._layout.directory / FROM_BACKUP
+        if values.get("CloneFrom") != "backup" or not pgbackrest.is_configured(repository_values(values)):
+            return False
+        if tried.exists():
+            return False
+        try:
+            self._restore_backup()
+        except ClusterError as error:
+            if error.code in ("not-permitted", "leader-refuses"):
+                raise
+            self._resource.report_event(f"the primary is copied, because the newest backup cannot be used: {error}")
+            self._remove_staged()
+            return False
+        self._layout.write(FROM_BACKUP, "")
+        self.use_archive()
+        return True
+
+    def _restore_backup(self) -> None:
+        layout, values = self._layout, repository_values(self.server.values)
+        repository = Repository(values, partial(self._resource.run, user=layout.user, limit_ms=REPOSITORY_TIMEOUT_MS))
+        if is_standby_cluster(values):
+            catalog = repository.catalog()
+            histories = {1: History(), **repository.histories(catalog.archives[-1])}
+            usable = catalog.leading_to(max(histories), histories[max(histories)].ancestors)
+        else:
+            lineage = self._upstream.lineage()
+            catalog = repository.catalog(system=lineage.end.system)
+            usable = catalog.leading_to(lineage.end.timeline, lineage.ancestors)
+        if not usable:
+            raise ClusterError("not-copied", f"{repository.name} has no backup of the present data. Take one")
+        label, version = usable[-1].label, catalog.archives[-1].version
+        tablespaces, wal = repository.tablespaces(label), self._wal_location()
+        for location in (*tablespaces.values(), *([wal] if wal else [])):
+            self._stage_beside(location, version, is_wal=location == wal)
+        arguments = pgbackrest.restore_arguments(layout, NEW, backup=label, tablespaces=tablespaces, wal=wal)
+        self._resource.log_information(f"restoring the backup {label} into {layout.data}")
+        argv = pgbackrest.command(values, "--log-level-console=detail", *arguments)
+        transfer(self.server, argv, {}, limit_mb=int(str(values.get("CloneRateMB") or 0)))
+
+    def _copy_primary(self) -> None:
+        version, tablespaces = self._tablespaces()
+        programs = self.server.programs()
+        with contextlib.suppress(ClusterError):
+            programs = data_directory.find_programs(str(self.server.values["ProgramFolder"]), version)
+        argv = [str(programs / "pg_basebackup"), "-D", str(self._new), "-wP", "-c", "fast"]
+        for location in tablespaces:
+            pair = (str(each).replace("=", r"\=") for each in (location, self._stage_beside(location, version)))
+            argv += ["-T", "=".join(pair)]
+        if wal := self._wal_location():
+            argv += ["--waldir", str(self._stage_beside(wal, version, is_wal=True))]
+        if rate := self.server.values.get("CloneRateMB"):
+            argv += ["--max-rate", f"{rate}M"]
+        self._resource.log_information(f"taking a base backup of the primary into {self._layout.data}")
+        transfer(self.server, [*argv, "-d", self._upstream.client_conninfo()], SESSION)
+
+    def _tablespaces(self) -> tuple[str, list[Path]]:
+        """Return the primary's major version and the locations of its tablespaces."""
+        try:
+            version, locations = json.loads(self._upstream.query(TABLESPACES))
+        except ClusterError as error:
+            if error.code == "leader-refuses" and is_standby_cluster(self.server.values):
+                # It may admit only replication connections. Unknown tablespaces then go directly to their own paths.
+                links = data_sets.links_in(data := self._layout.data)
+                return data_directory.version_of(data), [to for link, to in links.items() if link.name != "pg_wal"]
+            raise
+        return str(version), [*map(Path, locations)]
+
+    def _wal_location(self) -> Path | None:
+        given, data = self.server.values.get("WalFolder"), self._layout.data
+        return Path(str(given)) if given else data_sets.links_in(data).get(data / "pg_wal")
+
+    def _stage_beside(self, location: Path, version: str, *, is_wal: bool = False) -> Path:
+        data_sets.require_free(self._layout, location, version, is_wal=is_wal)
+        self._staged.append(staged := data_sets.beside(location, NEW))
+        shutil.rmtree(staged, ignore_errors=True)
+        return data_sets.make_directory(self._layout, staged)
+
+    def _adapt(self) -> None:
+        version = data_directory.version_of(self._new)
+        programs = data_directory.find_programs(str(self.server.values["ProgramFolder"]), version)
+        argv = [str(programs / "pg_controldata"), str(self._new)]
+        lines = self._resource.run(argv, user=self._layout.user, environment={"LC_ALL": "C"}).output.splitlines()
+        control = {name: value.strip() for name, _, value in (line.partition(":") for line in lines)}
+        if lacking := adapt_inherited(self._layout, self._new, control):
+            self._resource.report_event(
+                f"the source keeps {', '.join(lacking)} outside its data directory, so this replica uses defaults."
+                " Put its settings and access rules into the properties Settings and Access"
+            )
+
+    def _remove_staged(self) -> None:
+        data_sets.remove(self._layout, NEW)
+        # Release 0.2.0 prepared a base backup in the directory "new".
+        for directory in (*self._staged, self._layout.directory / "new"):
+            shutil.rmtree(directory, ignore_errors=True)
+        self._staged = []
+
+    def _make_room(self, failure: str, discard: bool) -> None:
+        """Remove replaceable data if the new ones do not fit beside them, provided that the primary still answers."""
+        if "No space left" not in failure or not self._layout.data.exists() or is_standby_cluster(self.server.values):
+            return
+        self._require_permission(discard)
+        with contextlib.suppress(ClusterError):
+            self._upstream.timeline()
+            self._remove_old()
+            self._resource.report_event(f"the outdated data in {self._layout.data} were removed to make room")
+
+    def _remove_old(self) -> None:
+        save_node_files(self._layout)
+        data_sets.exchange(self._layout, use="", keep_as=OLD)
+        data_sets.remove(self._layout, OLD)
+
+    def _failed(self, error: ClusterError) -> None:
+        """Report the cause, and set the time of the next attempt."""
+        started = error.code != "leader-refuses"
+        if started or error.message == self._last_error:  # A new primary refuses replicas for a moment.
+            self._resource.raise_warning("base-backup", f"the base backup failed and will be retried: {error.message}")
+        self._last_error = error.message
+        self._retry_at_s = time.monotonic() + (self._pause_s if started else RETRY_S)
+        if started:
+            self._pause_s = min(2 * self._pause_s, RETRY_MAX_S)
+
+    def _require_permission(self, discard: bool) -> None:
+        if not discard and not may_replace(self._layout):
+            raise self._upstream.unusable_error("were not created by the cluster and cannot replicate from the primary")

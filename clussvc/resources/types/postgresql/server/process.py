@@ -1,0 +1,224 @@
+"""The server process of a replica: starts it as a standby, stops it, and reports an unexpected exit."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+import textwrap
+import threading
+import time
+from collections.abc import Collection
+from typing import Final
+
+from clussvc.linux.syscalls import pidfd_open
+from clussvc.model.errors import ClusterError
+from clussvc.resources.types.base import STILL_RUNNING, Process
+from clussvc.resources.types.postgresql.backup.archiver import ArchiveWorker
+from clussvc.resources.types.postgresql.config.manager import ConfigManager
+from clussvc.resources.types.postgresql.config.node_files import restore_node_files
+from clussvc.resources.types.postgresql.server import data_directory as data
+from clussvc.resources.types.postgresql.server.origin import (
+    Origin,
+    discard_code,
+    is_discarded,
+    settle_origin,
+    unlogged_tables,
+)
+from clussvc.resources.types.postgresql.server.recovery import wait_while_recovering
+from clussvc.resources.types.postgresql.server.server_log import ServerLog
+from clussvc.resources.types.postgresql.server.shutdown import end_unfinished_connections, only_archiver_remains
+from clussvc.resources.types.postgresql.server.timelines import newest_timeline, remove_diverged_histories
+from clussvc.resources.types.postgresql.server.waiting import wait_for
+from clussvc.resources.types.postgresql.server.worker import LocalServer
+
+REASON_LENGTH_MAX: Final = 100
+"""The text of a failure is truncated, so its reason must leave room for a command that follows."""
+ARCHIVER_GRACE_S: Final = 10.0
+"""How long a stopped primary may finish archiving its current file."""
+
+
+class ServerProcess:
+    """The successive servers of one replica, from its start until it goes offline."""
+
+    def __init__(self, local: LocalServer) -> None:
+        self._local, self._workers = local, local.workers
+        self._resource, self._layout, self._upstream = local.resource, local.layout, local.upstream
+        self._archiver = local.worker(ArchiveWorker)
+        self.configuration = ConfigManager(local.resource, local.layout, local.programs(), self._managed_settings)
+        self.settings = self.configuration.settings
+        self.postmaster: Process | None = None
+        self.pidfd = -1
+        self.is_starting = False
+        self.conninfo = ""
+        """The primary_conninfo of the running server."""
+        self._log = ServerLog(local.resource)
+        self._spawning = threading.Lock()
+        """Held while a server is started, so that ``shut_down`` either prevents the start or stops that server."""
+        self._quit_at_s: float | None = None
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the server runs or is being restarted."""
+        server = self.postmaster
+        return server is not None and (server.ended is None or self._layout.was_stopped(server.pid))
+
+    def shut_down(self) -> None:
+        """Stop the server cleanly (fast shutdown)."""
+        with self._spawning:
+            server = self.postmaster
+        if server is not None and server.ended is None:
+            os.kill(server.pid, signal.SIGINT)
+            limit_s = self._resource.pending_timeout_ms * 0.9 / 1000
+            deadline_s = time.monotonic() + limit_s
+            while server.wait(100) is None:
+                if time.monotonic() > deadline_s:
+                    raise ClusterError(STILL_RUNNING, f"the server did not stop within {limit_s:g} s")
+                with contextlib.suppress(ClusterError, OSError):
+                    self.end_archiver()
+
+    def end_archiver(self) -> None:
+        """End a primary that has shut down except for its archiver. The spool takes over the backlog."""
+        server = self.postmaster
+        if server is None or server.ended is not None:
+            return
+        end_unfinished_connections(self._layout.data, server.pid)
+        if not only_archiver_remains(self._layout.data):
+            return
+        if self._quit_at_s is None:
+            self._quit_at_s = time.monotonic()
+            if not self._archiver.is_atomic:
+                self._quit_at_s += ARCHIVER_GRACE_S
+                self._archiver.relieve_archiver()
+        if time.monotonic() >= self._quit_at_s and server.ended is None:
+            os.kill(server.pid, signal.SIGQUIT)
+            server.wait(100)
+
+    def start(self) -> None:
+        """Start the server as a standby."""
+        layout = self._layout
+        if self.postmaster is not None:
+            wait_for(
+                self._resource,
+                lambda: not data.processes_in(layout.data),
+                "the previous server did not exit",
+                every_ms=10,
+            )
+        data.await_shared_memory_release(layout.data)
+        restore_node_files(layout)
+        origin = settle_origin(layout)
+        layout.refuse_if_promoted()
+        if origin is Origin.FOREIGN:
+            self._protect_unlogged_tables()
+        self._local.is_primary = self._local.is_streaming = False
+        for worker in self._workers:
+            worker.before_start()
+        self.settings.diverged = origin.is_own and self._forget_diverged_timelines()
+        self.configuration.prepare_start(origin, is_restart=self.postmaster is not None)
+        self.conninfo = self._upstream.conninfo() if origin.is_own else ""
+        layout.configure_standby(self.conninfo, managed=self.settings.managed, restoring=origin is Origin.RESTORE)
+        self._quit_at_s = None
+        self.known_timeline = newest_timeline(layout.data)
+        with self._spawning:
+            if self._local.stopping.is_set():
+                raise ClusterError("not-permitted", "the resource is being stopped")
+            self.close()
+            self.postmaster = self._log.start(self.settings.argv(), layout.user)
+            self.pidfd = pidfd_open(self.postmaster.pid)
+            self._resource.watch_fd(self.pidfd, self._on_exit)
+
+    def await_ready(self) -> None:
+        """Wait until the server answers, and apply its client access rules."""
+        problem = "the server did not accept connections"
+
+        def answers() -> bool:
+            if self._local.stopping.is_set():
+                raise ClusterError("not-permitted", "the resource is being stopped")
+            return self._layout.responds()
+
+        self.is_starting = True
+        try:
+            wait_while_recovering(self._resource, self._layout.data, answers, problem, every_ms=10)
+        finally:
+            self.is_starting = False
+        self.settings.started()
+        self.configure()
+
+    def stop_for_restart(self) -> None:
+        """Stop the server cleanly, marked for a restart."""
+        server = self.postmaster
+        assert server is not None
+        self._layout.mark_stopped(server.pid)
+        self._local.is_streaming = False
+        os.kill(server.pid, signal.SIGINT)
+        if server.wait(self._resource.pending_timeout_ms) is None:
+            raise ClusterError(STILL_RUNNING, "the server did not stop")
+
+    def close(self) -> None:
+        """Stop watching the server process."""
+        pidfd, self.pidfd = self.pidfd, -1
+        if pidfd >= 0:
+            self._resource.unwatch_fd(pidfd)
+            os.close(pidfd)
+
+    def _forget_diverged_timelines(self) -> bool:
+        """Let diverged data start on their own timeline, and return whether they have diverged.
+
+        Only a running server can be compared with the primary, so ``_repair`` decides later whether to rewind them.
+        """
+        removed = remove_diverged_histories(self._layout.data, self.settings.control())
+        if removed:
+            self._resource.log_information(
+                f"the data in {self._layout.data} have diverged from timeline {removed[0]}, and start on their own"
+                " timeline to be compared with the primary"
+            )
+        return bool(removed)
+
+    def _protect_unlogged_tables(self) -> None:
+        """Refuse the first start of a foreign database that has data in unlogged tables, which a standby
+        would empty.
+        """
+        layout = self._layout
+        if (
+            is_discarded(self._resource, layout, "unlogged")
+            or self.settings.control()["Database cluster state"] != "shut down"
+        ):
+            return
+        if unlogged_tables(layout.data):
+            raise ClusterError(
+                "data-unusable",
+                f"{layout.data} has unlogged tables, which a start would empty. Start it by hand and run ALTER TABLE"
+                f' ... SET LOGGED, or accept the loss: cluster res "{self._resource.base_name}"'
+                f" /priv Discard={discard_code(layout, 'unlogged')}",
+            )
+
+    def _on_exit(self) -> None:
+        self._resource.unwatch_fd(self.pidfd)
+        server = self.postmaster
+        if server is not None and not self._layout.was_stopped(server.pid):
+            output = data.failure_reason(self._log.tail()) if (server.ended or 0) > 0 else ""
+            if output:
+                with contextlib.suppress(OSError):
+                    self.settings.start_failed(output)
+                output = self._with_reinit_advice(output)
+            self._resource.failed(output or server.describe_end())
+
+    def _with_reinit_advice(self, reason: str) -> str:
+        """Add the command that replaces the data to the reason for a failed recovery, which a retry rarely fixes."""
+        command = self._upstream.discard_command() if self.settings.origin.is_own else ""
+        if not command or not data.may_be_damaged(self._log.tail()):
+            return reason
+        advice = f"If the data are damaged, replace them from the primary: {command}"
+        self._resource.log_error(f"the recovery of {self._layout.data} failed: {reason}. {advice}")
+        return f"{textwrap.shorten(reason, REASON_LENGTH_MAX, placeholder='...')}. {advice}"
+
+    def configure(self, changed: Collection[str] = ()) -> list[str]:
+        """Apply settings and rules now, and return the problems with the ``changed`` properties."""
+        try:
+            with self._layout.connect() as session:
+                return self.configuration.update(session, changed)
+        except ClusterError:
+            return []  # The follower thread applies them when the server answers again.
+
+    def _managed_settings(self) -> dict[str, str]:
+        return {name: value for worker in self._workers for name, value in worker.settings().items()}

@@ -1,0 +1,44 @@
+"""Waits for a server that is in crash recovery, which may take any time as long as it advances."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Callable
+from pathlib import Path
+from typing import TypeVar
+
+from clussvc.model.errors import ClusterError
+from clussvc.resources.types.base import Resource
+from clussvc.resources.types.postgresql.server.data_directory import processes_in
+from clussvc.resources.types.postgresql.server.waiting import wait_for
+
+T = TypeVar("T")
+
+
+def wait_while_recovering(
+    resource: Resource, data: Path, question: Callable[[], T], problem: str, *, every_ms: int = 100
+) -> T:
+    """Wait like ``wait_for``, but give up only after a whole pending timeout in which the recovery did not advance."""
+    seen: set[tuple[str, int]] = set()
+    while True:
+        try:
+            return wait_for(resource, question, problem, every_ms=every_ms)
+        except ClusterError as error:
+            if error.code != "not-in-time" or (state := recovery_state(data)) is None or state in seen:
+                raise
+            seen.add(state)
+            resource.log_information(f"the recovery of {data} continues{state[0] and f' at WAL segment {state[0]}'}")
+
+
+def recovery_state(data: Path) -> tuple[str, int] | None:
+    """Return the segment being replayed and the MB that the last checkpoint has written, or None without a recovery."""
+    segment, written = None, 0
+    for pid in processes_in(data) if data.exists() else ():
+        with contextlib.suppress(OSError):
+            title = Path(f"/proc/{pid}/cmdline").read_text(errors="replace")
+            if ": startup" in title:
+                segment = "".join(re.findall("[0-9A-F]{24}", title))
+            elif ": checkpointer" in title:
+                written = int(re.findall(r"wchar: (\d+)", Path(f"/proc/{pid}/io").read_text())[0])
+    return None if segment is None else (segment, written >> 20)

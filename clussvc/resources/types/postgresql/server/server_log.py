@@ -1,0 +1,62 @@
+"""The log file of a PostgreSQL server: what it writes to standard error, as with ``pg_ctl --log``."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from clussvc.resources.type_info import PropertyInfo
+from clussvc.resources.types.base import Process, Resource, text_property
+
+LOG_FILE: Final = PropertyInfo(
+    name="LogFile",
+    kind="S",
+    doc="The server log on each node, such as /var/log/postgresql/postgresql-SQL.log. If empty, only its last part is "
+    "kept, in the monitor's run directory.",
+)
+TAIL_BYTES: Final = 4_096
+_APPEND: Final = 'umask 027; exec "$@" >>"$0" 2>&1'
+
+
+class ServerLog:
+    """Starts a server with its output in LogFile. Only the server's user writes to that path, never root."""
+
+    def __init__(self, resource: Resource) -> None:
+        self._resource = resource
+        self._path = ""
+
+    def start(self, argv: Sequence[str], user: str) -> Process:
+        """Start the server as a process that is not essential. An unusable LogFile only causes a warning."""
+        self._path = text_property(self._resource, "LogFile")
+        if self._path and (problem := self._problem(user)):
+            self._resource.raise_warning("log", f"LogFile cannot be written: {problem}. Give {user} access to it")
+            self._path = ""
+        else:
+            self._resource.clear_warning("log")
+        prefix = ["sh", "-c", _APPEND, self._path] if self._path else []
+        return self._resource.start_process([*prefix, *argv], user=user, essential=False)
+
+    def tail(self) -> str:
+        """Return the end of the server's output."""
+        if not self._path:
+            return self._resource.last_output()
+        try:
+            with open(os.open(self._path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as log:
+                log.seek(max(log.seek(0, os.SEEK_END) - TAIL_BYTES, 0))
+                return log.read(TAIL_BYTES).decode(errors="replace").strip()
+        except OSError:
+            return ""
+
+    def _problem(self, user: str) -> str:
+        directory = Path(self._path).parent
+        try:
+            if not directory.exists():
+                directory.mkdir(mode=0o755)
+                shutil.chown(directory, user)
+        except OSError as error:
+            return str(error)
+        done = self._resource.run(["sh", "-c", _APPEND, self._path, "true"], user=user)
+        return done.output.rpartition(": 1: ")[2] if done.status else ""

@@ -1,0 +1,43 @@
+"""Detects that a clean shutdown is complete except for the archiver, which can take any time."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+import struct
+from pathlib import Path
+from typing import Final
+
+from clussvc.resources.types.postgresql.server.data_directory import processes_in
+
+_STATE: Final = struct.Struct("=16xI")
+"""The state in pg_control follows the system identifier and two version numbers."""
+_SHUT_DOWN: Final = 1
+
+
+def only_archiver_remains(data: Path) -> bool:
+    """Return whether a stopping primary has written its last checkpoint, and has sent all WAL to its replicas."""
+    titles = b"".join(each for each in _titles_after_shutdown(data).values() if each.startswith(b"postgres: "))
+    return b" archiver" in titles and b" walsender " not in titles
+
+
+def end_unfinished_connections(data: Path, postmaster: int) -> None:
+    """End the processes of a stopped primary that wait for a client's first message.
+
+    The postmaster waits for them until authentication_timeout, and no message arrives once the address has moved.
+    """
+    titles = _titles_after_shutdown(data)
+    inherited = titles.pop(postmaster, None)  # Such a process has not set a title of its own yet.
+    for pid in (pid for pid, title in titles.items() if title == inherited):
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGTERM)
+
+
+def _titles_after_shutdown(data: Path) -> dict[int, bytes]:
+    titles = {}
+    if _STATE.unpack_from((data / "global" / "pg_control").read_bytes()) == (_SHUT_DOWN,):
+        for pid in processes_in(data):
+            with contextlib.suppress(OSError):
+                titles[pid] = Path(f"/proc/{pid}/cmdline").read_bytes()
+    return titles

@@ -1,0 +1,57 @@
+"""The ``database job`` node query: starts a PostgreSQL job on this node, or reports its state.
+
+See :mod:`clussvc.resources.types.postgresql.jobs.job`. The state is in files, so it survives a restart of the service.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from clussvc.linux.process.tree import started_at
+from clussvc.ports import ClusterAccess
+
+KEPT_S: Final = 3_600
+"""How long the outcome of a job remains available."""
+_STARTING: Final = threading.Lock()
+
+
+def answer_job(access: ClusterAccess, run: Path, question: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the ``state`` of the job ``id``. With ``start``, first start it unless that has been done."""
+    assert question["id"].isalnum()
+    path = run / "database-jobs" / f"{question['id']}.json"
+    with _STARTING:
+        if "start" in question and not path.with_suffix(".pid").exists():
+            _start(path, question["start"])
+    running = _is_running(path)
+    state = json.loads(path.read_text()) if path.exists() else {"progress": ""}
+    if "progress" in state and not running:
+        state = {"error": "the job was interrupted. Repeat the command", "code": "job-interrupted"}
+    redacted = {name: access.redactor().redact(state[name]) for name in ("error", "progress") if name in state}
+    return {"state": {**state, **redacted}}
+
+
+def _start(path: Path, request: Mapping[str, Any]) -> None:
+    path.parent.mkdir(mode=0o700, exist_ok=True)
+    for old in path.parent.glob("*.json"):
+        if time.time() - old.stat().st_mtime > KEPT_S and not _is_running(old):
+            old.with_suffix(".pid").unlink(missing_ok=True)
+            old.unlink()
+    argv = [sys.executable, "-m", "clussvc.service.database_job_main", str(path)]
+    process = subprocess.Popen(argv, stdin=subprocess.PIPE, start_new_session=True)
+    path.with_suffix(".pid").write_text(json.dumps([process.pid, started_at(process.pid)]))
+    threading.Thread(target=process.communicate, args=(json.dumps(request).encode(),), name="job", daemon=True).start()
+
+
+def _is_running(path: Path) -> bool:
+    with contextlib.suppress(OSError, ValueError):
+        pid, started = json.loads(path.with_suffix(".pid").read_text())
+        return started is not None and bool(started_at(pid) == started)
+    return False

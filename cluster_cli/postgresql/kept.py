@@ -1,0 +1,65 @@
+"""The commands for the data that restores and upgrades have kept."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from cluster_cli.postgresql.data_exchange import STAGED, node_states, refuse_during_upgrade
+from cluster_cli.postgresql.database import Database, failure
+from cluster_cli.render import Screen, printable
+from cluster_cli.verbs import terminal, units
+from cluster_cli.verbs.call import Call
+from cluster_cli.verbs.parameters import GROUP, NODE, TEXT, Subject, argument, option
+
+commands: Final = Subject("postgresql", "")
+
+
+@commands.query("kept")
+@argument("group", GROUP)
+def kept(call: Call, group: str) -> Screen:
+    """List the data that restores and upgrades have kept."""
+    database = Database(call, group)
+    sets = _sets(database)
+    rows = [
+        [each["label"], each["node"], each["version"], units.rounded(each["size_bytes"], "B"), each["path"]]
+        for each in sets
+    ]
+    table = "\n".join(terminal.table(["LABEL", "NODE", "VERSION", "SIZE", "DIRECTORY"], rows, call.paint))
+    return Screen(text=table if rows else printable(f"{database.group} has no kept data."), data=sets)
+
+
+@commands.change("discard")
+@argument("group", GROUP)
+@argument("label", TEXT)
+@option("--node", NODE, "Delete only the data on this node.")
+def discard(call: Call, group: str, label: str, node: str | None) -> Screen:
+    """Delete kept data permanently."""
+    database = Database(call, group)
+    refuse_during_upgrade(database)
+    holders = [each["node"] for each in _sets(database) if each["label"] == label]
+    nodes = [each for each in holders if not node or each == database.node(node)["name"]]
+    if not nodes:
+        problem = f"{database.group} has no kept data {label!r}{f' on {node}' if node else ''}"
+        raise failure(f"{problem}. 'cluster postgresql kept' lists the labels.", "bad-argument")
+    if label != STAGED and not database.primary_node and nodes == holders:
+        problem = f"{database.group} has no primary, so {label} may be the last good copy of its data"
+        raise failure(f"{problem}. Start the group first.", "last-copy")
+    text = f"{label} would be deleted permanently on {', '.join(nodes)}."
+    call.require_force(text)
+    if not call.dry_run:
+        for each in nodes:
+            database.job(each, "restore.discard", label=label)
+        text = f"{label} was deleted on {', '.join(nodes)}."
+    return Screen(text=printable(text), data={"label": label, "nodes": nodes})
+
+
+def _sets(database: Database) -> list[dict[str, Any]]:
+    for each in database.nodes:
+        if not each["up"]:
+            database.call.session.note(f"{each['name']} is down, and may have kept data too.")
+    found = (
+        {"label": label, "node": node, **{name: each[name] for name in ("version", "size_bytes", "path")}}
+        for node, state in node_states(database, sizes=True).items()
+        for label, each in state["sets"].items()
+    )
+    return sorted(found, key=lambda each: each["label"])

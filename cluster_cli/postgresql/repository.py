@@ -1,0 +1,92 @@
+"""The options that name a pgBackRest repository, and the formatting that the backup commands share."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from datetime import UTC, datetime
+from typing import Any, TypeVar
+
+import click
+
+from cluster_cli import secret_options
+from cluster_cli.grammar.syntax import Invocation, Option
+from cluster_cli.postgresql.database import Database, failure
+from cluster_cli.verbs import properties
+from cluster_cli.verbs.call import joined
+from cluster_cli.verbs.parameters import SETTING, TEXT, Word, option
+
+_Function = TypeVar("_Function", bound=Callable[..., Any])
+OPTIONS = ("repository", "stanza", "options", "secret_files")
+
+
+def repository_options(function: _Function) -> _Function:
+    """Declare the options."""
+    declarations: tuple[Callable[[Any], Any], ...] = (
+        properties.SECRET_FILE,
+        option(
+            "--option", SETTING, "A pgBackRest option; NAME= removes it. Can be repeated.", "options", multiple=True
+        ),
+        option("--stanza", TEXT, "The name of the database in the repository; by default that of the group."),
+        option("--repository", Word("path"), "A directory that all nodes share, or the path in an object store."),
+    )
+    for declare in declarations:
+        function = declare(function)
+    return function
+
+
+def options_in(values: Mapping[str, Any]) -> dict[str, str]:
+    """Return the property BackupOptions by name."""
+    pairs = (each.partition("=") for each in values.get("BackupOptions") or ())
+    return {name.strip(): value.strip() for name, _, value in pairs}
+
+
+def location_of(values: Mapping[str, Any]) -> list[str]:
+    """Return what identifies the stanza that these properties name."""
+    options = options_in(values)
+    names = ("path", "s3-endpoint", "s3-bucket", "gcs-bucket", "azure-container", "sftp-host")
+    return [values.get("BackupStanza") or "", *(options.get(f"repo1-{name}", "").rstrip("/") for name in names)]
+
+
+def repository_changes(group: str, present: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the properties that result from adding the command's options to the present ones."""
+    options = options_in(present) | {each.name: each.text for each in given["options"]}
+    if given["repository"]:
+        options["repo1-path"] = given["repository"].rstrip("/") or "/"
+    if not options.get("repo1-path"):
+        raise click.UsageError("Give the repository with --repository.")
+    changes = {
+        "BackupStanza": given["stanza"] or present.get("BackupStanza") or re.sub(r"[^A-Za-z0-9_-]", "_", group),
+        "BackupOptions": [f"{name}={value}" for name, value in options.items() if value],
+    }
+    if given["secret_files"]:
+        files = Option(name="secretfile", argument=joined(given["secret_files"]))
+        read = secret_options.with_files_read(Invocation(cluster=None, object="resource", args=(), options=(files,)))
+        changes["BackupSecrets"] = [f"{each.name}={each.text}" for one in read.options for each in one.assignments]
+    return changes
+
+
+def other_repository(group: str, given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the properties for reading the repository that the options name; empty if they name none."""
+    if not any(given[name] for name in OPTIONS):
+        return {}
+    return {"BackupSecrets": None, **repository_changes(group, {}, given)}
+
+
+def no_backups(database: Database) -> Exception:
+    """Return the error for a database without backups."""
+    return failure(f"{database.group} has no backups configured. Run 'cluster postgresql setup-backups'.", "no-backups")
+
+
+def await_operation(database: Database, operation: str, name: str) -> None:
+    """Wait for an operation of ``Cluster.progress``, however long it takes."""
+    database.call.watch(operation, name)
+    ended = database.call.session.client.wait_for(operation, name)
+    if ended["progress"] != "done":
+        raise failure(f"{name}: {str(ended['why']).rstrip('.')}. Correct that, and repeat the command.")
+    database.refresh()
+
+
+def time_text(unix_s: float) -> str:
+    """Format a time as ``restore --time`` accepts it. The result for 0 is empty."""
+    return f"{datetime.fromtimestamp(unix_s, UTC):%Y-%m-%d %H:%M:%S} UTC" if unix_s else ""

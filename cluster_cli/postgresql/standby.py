@@ -1,0 +1,163 @@
+"""``cluster postgresql follow`` and ``promote``: standby clusters."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+import click
+
+from cluster_cli.grammar.syntax import Assignment, Option
+from cluster_cli.postgresql.database import Database, failure, require_release, run_job
+from cluster_cli.render import Screen
+from cluster_cli.secret_options import read_secret
+from cluster_cli.verbs.call import Call
+from cluster_cli.verbs.parameters import FILE, GROUP, SETTING, TEXT, Subject, Word, argument, flag, option
+
+TRUSTED_S: Final = 60
+"""An older shutdown of the source may have been a restart with another address or firewall."""
+WAIT_IN_JOB_S: Final = 20.0
+RESTART_GRACE_S: Final = 2.0
+"""A source that has shut down gets this long to show that it was only restarting or switching over."""
+
+commands: Final = Subject("postgresql", "")
+
+
+@commands.change("follow")
+@argument("group", GROUP)
+@option("--address", Word("address/prefix"), "The floating address of the new database.", required=True)
+@option("--source", TEXT, "The external primary: 'host=HOST,HOST port=PORT user=USER'.")
+@option("--password-file", FILE, "A file with the password of that user, or - for standard input.")
+@option("--slot", Word("name"), "Use the slot NAME_node on the source for each node.")
+@option("--stanza", Word("name"), "Read this pgBackRest stanza of the source.")
+@option("--repository", Word("path"), "The path of the source's pgBackRest repository.")
+@option("--option", SETTING, "A pgBackRest option for that repository. Can be repeated.", "options", multiple=True)
+@option("--secret-file", Word("name=file"), "A secret pgBackRest option. Can be repeated.", "secrets", multiple=True)
+@option("--folder", Word("path"), "The directory on every node; by default /var/lib/postgresql/GROUP.", "directory")
+@click.option("--port", type=click.IntRange(1, 65_535), default=5432, help="The TCP port of the new database.")
+@option("--programs", Word("path"), "The directory of the PostgreSQL programs, if they are not the distribution's.")
+def follow(call: Call, group: str, address: str, directory: str | None, port: int, **source: Any) -> Screen:
+    """Create a standby cluster that follows an external primary or its archive.
+
+    It serves read-only clients until 'cluster postgresql promote'.
+    """
+    require_release(call)
+    if any(each["name"].casefold() == group.casefold() for each in call.session.call("Group", "status")):
+        remedy = "Choose another name, or see 'cluster postgresql status' if it is the standby cluster."
+        raise failure(f"The group {group} exists already. {remedy}", "bad-argument")
+    values, directory = _source_values(**source), directory or f"/var/lib/postgresql/{group}"
+    _check_nodes(call, {**values, "Folder": directory, "Port": port})
+    if call.dry_run:
+        return Screen(text=f"Every node that is up can follow the source into {directory}.", data={"group": group})
+    template = {"address": address, "folder": directory, "port": str(port), "new": "0"}
+    assigned = tuple(Assignment(name=name, text=text, parts=(text,)) for name, text in template.items())
+    call.run("group", group, create=True, template=Option(name="", argument="postgresql-ha", assignments=assigned))
+    database = Database(call, group)
+    database.set(values)
+    call.session.change("Group", "online", group)
+    call.session.clear_notes()
+    for name in (database.replica_group, group):
+        if not database.await_group("online", name, optional=True):
+            return Screen(text=f"{group} is copying its source.", data={"group": group})
+    return Screen(text=f"{group} is a standby cluster, and serves read-only clients.", data={"group": group})
+
+
+def _source_values(
+    *, source: str | None, stanza: str | None, options: Sequence[Assignment], secrets: Sequence[str], **given: Any
+) -> dict[str, Any]:
+    if not source and not stanza:
+        raise click.UsageError("Give --source, or --stanza with --repository, or both.")
+    if bool(stanza) != bool(given["repository"] or options):
+        raise click.UsageError("--stanza and --repository belong together.")
+    path = [f"repo1-path={given['repository']}"] if given["repository"] else []
+    files = (each.partition("=") for each in secrets)
+    values = {
+        "Source": source,
+        "SourcePassword": given["password_file"] and read_secret("SourcePassword", given["password_file"]),
+        "SourceSlot": given["slot"],
+        "SourceStanza": stanza,
+        "SourceOptions": [*path, *(f"{each.name}={each.text}" for each in options)],
+        "SourceSecrets": [f"{name}={read_secret(name, file)}" for name, _, file in files],
+        "ProgramFolder": given["programs"],
+    }
+    return {"Standby": 1, "Readable": 1, **{name: value for name, value in values.items() if value}}
+
+
+def _check_nodes(call: Call, values: Mapping[str, Any]) -> None:
+    problems: dict[str, list[str]] = {}
+    for node in call.session.call("Node", "status"):
+        if node["state"] != "Down":
+            call.busy(f"Checking {node['name']}...")
+            for problem in run_job(call, "", node["name"], "standby.check_source", {"given": values}):
+                problems.setdefault(problem, []).append(node["name"])
+    if problems:
+        found = " ".join(f"{', '.join(nodes)}: {problem.rstrip('.')}." for problem, nodes in problems.items())
+        raise failure(f"{found} Nothing was created.", "check-failed")
+
+
+@commands.change("promote")
+@argument("group", GROUP)
+@flag("--when-source-stops", "Wait until the source has been shut down, and promote at once.", "waits")
+def promote(call: Call, group: str, waits: bool) -> Screen:
+    """Make a standby cluster an independent database that accepts writes.
+
+    This needs --force unless the source was shut down cleanly and all of its WAL has arrived.
+    """
+    database = Database(call, group)
+    properties = database.properties()
+    if not properties.get("Standby"):
+        remedy = "To change its primary, use 'cluster group move'. If it is offline, use 'cluster group start'."
+        raise failure(f"{database.group} is not a standby cluster. {remedy}", "bad-argument")
+    if waits and not properties.get("Source"):
+        raise click.UsageError("--when-source-stops needs a standby cluster that streams from its source.")
+    state = _newest(database, waits=waits and not call.dry_run)
+    risk = _risk(state)
+    if call.dry_run:
+        return Screen(text=f"{state['node']} would be promoted. {risk or 'No commit would be lost.'}", data=state)
+    if risk:
+        call.require_force(risk)
+    database.change_group("offline", database.group)
+    values = {"Standby": 0, **dict.fromkeys(name for name in properties if name.startswith("Source"))}
+    # One atomic change, so that an interruption cannot leave the promotion to a node with less WAL.
+    call.session.change_many([database.change_of(values), ("Group", "online", database.group, state["node"])])
+    database.await_group("online", database.group)
+    call.session.clear_notes()
+    call.session.advise("Keep the source stopped. Set up backups with 'cluster postgresql setup-backups'.")
+    outcome = f"continues from {state['end']}" if risk else "has every commit of the source"
+    return Screen(text=f"{database.group} accepts writes on {state['node']}, and {outcome}.", data=state)
+
+
+def _newest(database: Database, *, waits: bool) -> dict[str, Any]:
+    """Return the state of the node with the most WAL. The group's owner is preferred."""
+    nodes = sorted((each["name"] for each in database.nodes if each["role"]), key=lambda name: name != database.owner)
+    if not nodes:
+        raise failure(f"No replica of {database.group} is online. See 'cluster postgresql status'.", "no-data")
+    if waits:
+        database.call.session.progress("Waiting for the source to shut down. Stop it now.")
+    while True:
+        state = database.job(nodes[0], "standby.inspect", wait_s=WAIT_IN_JOB_S if waits else 0)
+        if state["complete"] or waits:
+            time.sleep(RESTART_GRACE_S)
+        states = [database.job(node, "standby.inspect") for node in nodes]
+        if not waits or not any(each["source_running"] for each in (state, *states)):
+            break
+    best = max(states, key=lambda each: each["position"])
+    return {**best, "source_running": any(each["source_running"] for each in states)}
+
+
+def _risk(state: Mapping[str, Any]) -> str:
+    if state["source_running"]:
+        return "The source is still running, so there would be two primaries whose data diverge. Stop it first."
+    if state["complete"] and (state["source_unreachable"] or state["silent_s"] > TRUSTED_S):
+        return (
+            f"All WAL up to a clean shutdown of the source arrived {state['silent_s']} s ago, but the source may have"
+            " been started again out of reach. Make sure that it has stayed stopped."
+        )
+    if state["complete"]:
+        return ""
+    commit = f", with a last commit at {state['last_commit']}" if state["last_commit"] else ""
+    return (
+        f"The WAL received from the source ends without a clean shutdown, at {state['end']}{commit}. Later commits"
+        " would be lost. Make sure that the source is stopped and stays stopped."
+    )

@@ -1,0 +1,68 @@
+"""``cluster postgresql status``: the role, state and lag of each server, the backups, and the problems."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from cluster_cli.postgresql.database import Database
+from cluster_cli.render import Screen
+from cluster_cli.verbs import databases, overview, tables, terminal
+from cluster_cli.verbs.call import Call
+from cluster_cli.verbs.errors import ExitCode
+from cluster_cli.verbs.parameters import GROUP, Subject, argument, flag
+
+commands: Final = Subject("postgresql", "")
+
+_HEADINGS: Final = ("NODE", "ROLE", "STATE", "IN SYNC", "TL", "LSN", "RECEIVE LAG", "REPLAY LAG", "VERSION", "NOTES")
+
+
+@commands.query("status")
+@argument("group", GROUP)
+@flag("--check", "Exit with code 3 unless the health is ok.")
+def status(call: Call, group: str, check: bool) -> Screen:
+    """Show the role, state and lag of each server, and the last backup."""
+    parts = Database(call, group)
+    names = (parts.group, parts.replica_group, *parts.reader_groups)
+    own, *others = (call.session.call("Group", "health", name) for name in names)
+    database, problems = own["database"], [*own["problems"]]
+    problems += [each for other in others for each in other["problems"] if each not in problems]
+    health = "degraded" if own["health"] == "ok" and any(each["health"] != "ok" for each in others) else own["health"]
+    if check and health != "ok":
+        call.exit_code = ExitCode.UNHEALTHY
+    readers = [{"node": each["node"], "addresses": each["addresses"]} for each in others if _serves_readers(each)]
+    facts = [
+        ("Database", parts.group),
+        ("Health", health),
+        ("State", overview.state_of(own)),
+        ("Address", own["addresses"]),
+        ("Read address", [f"{address} on {each['node']}" for each in readers for address in each["addresses"]]),
+        ("Durability", database["durability"]),
+        ("Last backup", databases.last_backup(database) or "not set up"),
+        ("Last full backup", databases.age(database, "last_full_backup_s")),
+        ("Archive backlog", databases.backlog(database)),
+    ]
+    lines = [*tables.facts(facts, call.paint), ""]
+    lines += terminal.table(_HEADINGS, [_row(each) for each in database["nodes"]], call.paint)
+    lines += overview.problem_section(problems, database["at_ms"], call.paint)
+    data = {**database, "health": health, "addresses": own["addresses"], "readers": readers, "problems": problems}
+    return Screen(text="\n".join(lines), data=data)
+
+
+def _serves_readers(group: databases.Data) -> bool:
+    return not group["parallel"] and group["observed"] == "Online"
+
+
+def _row(node: databases.Data) -> list[str]:
+    cells = (
+        node["node"],
+        node["role"],
+        databases.state(node),
+        "" if node["in_sync"] is None or node["role"] == "primary" else "yes" if node["in_sync"] else "no",
+        node["timeline"],
+        node["lsn"],
+        databases.lag(node, "receive"),
+        databases.lag(node, "replay"),
+        node["version"],
+        ", ".join(node["notes"]),
+    )
+    return [str(each or "-") for each in cells]

@@ -1,0 +1,144 @@
+"""A recovery beside a running server, with the real pgBackRest and without a cluster."""
+
+import contextlib
+import shutil
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from clussvc.model.errors import ClusterError
+from clussvc.resources.types.postgresql.backup import pgbackrest, staging
+from clussvc.resources.types.postgresql.jobs import backup, restore
+from clussvc.resources.types.postgresql.jobs.job import Job
+from clussvc.resources.types.postgresql.server import data_sets
+from clussvc.resources.types.postgresql.server.conf_files import conf_text
+from tests.postgresql.backup_site import needs_pgbackrest
+
+pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.xdist_group("staging"), needs_pgbackrest]
+
+
+def run(context, program, *arguments):
+    done = context.run([context.programs / program, "-D", context.layout.data, *arguments])
+    assert not done.status, done.output
+
+
+def sql(context, *statements):
+    with context.layout.connect(60) as session:
+        return [session.query(each) for each in statements][-1]
+
+
+@pytest.fixture(scope="module")
+def context():
+    """A server with a WAL directory. Since its backup, it has dropped a tablespace and raised a limit."""
+    with tempfile.TemporaryDirectory(prefix="clussvc-staging-") as directory:
+        values = {"Folder": directory, "Port": 5432, "User": "postgres", "ProgramFolder": "", "BackupStanza": "SQL"}
+        values["BackupOptions"] = (f"repo1-path={directory}/repository",)
+        context = Job(node="NODE1", values=values, other_values=values, progress=lambda _: None)
+        layout, log = context.layout, f"--log={directory}/log"
+        for name in ("", "dropped", "created", pgbackrest.STATE):
+            data_sets.make_directory(layout, layout.directory / name)
+        layout.write(pgbackrest.CONFIG, pgbackrest.config_text(values))
+        run(context, "initdb", "--no-sync", "--wal-segsize=1", f"--waldir={directory}/wal")
+        settings = ["listen_addresses=", f"unix_socket_directories={directory}", "fsync=off", "archive_mode=on"]
+        layout.write(
+            "data/postgresql.conf",
+            conf_text(None, [*settings, f"archive_command={pgbackrest.archive_command(values)}"]),
+        )
+        run(context, "pg_ctl", log, "start")
+        try:
+            backup.create_stanza(context, {})
+            sql(context, f"create tablespace dropped location '{directory}/dropped'")
+            backup.take(context, "full")
+            sql(context, "drop tablespace dropped")
+            run(context, "pg_ctl", log, "--options=-c max_connections=150", "restart")
+            for _ in range(2):
+                backup.archive_now(context)
+            yield context
+        finally:
+            run(context, "pg_ctl", "--mode=immediate", "stop")
+
+
+def latest(context):
+    return restore.stage(context, {"kind": "latest"}, {}, is_copy=False)
+
+
+def segments(context):
+    return sorted(context.layout.directory.glob("repository/archive/SQL/*/*/*.lz4"))
+
+
+@contextlib.contextmanager
+def mode(path: Path, bits: int):
+    before = path.stat().st_mode
+    path.chmod(bits)
+    try:
+        yield
+    finally:
+        path.chmod(before)
+
+
+def test_an_unreadable_repository_is_not_taken_for_an_empty_one(context):
+    with mode(context.layout.directory / "repository", 0), pytest.raises(ClusterError, match="Permission denied"):
+        latest(context)
+
+
+def test_a_wrong_passphrase_is_named(context):
+    with pytest.raises(ClusterError, match="repo1-cipher-pass is wrong"):
+        backup.check_setup(context, {"BackupSecrets": ["repo1-cipher-type=aes-256-cbc", "repo1-cipher-pass=x"]})
+
+
+def test_a_restore_needs_room(context, monkeypatch):
+    monkeypatch.setattr(staging, "RESERVE_BYTES", shutil.disk_usage(context.layout.data).total)
+
+    with pytest.raises(ClusterError, match="MiB are free"):
+        restore.stage(context, {"kind": "name", "value": "x"}, {}, is_copy=False)
+
+
+def test_a_gap_is_not_taken_for_the_end_of_the_archive(context):
+    missing = segments(context)[-2]
+    hidden = missing.rename(context.layout.directory / "hidden")
+    try:
+        with pytest.raises(ClusterError, match="has a gap"):
+            latest(context)
+    finally:
+        hidden.rename(missing)
+
+    assert [] == list(context.layout.directory.glob("*restore*"))
+
+
+def test_a_replay_continues_after_the_archive_has_failed(context):
+    directory = context.layout.directory
+    with mode(segments(context)[-1], 0), pytest.raises(ClusterError, match="cannot be used"):
+        latest(context)
+    (directory / "data.restore/same").touch()
+
+    assert latest(context)["last_commit"]
+    assert (directory / "data.restore/same").exists()
+    assert [directory / "wal.clussvc-restore"] == list(data_sets.links_in(directory / "data.restore").values())
+
+
+def test_a_time_just_before_drop_database_is_refused_with_a_target_that_works(context):
+    ((oid,),) = sql(context, "create database shop", "select oid from pg_database where datname = 'shop'")
+    ((before,),) = sql(context, "select pg_switch_wal()", "select now()")
+    sql(context, "drop database shop")
+    backup.archive_now(context)
+
+    with pytest.raises(ClusterError, match="already destroyed shop") as refused:
+        restore.stage(context, {"kind": "time", "value": before}, {}, is_copy=False)
+    lsn = refused.value.message.partition("--lsn ")[2].partition(",")[0]
+    restore.stage(context, {"kind": "lsn", "value": lsn}, {}, is_copy=False)
+
+    assert (context.layout.directory / f"data.restore/base/{oid}/PG_VERSION").exists()
+
+
+def test_a_replay_never_writes_to_a_tablespace_of_the_running_server(context):
+    location = context.layout.directory / "created"
+    table = "create table public.t tablespace created as select 1"
+    sql(context, f"create tablespace created location '{location}'", table, "checkpoint")
+    backup.archive_now(context)
+    before = {each: each.stat().st_mtime_ns for each in location.rglob("*")}
+
+    with pytest.raises(ClusterError, match="a tablespace was created"):
+        latest(context)
+
+    assert before == {each: each.stat().st_mtime_ns for each in location.rglob("*")}

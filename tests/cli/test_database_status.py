@@ -1,0 +1,136 @@
+"""The figures of PostgreSQL replicas in status, health, metrics and health checks."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from clussvc.global_update.result import with_resources
+from clussvc.groups.replica_users import reads_delayed_replica
+from clussvc.health.assessment import Assessment
+from clussvc.health.replication import replications
+from clussvc.health.report import group_report
+from clussvc.metrics.database_health import database_health
+from clussvc.metrics.databases import database_families
+from clussvc.metrics.replication import replication_families
+from clussvc.model.resources.replicas import NOT_STREAMING, ReplicaStatus
+from clussvc.model.states import ResourceState
+from cluster_cli.verbs.databases import summary
+from tests.cli.test_aliases import access, cluster  # noqa: F401
+from tests.unit.health.samples import ISOLATED, MEMBER
+
+# ruff: noqa: F811 -- the imported fixtures are parameters
+
+PRIMARY = {"in_recovery": 0, "server_version": 170_004, "archive_backlog": 3, "archive_backlog_age_s": 120}
+LAGGING = {"in_recovery": 1, "streaming": 1, "receive_lag_bytes": 0, "receive_lag_ms": 0}
+LAGGING |= {"replay_lag_bytes": 2_048, "replay_lag_ms": 3_000}
+
+
+@pytest.fixture
+def config(access, cluster):
+    """A database with its primary on NODE1, and with NODE3 out of sync."""
+    values = "address=192.0.2.50/24", "read=192.0.2.51/24"
+    cluster("group", "SQL", "/create", "/node:NODE1", "/template:postgresql-ha", *values)
+    cluster("group", "SQL", "/online:NODE1")
+    return changed(access.config(), "SQL Primary", in_step=(1, 2))
+
+
+def changed(config, name, values=None, **fields):
+    base = config.resource_named(name)
+    members = (each for each in config.resources.values() if base.id in (each.id, each.instance_of))
+    return with_resources(
+        config, [replace(one, private={**one.private, **(values or {})}, **fields) for one in members]
+    )
+
+
+def figures(config, *by_node):
+    replicas = replications(config)[0].replicas
+    return {(each.node.id, each.resource.id): own for each, own in zip(replicas, by_node, strict=False)}
+
+
+def assessed(config, *by_node, view=MEMBER):
+    return Assessment(config, view, 10_000_000, figures=figures(config, *by_node))
+
+
+def line(found):
+    return summary(group_report(found, found.config.group_named("SQL"))["database"])
+
+
+def samples(found, name):
+    families = (*database_families(found), *replication_families(found, known=found.is_current))
+    return [one.value for each in families if each.name == f"clussvc_{name}" for one in each.samples]
+
+
+def codes(config):
+    return {each.code for each in assessed(config).problems}
+
+
+def test_backups_lag_and_clone_progress_are_shown(config):
+    config = changed(config, "SQL Replica", {"BackupStanza": "sql", "RemoteApply": 1})
+    config = changed(config, "SQL Primary", {"SynchronousCount": 1, "Strict": 1})
+    config = changed(config, replications(config)[0].replicas[2].resource.name, state=ResourceState.ONLINE_PENDING)
+    measured = PRIMARY | {"last_backup_s": 2_800}, LAGGING, {"clone_percent": 42}
+    assert line(found := assessed(config, *measured)) == (
+        "NODE1 primary, NODE3 cloning 42%, NODE2 in sync (replay lag 2KiB/3s); synchronous (any 1, strict, "
+        "remote_apply); last backup: 2h ago; archive backlog: 3 files, up to 2min old"
+    )
+    names = "replica_clone_ratio", "replica_replay_lag_seconds", "postgresql_last_backup_timestamp_seconds"
+    assert [samples(found, each) for each in names] == [[0.42], [3], [2_800]]
+    assert not any(samples(assessed(config, *measured, view=ISOLATED), each) for each in names)
+
+
+@pytest.mark.parametrize(
+    "values", [{"Delays": ("NODE3=60",)}, {"NeverSynchronous": ("NODE3",)}, {"NeverPromoted": ("NODE3",)}]
+)
+def test_a_deliberately_excluded_replica_is_a_problem_only_if_it_should_stream(config, values):
+    assert "replication-degraded" in codes(config)
+    config = changed(config, "SQL Replica", values)
+    assert not codes(config)
+    assert samples(assessed(config), "sync_replicas_wanted") == [1]
+    assert reads_delayed_replica(config, config.resource_named("SQL Reader"), 3) == ("Delays" in values)
+    config = changed(config, "SQL Primary", standings=(ReplicaStatus(node="NODE3", fitness=0, words=NOT_STREAMING),))
+    assert codes(config) == (set() if "Delays" in values else {"replica-not-streaming"})
+
+
+def test_strict_mode_without_a_replica_is_a_failure(config):
+    assert assessed(changed(config, "SQL Primary", {"Strict": 1}, in_step=(1,))).health.value == "failed"
+
+
+def test_a_standby_cluster_has_no_primary(config):
+    config = changed(changed(config, "SQL Replica", {"Standby": 1}), "SQL Primary", in_step=())
+    assert not codes(config)
+    assert line(assessed(config)) == "NODE1 standby, NODE2 standby, NODE3 standby; standby cluster"
+    assert samples(assessed(config), "replica_primary") == [0, 0, 0]
+    for role, status in (("primary", 503), ("replica", 200)):
+        assert database_health(config, MEMBER, figures(config, LAGGING), f"SQL/{role}", "").status == status
+
+
+def test_health_checks(config):
+    def statuses(target, measured=(PRIMARY, LAGGING, LAGGING), view=MEMBER):
+        path, _, query = target.partition("?")
+        views = (replace(view, node=each) for each in (1, 2, 3))
+        return [database_health(config, each, figures(config, *measured), path, query).status for each in views]
+
+    assert statuses("SQL/primary") == statuses("sql/read-write") == [200, 503, 503]
+    assert statuses("SQL/replica") == statuses("SQL%20Replicas/replica?lag=2kB&lag=3s") == [503, 200, 200]
+    assert statuses("SQL/read-only?lag=2047") == statuses("SQL/read-only?lag=1MB&lag=2999ms") == [200, 503, 503]
+    assert (statuses("SQL/sync"), statuses("SQL/async")) == ([503, 200, 503], [503, 503, 200])
+    unfit = LAGGING, {"in_recovery": 1, "streaming": 0}, LAGGING | {"delay_ms": 1}
+    assert statuses("SQL/read-only", unfit) == statuses("SQL/read-only", ()) == [503] * 3
+    assert statuses("SQL/read-only", view=ISOLATED) == [503] * 3
+    for query in ("lag=", "lag=-1", "lag=1m", "lag=1.5s", "lga=1", f"lag={'9' * 5_000}"):
+        assert statuses(f"SQL/replica?{query}") == [400] * 3
+    assert statuses("SQL/boss") == statuses("NONE/primary") == statuses("SQL%20Read/replica") == [404] * 3
+
+
+def test_the_status_command_shows_missing_figures_as_unknown(config, access, cluster):
+    access.figures = lambda _nodes: figures(config, PRIMARY, LAGGING)
+    nodes = json.loads(cluster("postgresql", "status", "SQL", "--output", "json"))["nodes"]
+    assert [(each["state"], each["replay_lag_ms"]) for each in nodes] == [
+        ("running", None),
+        ("streaming", 3_000),
+        ("unknown", None),
+    ]
+    assert all(each in cluster("postgresql", "status", "SQL Replicas") for each in (" 17.4 ", " 2KiB/3s ", "3 files"))

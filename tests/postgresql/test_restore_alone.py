@@ -1,0 +1,64 @@
+"""Backups and interrupted restores on a single node, which has the only copy of the data."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from cluster_cli.lab.lab import NETWORK, eventually
+from tests.lab.replicated_database import MOUNT_POINT
+from tests.postgresql.backup_site import needs_pgbackrest, running_site
+
+pytestmark = [pytest.mark.root, pytest.mark.slow, needs_pgbackrest]
+
+
+def crash_at(site, pattern, *words):
+    """Run a restore, cut the power when a file appears, and boot again."""
+    node = site.lab[1]
+    with ThreadPoolExecutor() as pool:
+        interrupted = pool.submit(site.refusal, "restore", *words, "--force")
+        eventually(lambda: list(node.directory.glob(f"sql/{pattern}")), f"{pattern} exists", timeout_s=60)
+        node.crash()
+        interrupted.result()
+    site.boot(node)
+    site.cluster.wait_all_up()
+
+
+def test_no_crash_loses_the_only_copy(directory):
+    with running_site(directory, 1) as site:
+        site.do("setup-backups", "--repository", site.repository)
+        target = "--lsn", site.sql("select pg_current_wal_insert_lsn()")
+        site.sql("create table later as select 7")
+        copy = "--into", "COPY", "--address", f"{NETWORK}.202/24", "--port", 5433
+        assert site.do("restore", *target, *copy, "--dry-run")["backup"]
+        assert "COPY" not in site.command("group")
+
+        crash_at(site, "data.restore/base", *target)
+        site.wait_in_sync(site.lab[1])
+        assert "7" == site.sql("table later")
+
+        crash_at(site, "data.before-restore-*", *target)
+        site.do("restore", "--undo", "--force")
+        assert "7" == site.sql("table later")
+
+
+def test_latest_drops_no_commit_of_a_running_database(directory):
+    with running_site(directory / "latest", 1) as site, ThreadPoolExecutor() as pool:
+        site.do("setup-backups", "--repository", site.repository)
+        files = site.lab[1].directory / "sql"
+        refused = pool.submit(site.refusal, "restore", "--latest", "--force")
+        eventually((files / "data.restore").exists, "the restore has begun")
+        segments = max(site.repository.glob("archive/SQL/*/0*/"))
+        segments.chmod(0o500)
+        site.sql("create table later as select 7")
+        assert "lacks the newest commits" in refused.result()
+        segments.chmod(0o750)
+
+        client = site.client()
+        try:
+            client.wait_for(10, since_s=0)
+            site.do("restore", "--latest", "--force")
+        finally:
+            client.stop()
+
+        assert "7" == site.sql("table later")
+        assert not client.lost(site.primary, MOUNT_POINT)
