@@ -188,7 +188,7 @@ def run(args: Sequence[str]) -> int:
     try:
         return int(line.command.main(words, name, standalone_mode=False, **settings))
     except click.ClickException as problem:
-        message = masked_text(problem.format_message())
+        message = masked_text(problem.format_message().replace("\n\t", " "))  # click lists choices on separate lines.
         print_failure(f"{message}{'' if message.endswith(('.', '?', ')')) else '.'} See '{name} --help'.")
         return ExitCode.USAGE
     except click.Abort:

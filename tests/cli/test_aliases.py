@@ -109,9 +109,11 @@ def test_an_export_has_aliases_only_if_every_node_can_apply_them(access, cluster
     assert "PostgreSQL Primary" not in json.dumps(with_aliases(taken, stored))
 
 
-def test_the_replaced_template_is_not_offered_and_differs_only_in_its_names(cluster):
+def test_the_replaced_template_is_not_offered_and_differs_only_in_its_names_and_the_log(cluster):
     values = {"address": "192.0.2.50/24", "read": "192.0.2.51/24", "password": "secret"}
     old, new = (templates.find(name).resources_for("DB", values) for name in ("postgresql-copies", "postgresql-ha"))
+    replica = next(change for change in new if change[:3] == ("Resource", "create", "DB Replica"))
+    assert "LogFile" == replica[-1].pop()["name"]
     renamed = json.dumps(old)
     for before, after in (("Copies", "Replicas"), ("Copy", "Replica"), ("Leader", "Primary")):
         assert f'"DB {before}"' in renamed

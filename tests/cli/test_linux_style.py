@@ -212,7 +212,7 @@ OF_DATABASES = (
     ),
     *("configure-node WEB NODE1 --delay 1h", "slot-create WEB s", "slot-drop WEB s", "reinit WEB NODE1"),
     *("setup-backups WEB --repository /r", "restore WEB --latest", "discard WEB label", "upgrade WEB --to 18"),
-    *("slot-sync WEB", "adopt WEB --rollback", "follow WEB --address 192.0.2.1/24 --source host=a"),
+    *("slot-sync WEB on", "adopt WEB --rollback", "follow WEB --address 192.0.2.1/24 --source host=a"),
 )
 """tests/postgresql runs these commands with real databases."""
 

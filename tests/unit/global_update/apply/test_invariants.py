@@ -14,6 +14,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from clussvc.global_update.apply.entry import Applied, apply
+from clussvc.global_update.checks.names import with_existing_name
 from clussvc.global_update.instances import with_instances
 from clussvc.global_update.updates import (
     AddDependency,
@@ -599,7 +600,8 @@ def test_repeating_requests_changes_nothing(steps: list[Step], data: st.DataObje
         assert again.config is config
         assert () == again.records
         stored = config.recent[RequestId(f"law-{request}")]
-        assert again.refusal == (stored and replace(stored, message=plain_wording(stored.message)))
+        reworded = stored and with_existing_name(config, replace(stored, message=plain_wording(stored.message)))
+        assert again.refusal == reworded
 
 
 @given(updates=st.lists(LEAVES, max_size=12))
