@@ -95,7 +95,7 @@ class PostgreSQLHandler(Handler):
             raise Refused(reports.bad_argument("A job id consists of 8 to 64 hexadecimal digits."))
         answer = self.access.inquire({"topic": JOB_TOPIC, "id": job_id, **more}, [node.name])[node.name]
         if "silent" in answer:
-            message = f"{node.name} did not answer: {answer['silent']}. Start the node."
+            message = f"{node.name} did not answer: {answer['silent']}. Repeat the command when the node is up."
             raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
         return dict(answer["state"])
 

@@ -44,11 +44,13 @@ class Repository:
             shutil.chown(output.name, str(self.values["User"]))
             argv = pgbackrest.command(self.values, *_WARNINGS_TO_STDERR, *arguments)
             done = self._run(["sh", "-c", 'exec "$@" >"$0"', output.name, *argv])
-            if found := re.search(r"configuration file contains (.*option '.*')", done.output):
+            text = output.read()
+            # Newer versions warn about the configuration on standard output, whatever the log levels are.
+            if found := re.search(r"WARN: configuration file contains (.*option '.*')", f"{done.output}\n{text}"):
                 raise ClusterError(FAILED, f"pgBackRest rejects the {found[1]}. Correct or remove it")
             if done.status:
                 raise self.failure(pgbackrest.failure_reason(done.output))
-            return output.read()
+            return text
 
     def failure(self, reason: str) -> ClusterError:
         """Return the error for a failed access."""
