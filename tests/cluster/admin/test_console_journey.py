@@ -135,7 +135,7 @@ def move(page, group, node):
         page.get_by_label("Target node").select_option(node)
         expect_text(page, f"/moveto:{node}", "dialog")
         confirm(page, "Move")
-    expect_text(page, re.compile(f"Observed stateOnline.*Node{node}"), "main .stats")
+    expect_text(page, re.compile(f"Observed stateOnline.*Node{node}"), "main .stats >> nth=0")
 
 
 def move_database(page, node):
