@@ -15,8 +15,8 @@ from cluster_cli.secret_options import read_secret
 from cluster_cli.verbs.call import Call
 from cluster_cli.verbs.parameters import FILE, GROUP, SETTING, TEXT, Subject, Word, argument, flag, option
 
-TRUSTED_S: Final = 60
-"""An older shutdown of the source may have been a restart with another address or firewall."""
+RECONNECT_TIMEOUT_S: Final = 20.0
+"""How long the nodes may take to stream again after the source has restarted or switched over."""
 WAIT_IN_JOB_S: Final = 20.0
 RESTART_GRACE_S: Final = 2.0
 """A source that has shut down gets this long to show that it was only restarting or switching over."""
@@ -102,7 +102,7 @@ def _check_nodes(call: Call, values: Mapping[str, Any]) -> None:
 def promote(call: Call, group: str, waits: bool) -> Screen:
     """Make a standby cluster an independent database that accepts writes.
 
-    This needs --force unless the source was shut down cleanly and all of its WAL has arrived.
+    This needs --force unless --when-source-stops sees the source shut down cleanly, and all of its WAL arrives.
     """
     database = Database(call, group)
     properties = database.properties()
@@ -111,10 +111,16 @@ def promote(call: Call, group: str, waits: bool) -> Screen:
         raise failure(f"{database.group} is not a standby cluster. {remedy}", "bad-argument")
     if waits and not properties.get("Source"):
         raise click.UsageError("--when-source-stops needs a standby cluster that streams from its source.")
-    state = _newest(database, waits=waits and not call.dry_run)
-    risk = _risk(state)
+    nodes = sorted((each["name"] for each in database.nodes if each["role"]), key=lambda name: name != database.owner)
+    if not nodes:
+        raise failure(f"No replica of {database.group} is online. See 'cluster postgresql status'.", "no-data")
+    if waits and call.dry_run:
+        state = _await_streaming(database, nodes)
+        return Screen(text=f"{database.group} would be promoted as soon as its source shuts down.", data=state)
+    state = _await_shutdown(database, nodes) if waits else _newest(database, nodes)
+    risk = _risk(state, watched=waits)
     if call.dry_run:
-        return Screen(text=f"{state['node']} would be promoted. {risk or 'No commit would be lost.'}", data=state)
+        return Screen(text=f"{risk} With --force, {state['node']} would be promoted.", data=state)
     if risk:
         call.require_force(risk)
     database.change_group("offline", database.group)
@@ -128,31 +134,52 @@ def promote(call: Call, group: str, waits: bool) -> Screen:
     return Screen(text=f"{database.group} accepts writes on {state['node']}, and {outcome}.", data=state)
 
 
-def _newest(database: Database, *, waits: bool) -> dict[str, Any]:
-    """Return the state of the node with the most WAL. The group's owner is preferred."""
-    nodes = sorted((each["name"] for each in database.nodes if each["role"]), key=lambda name: name != database.owner)
-    if not nodes:
-        raise failure(f"No replica of {database.group} is online. See 'cluster postgresql status'.", "no-data")
-    if waits:
-        database.call.session.progress("Waiting for the source to shut down. Stop it now.")
-    while True:
-        state = database.job(nodes[0], "standby.inspect", wait_s=WAIT_IN_JOB_S if waits else 0)
-        if state["complete"] or waits:
-            time.sleep(RESTART_GRACE_S)
-        states = [database.job(node, "standby.inspect") for node in nodes]
-        if not waits or not any(each["source_running"] for each in (state, *states)):
-            break
+def _newest(database: Database, nodes: Sequence[str]) -> dict[str, Any]:
+    """Return the state of the first node that has the most WAL."""
+    states = [database.job(node, "standby.inspect") for node in nodes]
     best = max(states, key=lambda each: each["position"])
     return {**best, "source_running": any(each["source_running"] for each in states)}
 
 
-def _risk(state: Mapping[str, Any]) -> str:
+def _await_streaming(database: Database, nodes: Sequence[str]) -> dict[str, Any]:
+    """Return the state of a node that streams from the source."""
+    deadline_s = time.monotonic() + RECONNECT_TIMEOUT_S
+    while time.monotonic() < deadline_s:
+        for node in nodes:
+            if (state := database.job(node, "standby.inspect"))["streaming"]:
+                return dict(state)
+    raise failure(
+        f"No node of {database.group} streams from the source, so commits may be missing. Repair the connection while"
+        " the source runs, or leave out --when-source-stops to see where the received WAL ends.",
+        "not-streaming",
+    )
+
+
+def _await_shutdown(database: Database, nodes: Sequence[str]) -> dict[str, Any]:
+    """Watch a stream until the source has stopped, and return the state of the node with the most WAL.
+
+    A shutdown record that arrived earlier proves nothing, because the source may have run again since then.
+    """
+    state = _await_streaming(database, nodes)
+    database.call.session.progress("Waiting for the source to shut down. Stop it now.")
+    while True:
+        while state["streaming"]:
+            state = database.job(state["node"], "standby.inspect", wait_s=WAIT_IN_JOB_S)
+        time.sleep(RESTART_GRACE_S)
+        newest = _newest(database, nodes)
+        if not state["source_running"] and not newest["source_running"]:
+            return newest
+        state = _await_streaming(database, nodes)
+
+
+def _risk(state: Mapping[str, Any], *, watched: bool) -> str:
+    """Return what a promotion could lose. ``watched`` means that the command has seen the stream end."""
     if state["source_running"]:
         return "The source is still running, so there would be two primaries whose data diverge. Stop it first."
-    if state["complete"] and (state["source_unreachable"] or state["silent_s"] > TRUSTED_S):
+    if state["complete"] and (state["source_unreachable"] or not watched):
         return (
-            f"All WAL up to a clean shutdown of the source arrived {state['silent_s']} s ago, but the source may have"
-            " been started again out of reach. Make sure that it has stayed stopped."
+            f"All WAL up to a clean shutdown of the source arrived {state['silent_s']} s ago. If the source has run"
+            " since then, its later commits would be lost. Make sure that it has stayed stopped."
         )
     if state["complete"]:
         return ""

@@ -1,11 +1,12 @@
 """Standby clusters: a migration from a running Patroni, and a second database that follows only an archive."""
 
-from concurrent.futures import ThreadPoolExecutor
+import subprocess
+import sys
 
 import pytest
 
 from benchmarks.peers.patroni import SETTINGS, Patroni
-from cluster_cli.lab.lab import NETWORK, PREFIX, Lab
+from cluster_cli.lab.lab import NETWORK, PREFIX, Lab, environment
 from tests.lab.commit_client import PROGRAMS, as_postgres
 from tests.lab.replicated_database import MOUNT_POINT
 from tests.postgresql.support import await_result, run, shared_directory, shell, sql
@@ -32,8 +33,25 @@ def assert_no_promotion_while_the_source_refuses_logins(node, source):
     sql(source, "alter role copies nologin")
     as_postgres(source, f"{PROGRAMS}/pg_ctl", "restart", "-D", f"{MOUNT_POINT}/data", "-l", f"{MOUNT_POINT}/log")
     assert "still running" in run(node, "postgresql", "promote", "SQL", status=1)
+    assert "No node of SQL streams" in run(node, "postgresql", "promote", "SQL", "--when-source-stops", status=1)
+    as_postgres(source, f"{PROGRAMS}/pg_ctl", "stop", "-D", f"{MOUNT_POINT}/data")
+    assert "If the source has run since then" in run(node, "postgresql", "promote", "SQL", status=1)
+    as_postgres(source, f"{PROGRAMS}/pg_ctl", "start", "-D", f"{MOUNT_POINT}/data", "-l", f"{MOUNT_POINT}/log")
     sql(source, "alter role copies login")
     await_result(source, "select count(*) from pg_stat_replication where state = 'streaming'", "3")
+
+
+def promote_when_stopped(node, source):
+    """Stop the source once the command asks for that, and return the rest of its output."""
+    argv = [sys.executable, "-m", "cluster_cli.main", "postgresql", "promote", "SQL", "--when-source-stops"]
+    variables = environment(CLUSSVC_SOCKET=str(node.socket))
+    with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=variables) as command:
+        try:
+            assert "Stop it now" in command.stdout.readline()
+            as_postgres(source, f"{PROGRAMS}/pg_ctl", "stop", "-D", f"{MOUNT_POINT}/data")
+            return command.stdout.read()
+        finally:
+            command.kill()
 
 
 def test_a_migration_from_patroni_loses_no_commit(patroni):
@@ -60,14 +78,12 @@ def test_a_migration_from_patroni_loses_no_commit(patroni):
 
         assert not source.run("patronictl", "-c", SETTINGS, "pause", "--wait").returncode
         assert_no_promotion_while_the_source_refuses_logins(node, source)
-        with ThreadPoolExecutor() as pool:
-            promoted = pool.submit(run, node, "postgresql", "promote", "SQL", "--when-source-stops")
-            as_postgres(source, f"{PROGRAMS}/pg_ctl", "stop", "-D", f"{MOUNT_POINT}/data")
-            assert "has every commit" in promoted.result()
+        promoted = promote_when_stopped(node, source)
+        assert "has every commit" in promoted
     finally:
         client.stop()
 
-    (node,) = (each for each in patroni.lab.nodes if each.name in promoted.result())
+    (node,) = (each for each in patroni.lab.nodes if each.name in promoted)
     acknowledged = {str(number) for number, _, _ in client.acknowledged()}
     assert len(acknowledged) > 100 and acknowledged <= set(sql(node, "table commits", **NEW).split())
     await_result(node, SYNCHRONOUS, "1", **NEW)

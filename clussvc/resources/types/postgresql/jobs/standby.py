@@ -123,6 +123,7 @@ def inspect(context: Job, *, wait_s: float = 0.0) -> dict[str, Any]:
         "position": [end.timeline, end.offset],
         "end": describe(end),
         "last_commit": last_commit,
+        "streaming": streaming == "t",
         "source_running": running,
         "source_unreachable": unreachable,
         "silent_s": _age_s(context, end, int(segment_bytes)),
