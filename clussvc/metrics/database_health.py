@@ -16,6 +16,7 @@ from clussvc.model.resources.figures import ClusterFigures
 from clussvc.model.view import LiveView
 
 ROLES: Final = ("primary", "read-write", "replica", "read-only", "sync", "async")
+_ALIASES: Final = {"leader": "primary", "master": "primary"}
 _BYTES: Final = {"": 1, "b": 1} | {
     f"{prefix}{suffix}": 1024**power for power, prefix in enumerate("kmgt", 1) for suffix in ("b", "ib")
 }
@@ -31,6 +32,7 @@ class _Limit:
 def database_health(config: Config, view: LiveView, figures: ClusterFigures, path: str, query: str) -> HealthStatus:
     """Return 200 if the local server has the role in ``path`` (``GROUP/ROLE``) and is within the limits, else 503."""
     name, _, role = path.rpartition("/")
+    role = _ALIASES.get(role, role)
     group = config.group_named(unquote(name, errors="strict"))
     services = (each for each in replications(observed(config, view), figures) if each.is_postgresql)
     service = next((each for each in services if group is not None and each.has(group)), None)

@@ -59,9 +59,8 @@ class DataExchange:
         self.unfinished: dict[str, Any] = max(journals, key=lambda each: each["stamp"], default={})
         """The journal of an interrupted exchange."""
         for name, state in self.states.items():
-            if state["is_mount"]:
-                problem = f"The data directory on {name} is a mount point, so it cannot be kept under another name"
-                raise failure(f"{problem}. Mount the disk at its parent, or restore with --into.", "not-supported")
+            if state["obstacle"]:
+                raise failure(f"{name}: {state['obstacle']}, or restore with --into.", "not-supported")
 
     def can_resume(self, request: Mapping[str, Any]) -> bool:
         """Return whether the same request was interrupted after its data were put in place."""

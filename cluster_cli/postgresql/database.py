@@ -89,7 +89,7 @@ class Database:
         self.call.busy(f"Waiting for {group} to be {operation}...")
         answer = self.call.session.client.wait_for(f"group {operation}", group, limit_s=limit_s)
         if answer["progress"] == "failed" and answer["final"]:
-            raise failure(f"{group} did not get {operation}: {answer['why']}")
+            raise failure(f"{group} did not {'come' if operation == 'online' else 'go'} {operation}: {answer['why']}")
         if answer["progress"] != "done" and limit_s:
             raise CommandFailed(STATUS_PENDING, f"{group} is not {operation} yet: {answer['why']}", "pending")
         return bool(answer["progress"] == "done")

@@ -154,7 +154,7 @@ def _check_mode(database: Database, before: Mapping[str, Any], after: Mapping[st
         call.require_force("Without strict mode, commits are acknowledged even if only the primary has them.")
     elif after.get("Strict") and database.primary_node and ready < (count or 1):
         call.require_force(
-            f"Strict mode would block all commits. Replicas in sync, besides the primary: {ready} of {count or 1}."
+            f"Strict mode would block all commits. Synchronous replicas required: {count or 1}, available: {ready}."
         )
     if count > (available := len(_candidates(database, after))):
         call.session.note(f"Only {available} of the replicas of {database.group} can be synchronous, not {count}.")

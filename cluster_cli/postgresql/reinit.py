@@ -30,9 +30,15 @@ def reinit(call: Call, group: str, node: str) -> Screen:
     if not database.primary_node and not database.properties().get("Standby"):
         raise failure(f"{database.group} has no primary, so the data on {node} may be needed. Start it first.")
     found = database.job(node, "replica.inspect")
+    if found["obstacle"]:
+        raise failure(f"{node}: {found['obstacle']}.", "not-supported")
     if not instance or not found["code"]:
-        remedy = f"Move away anything in {found['data']} there, and start the group {database.replica_group!r}."
-        raise failure(f"{node} has no data that a replica has used. {remedy}", "no-data")
+        wal = database.properties().get("WalFolder") or "its WAL directory"
+        raise failure(
+            f"{node} has no replica's data to replace. To build it, make sure that {found['data']}, {wal} and the"
+            f" tablespace directories are empty there, and start the group {database.replica_group!r}.",
+            "no-data",
+        )
     effect = f"The data in {found['data']} on {node} would be deleted and replaced."
     call.require_force(effect)
     result = {"group": database.group, "node": node}

@@ -144,7 +144,17 @@ class _Restore:
         return self._stage(self._database, node)
 
     def _plan(self, node: str) -> dict[str, Any]:
-        found = self._database.job(node, "restore.check_target", target=self._target, source=self._source)
+        database = self._database
+        found = database.job(node, "restore.check_target", target=self._target, source=self._source)
+        if database.primary_node and not (self._source or self._target["timeline"]):
+            own = database.job(database.primary_node, "restore.inspect")
+            if own["system"] == found["system"] and own["timeline"] < found["timeline"]:
+                raise failure(
+                    f"The archive has timeline {found['timeline']} from another server, while {database.group} is on"
+                    f" timeline {own['timeline']}. Keep that server from archiving, and give --timeline"
+                    f" {own['timeline']}.",
+                    "bad-target",
+                )
         return {**found, "node": node}
 
     def _summary(self, group: str, plan: Mapping[str, Any]) -> str:
@@ -219,7 +229,7 @@ def _undo(exchange: DataExchange, label: str | None, wanted: str | None) -> Scre
         raise failure(f"{label} on {node} may lack commits. {remedy}.", "data-outdated")
     if exchange.states[node]["version"] not in ("", sets[node]["version"]):
         raise failure(f"{label} is from PostgreSQL {sets[node]['version']}. Undo the upgrade first.", "other-database")
-    effects = [f"{database.group} is to return to {label} on {node}."]
+    effects = [f"Plan: revert {database.group} to the kept data {label} on {node}."]
     effects += ["This discards all commits since then, and disconnects all clients. The present data are kept."]
     preview = _announce(database.call, [*effects, *exchange.warnings()], {"label": label, "node": node}, risky=True)
     return preview or _outcome(exchange.run(node, label, request, {"label": label}))
@@ -227,7 +237,7 @@ def _undo(exchange: DataExchange, label: str | None, wanted: str | None) -> Scre
 
 def _resume(exchange: DataExchange) -> Screen:
     journal = exchange.unfinished
-    effect = f"The interrupted restore of {exchange.database.group} on {journal['node']} is to be completed."
+    effect = f"Plan: complete the interrupted restore of {exchange.database.group} on {journal['node']}."
     risky = bool(journal["result"]["kept"])
     return _announce(exchange.database.call, [effect], journal["result"], risky=risky) or _outcome(exchange.resume())
 

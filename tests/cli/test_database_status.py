@@ -113,7 +113,7 @@ def test_health_checks(config):
         views = (replace(view, node=each) for each in (1, 2, 3))
         return [database_health(config, each, figures(config, *measured), path, query).status for each in views]
 
-    assert statuses("SQL/primary") == statuses("sql/read-write") == [200, 503, 503]
+    assert statuses("SQL/primary") == statuses("sql/read-write") == statuses("SQL/leader") == [200, 503, 503]
     assert statuses("SQL/replica") == statuses("SQL%20Replicas/replica?lag=2kB&lag=3s") == [503, 200, 200]
     assert statuses("SQL/read-only?lag=2047") == statuses("SQL/read-only?lag=1MB&lag=2999ms") == [200, 503, 503]
     assert (statuses("SQL/sync"), statuses("SQL/async")) == ([503, 200, 503], [503, 503, 200])

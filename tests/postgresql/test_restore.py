@@ -75,9 +75,50 @@ def test_a_refused_restore_leaves_the_database_running(site):
     assert "discards all commits after" in site.refusal("restore", "--time", site.after_1)
     assert "oldest backup" in site.refusal("restore", "--time", "2001-01-01 00:00Z", "--force")
     assert "not reached" in site.refusal("restore", "--lsn", "FF/0", "--force")
+    assert "no restore point 'typo'" in site.refusal("restore", "--name", "typo", "--force")
+    newest = max(site.repository.glob("archive/*/*/*.history"))
+    foreign = shutil.copy(newest, newest.with_name("000000FF.history"))
+    shutil.chown(foreign, "postgres")
+    assert "timeline 255 from another server" in site.refusal("restore", "--latest", "--force")
+    foreign.unlink()
 
     assert started == site.sql("select pg_postmaster_start_time()")
     assert [] == site.do("kept")
+
+
+@pytest.mark.parametrize("repair", ["reinit", "rewind"])
+def test_a_replica_that_was_promoted_by_hand_archives_nothing(site, repair):
+    node = next(each for each in site.lab.nodes if each is not site.primary)
+    site.sql("select pg_promote()", node)
+    stray = site.sql("select pg_walfile_name(pg_switch_wal()) from pg_logical_emit_message(false, '', '')", node)[:8]
+    failures = "select failed_count > 0 from pg_stat_archiver"
+    eventually(lambda: site.sql(failures, node) == "t", "its archiver is refused", timeout_s=60)
+
+    if repair == "reinit":
+        site.do("reinit", node.name, "--force")
+    else:
+        site.run("group", "stop", "SQL Copies", "--node", node.name, "--force", "--wait")
+        as_postgres(node, "touch", f"{MOUNT_POINT}/data/standby.signal")
+        site.run("group", "start", "SQL Copies", "--wait")
+
+    assert_everywhere(site, "123")
+    assert not [*node.directory.glob("sql/unarchived/0*"), *site.repository.rglob(f"{stray}*")]
+
+
+def test_a_linked_data_directory_is_not_replaced_by_a_command(site):
+    node = next(each for each in site.lab.nodes if each is not site.primary)
+    data = node.directory / "sql/data"
+    site.run("group", "stop", "SQL Copies", "--node", node.name, "--force", "--wait")
+    real = data.rename(data.with_name("elsewhere"))
+    data.symlink_to(real.name)
+    try:
+        assert "is a symbolic link" in site.refusal("reinit", node.name, "--force")
+        assert "is a symbolic link" in site.refusal("restore", "--latest", "--force")
+    finally:
+        data.unlink()
+        real.rename(data)
+    site.run("group", "start", "SQL Copies", "--wait")
+    assert_everywhere(site, "123")
 
 
 def test_restore_before_a_switchover_then_into_the_abandoned_branch_then_undo(site):

@@ -98,6 +98,13 @@ class ArchiveSpool:
         for path in self.ready():
             path.replace(path.with_suffix(".done"))
 
+    def forget_promotion(self) -> None:
+        """Keep the files of a promotion by hand out of the archive: its timeline, and the last partial segment."""
+        prefix = f"{newest_timeline(self._layout.data):08X}"
+        for path in self.ready():
+            if path.name.startswith(prefix) or path.stem.endswith(".partial"):
+                self._mark_done(path.stem)
+
     def take_unconfirmed(self, mark: ArchiveMark | None) -> list[str]:
         """After a promotion, spool the WAL of earlier timelines from the mark on. Return what this node lacks."""
         data, size = self._layout.data, self.segment_bytes()

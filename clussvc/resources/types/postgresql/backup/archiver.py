@@ -79,6 +79,8 @@ class ArchiveWorker(Worker):
     def _spool_backlog(self, limit_bytes: int | None) -> None:
         layout = self.server.layout
         with self._adding:
+            if layout.was_promoted:
+                self._spool.forget_promotion()
             self._holding = bool(
                 layout.has_data and self._spool.ready() and self._command() and origin_of(layout).is_own
             )
@@ -115,6 +117,10 @@ class ArchiveWorker(Worker):
     def poll(self) -> None:
         """Take over after a promotion, send spooled files, and pass on the mark."""
         server = self.server
+        if server.layout.was_promoted:
+            with self._adding:
+                self._spool.forget_promotion()
+            return
         command = self._command() if server.layout.has_data and not is_standby_cluster(server.values) else ""
         with self._adding:
             self._holding = self._holding and bool(command and not server.is_primary and self._spool.waiting())

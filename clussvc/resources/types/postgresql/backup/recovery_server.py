@@ -170,7 +170,8 @@ class RecoveryServer:
         if "before consistent recovery point" in output:
             raise ClusterError(NOT_REACHED, "the target is before the end of the backup. Choose a later target")
         reason = "the archive lacks WAL that the backup needs" if self._ended else data_directory.failure_reason(output)
-        raise ClusterError("recovery-failed", f"the recovery failed: {reason}. Correct that, or try another --backup")
+        remedy = "Correct that, or try another --backup or --timeline"
+        raise ClusterError("recovery-failed", f"the recovery failed: {reason}. {remedy}")
 
 
 def require_reserve(data: Path) -> None:

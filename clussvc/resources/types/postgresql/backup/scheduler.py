@@ -16,6 +16,7 @@ from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import Finished
 from clussvc.resources.types.needs import missing
 from clussvc.resources.types.postgresql.backup import pgbackrest
+from clussvc.resources.types.postgresql.backup.archive_command import managed_archive_command
 from clussvc.resources.types.postgresql.backup.schedule import LastBackups, due_times, schedule_problems
 from clussvc.resources.types.postgresql.backup.tool import TYPE_NAMES, BackupTool, has_backups
 from clussvc.resources.types.postgresql.server.conf_files import read_settings
@@ -103,8 +104,7 @@ class BackupWorker(Worker):
 
     def _derive_settings(self) -> None:
         values = self._values
-        command = str(values.get("BackupArchiveCommand") or "")
-        command = pgbackrest.archive_command(values) if pgbackrest.is_configured(values) else command
+        command = managed_archive_command(values)
         self._archived |= bool(command)
         own = read_settings(self.server.layout.data / "postgresql.conf") if self._archived else {}
         own |= {name.lower(): value for name, value in pgbackrest.pairs(values, "Settings").items()}

@@ -145,7 +145,10 @@ class Staging:
         end = server.lsn + (server.last_commit and f", after the commit of {server.last_commit}")
         if plan.target.kind != "latest" and not server.at_target:
             problem = f"the target was not reached: the archived WAL of timeline {plan.timeline} ends at {end}"
-            raise ClusterError(NOT_REACHED, f"{problem}. Choose an earlier target, another --timeline, or --latest")
+            remedy = "Choose an earlier target, another --timeline, or --latest"
+            if plan.target.kind == "name":
+                remedy = f"There is no restore point {plan.target.value!r} in it; check the name, or try --timeline"
+            raise ClusterError(NOT_REACHED, f"{problem}. {remedy}")
         if server.half_dropped and plan.target.kind in ("time", "xid"):
             # A replay stops only at the next commit, and DROP DATABASE removes the files before its commit.
             lsn = server.after_last_commit()

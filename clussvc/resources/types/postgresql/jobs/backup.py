@@ -14,6 +14,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.resources.types.base import Finished
 from clussvc.resources.types.postgresql.backup import pgbackrest
+from clussvc.resources.types.postgresql.backup.archive_command import managed_archive_command
 from clussvc.resources.types.postgresql.backup.archive_spool import ArchiveSpool
 from clussvc.resources.types.postgresql.backup.catalog import History
 from clussvc.resources.types.postgresql.backup.repository import FAILED, Run, opened
@@ -60,7 +61,7 @@ def check_setup(context: Job, changes: dict[str, Any]) -> dict[str, Any]:
     with context.layout.connect() as session:
         ((system,),) = session.query(SYSTEM)
         settings = {name: value for name, value in session.query(ARCHIVE_SETTINGS)}  # noqa: C416
-    if settings.get("archive_library") and _archive_command(values):
+    if settings.get("archive_library") and managed_archive_command(values):
         raise ClusterError("bad-property", "the server archives with archive_library. Remove that setting first")
     last = ""
     if pgbackrest.is_configured(values):
@@ -99,8 +100,8 @@ def check_repository(context: Job, changes: dict[str, Any], system: str, backup:
     with opened(changed(context.values, changes), context.run) as repository:
         catalog = repository.catalog(system=system, missing_ok=True)
     if not catalog.archives or backup not in ("", *(each.label for each in catalog.backups)):
-        problem = "does not show what the primary has written"
-        raise ClusterError(FAILED, f"{repository.name} {problem}. Mount the same storage there on every node")
+        problem = f"this node cannot see the files that the primary has written to {repository.name}"
+        raise ClusterError(FAILED, f"{problem}. Mount the same storage there on every node")
     directory, user = _directory(repository.options), context.layout.user
     if directory and context.run(["test", "-w", directory / "archive" / str(repository.values["BackupStanza"])]).status:
         remedy = f"Mount it read-write, and give {user} the same user id on all nodes"
@@ -115,7 +116,7 @@ def check_archiving(context: Job) -> None:
     def applied() -> bool:
         with layout.connect() as session:
             serves = "not pg_is_in_recovery() or exists (select from pg_stat_wal_receiver where status = 'streaming')"
-            if session.query(f"select {serves}; show archive_command") != [("t",), (_archive_command(values),)]:
+            if session.query(f"select {serves}; show archive_command") != [("t",), (managed_archive_command(values),)]:
                 return False
         config = layout.directory / pgbackrest.CONFIG
         return not pgbackrest.is_configured(values) or config.read_text() == pgbackrest.config_text(values)
@@ -196,11 +197,6 @@ def inspect(context: Job, changes: dict[str, Any]) -> dict[str, Any]:
         last = BackupTool(values, context.run).last()
     due = {} if changes or values.get("Standby") else due_times(values, last)
     return {**result, "last_backup_s": last.any_s, "last_full_backup_s": last.full_s, "due_s": due}
-
-
-def _archive_command(values: Mapping[str, PropertyValue]) -> str:
-    own = str(values.get("BackupArchiveCommand") or "")
-    return pgbackrest.archive_command(values) if pgbackrest.is_configured(values) else own
 
 
 def _directory(options: Mapping[str, str]) -> Path | None:

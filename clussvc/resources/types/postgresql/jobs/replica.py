@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from clussvc.resources.types.postgresql.jobs.job import Job, job
+from clussvc.resources.types.postgresql.server import data_sets
 from clussvc.resources.types.postgresql.server.origin import discard_code
 
 
 @job(exclusive=False)
 def inspect(context: Job) -> dict[str, object]:
-    """Return the data directory, and the code that discards it."""
-    return {"data": str(context.layout.data), "code": discard_code(context.layout)}
+    """Return the data directory, the code that discards it, and what keeps it from being replaced."""
+    layout = context.layout
+    return {"data": str(layout.data), "code": discard_code(layout), "obstacle": data_sets.obstacle(layout)}

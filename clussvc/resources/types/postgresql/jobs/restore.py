@@ -6,7 +6,6 @@ exists from before the database is stopped until it runs again, and lets a repea
 
 from __future__ import annotations
 
-import os
 import time
 from pathlib import Path
 from typing import Any, Final
@@ -46,7 +45,8 @@ def inspect(context: Job, *, sizes: bool = False) -> dict[str, Any]:
     return {
         "version": data_directory.version_of(layout.data),
         "system": str(data_directory.system_identifier(layout.data) or ""),
-        "is_mount": not layout.data.is_symlink() and os.path.ismount(layout.data),
+        "timeline": newest_timeline(layout.data),
+        "obstacle": data_sets.obstacle(layout),
         "sets": sets,
         "journal": journal and {**journal, "phase": _phase(layout, journal)},
     }

@@ -121,7 +121,9 @@ def _is_safe_in_shell(layout: ReplicaLayout) -> bool:
 def _file_problems(layout: ReplicaLayout, version: str) -> Iterator[str]:
     yield from prerequisites.link_problems(layout.data)
     yield from prerequisites.space_problems(prerequisites.sizes_of(layout.data, layout.directory))
-    if prerequisites.mount_of(layout.data) != prerequisites.mount_of(layout.directory):
+    if obstacle := data_sets.obstacle(layout):
+        yield obstacle
+    elif prerequisites.mount_of(layout.data) != prerequisites.mount_of(layout.directory):
         yield f"{layout.data} is a file system of its own, and cannot be renamed. Mount the disk at {layout.directory}"
     if not _is_safe_in_shell(layout):
         yield f"{layout.directory} has a character that pg_upgrade would pass to a shell. Rename the directory"

@@ -53,7 +53,7 @@ class ReplicaAlerts:
         elif now_ms - self._blocked_ms >= BLOCKED_REPORTED_MS:
             self._resource.raise_warning(
                 "commits-blocked",
-                f"commits are blocked, because strict mode lacks synchronous replicas ({missing} more). Start one, or"
+                f"commits are blocked, because strict mode needs {missing} more of the replicas in sync. Start one, or"
                 f' run: cluster postgresql durability "{self._resource.group_name}" --no-strict --force',
             )
 

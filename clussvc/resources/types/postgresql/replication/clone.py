@@ -136,6 +136,7 @@ class CloneWorker(Worker):
         layout = self._layout
         self._require_permission(discard)
         replaced = not data_directory.is_empty(layout.data)
+        linked = layout.data.resolve() if layout.data.is_symlink() else None
         self._remove_staged()
         data_sets.remove(layout, OLD)
         try:
@@ -159,6 +160,12 @@ class CloneWorker(Worker):
         self._clones += 1
         if replaced:
             self._resource.report_event(f"the data in {layout.data} were replaced by {source}")
+        if linked:
+            self._resource.report_event(
+                f"the link {layout.data} was replaced by a directory, so {linked} is no longer used. To keep the data"
+                f" on that disk, mount it at {layout.directory}",
+                error=True,
+            )
 
     def _stage(self) -> str:
         """Prepare the new data, and return a description of their source."""

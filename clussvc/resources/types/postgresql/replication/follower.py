@@ -84,6 +84,7 @@ class Follower:
         """The furthest WAL position at which the replica has lacked WAL."""
         self._retried = False
         """Whether a restart or rewind has been tried, so that only new data can help."""
+        self._promotion_seen = False
         self._last_warning = ""
         self.disrupting = False
         """Whether the thread is in a step that must not be suspended, or has ended in one."""
@@ -306,6 +307,9 @@ class Follower:
         backup.
         """
         layout = self._layout
+        seen, self._promotion_seen = self._promotion_seen, layout.was_promoted
+        if self._promotion_seen and not seen:
+            return  # It was promoted by hand since the last poll. A server that runs as a primary needs no repair.
         if not self._settings.origin.is_own:
             self.adopt()
             return

@@ -89,9 +89,13 @@ def exchange(layout: ReplicaLayout, *, use: str, keep_as: str) -> None:
 def require_movable(layout: ReplicaLayout) -> None:
     """Raise ClusterError if the data directory cannot be renamed."""
     if os.path.ismount(layout.data):
-        raise ClusterError(
-            "not-copied", f"{layout.data} is a mount point. Mount the disk at {layout.directory} instead"
-        )
+        raise ClusterError("not-copied", obstacle(layout))
+
+
+def obstacle(layout: ReplicaLayout) -> str:
+    """Return why new data could not take the place of the data directory on its disk, or an empty string."""
+    kind = "a symbolic link" if layout.data.is_symlink() else "a mount point" if os.path.ismount(layout.data) else ""
+    return kind and f"{layout.data} is {kind}, so it cannot be replaced. Mount its disk at {layout.directory} instead"
 
 
 def require_free(layout: ReplicaLayout, location: Path, version: str, *, is_wal: bool) -> None:

@@ -51,6 +51,8 @@ SLOT_PREFIX: Final = "clussvc_"
 KILL_TIMEOUT_S: Final = 5.0
 MARK_TIMEOUT_S: Final = 0.2
 ACCEPTED_RULES: Final = "access.good"
+STANDBY_MARK: Final = "follows"
+"""This file exists from the start of a standby until the cluster promotes it."""
 EXCHANGING: Final = "exchanging"
 TLS_REQUIRED: Final = "tls"
 
@@ -156,13 +158,19 @@ class ReplicaLayout:
 
     def clear_standby_mark(self) -> None:
         """Remove the standby mark, before the cluster itself promotes, rewinds or replaces the data."""
-        (self.directory / "follows").unlink(missing_ok=True)
+        (self.directory / STANDBY_MARK).unlink(missing_ok=True)
         sync_directory(self.directory)
+
+    @property
+    def was_promoted(self) -> bool:
+        """Whether the standby was promoted outside the cluster."""
+        signals = (self.data / name for name in ("standby.signal", "recovery.signal"))
+        return not any(map(Path.exists, signals)) and self.names_data(STANDBY_MARK)
 
     def refuse_if_promoted(self) -> None:
         """Raise ClusterError(``data-unusable``) if the standby was promoted outside the cluster."""
         sign = self.data / "standby.signal"
-        if not sign.exists() and self.names_data("follows") and not (self.data / "recovery.signal").exists():
+        if self.was_promoted:
             raise ClusterError(
                 "data-unusable",
                 f"the replica in {self.data} was promoted outside the cluster, and may have been written to. It is "
@@ -194,7 +202,7 @@ class ReplicaLayout:
         self.write("data/postgresql.auto.conf", "\n".join([*kept, ""]), durable=True)
         self.write("data/standby.signal", "", durable=True)
         (self.data / "recovery.signal").unlink(missing_ok=True)  # With it the server would promote itself.
-        self.write("follows", str(self.data.stat().st_ino), durable=True)
+        self.write(STANDBY_MARK, str(self.data.stat().st_ino), durable=True)
         self.write("access.conf", self.own_rules)
 
     def _is_own_restore(self, line: str) -> bool:

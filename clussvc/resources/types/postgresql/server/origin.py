@@ -18,7 +18,7 @@ from typing import Final
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, STOP_TARGETS, read_settings
-from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
+from clussvc.resources.types.postgresql.server.layout import STANDBY_MARK, ReplicaLayout
 
 RECORD: Final = "origin"
 TOKEN: Final = "pg_stat_tmp/clussvc.origin"  # noqa: S105 -- a file name
@@ -47,7 +47,7 @@ def origin_of(layout: ReplicaLayout) -> Origin:
     """Return the origin of the present data, without changing anything."""
     recorded = _recorded(layout)
     if recorded is Origin.RESTORE and not (layout.data / "standby.signal").exists():
-        return Origin.FOREIGN if layout.names_data("follows") else Origin.ADOPTED  # It has been promoted since.
+        return Origin.FOREIGN if layout.names_data(STANDBY_MARK) else Origin.ADOPTED  # It has been promoted since.
     if recorded is not None:
         return recorded
     if (layout.data / "recovery.signal").exists():
@@ -142,7 +142,7 @@ def _of_earlier_release(layout: ReplicaLayout) -> Origin | None:
         return Origin.MADE
     connection = read_settings(layout.data / AUTO_CONF).get("primary_conninfo", "")
     managed = (layout.directory / "settings.conf").exists() and str(layout.directory / "password") in connection
-    return Origin.ADOPTED if managed or layout.names_data("follows") else None
+    return Origin.ADOPTED if managed or layout.names_data(STANDBY_MARK) else None
 
 
 def _label(data: Path) -> str:

@@ -107,6 +107,8 @@ class ServerProcess:
         data.await_shared_memory_release(layout.data)
         restore_node_files(layout)
         origin = settle_origin(layout)
+        if layout.was_promoted:
+            self._archiver.before_start()  # The promotion can no longer be recognised once a rewind is allowed.
         layout.refuse_if_promoted()
         if origin is Origin.FOREIGN:
             self._protect_unlogged_tables()
