@@ -117,7 +117,7 @@ missing_for_postgresql() {
     local each
     [[ -d /usr/lib/postgresql ]] || printf '%s\n' postgresql
     for each in pgbackrest:pgbackrest pgbouncer:pgbouncer patroni:patroni etcd:etcd-server mkfs.ext4:e2fsprogs \
-        nft:nftables curl:curl; do
+        nft:nftables curl:curl haproxy:haproxy; do
         command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
     done
     [[ -d /usr/lib/python3/dist-packages/etcd ]] || printf '%s\n' python3-etcd
