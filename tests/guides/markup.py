@@ -35,7 +35,7 @@ _ITEM = re.compile(
 )
 _MACHINE = re.compile(r"NODE[1-4]|client|host")
 _HERE_DOCUMENT = re.compile(r"<<'?(\w+)'?")
-_DATA_LANGUAGES = ("text", "toml", "yaml", "ini")
+_DATA_LANGUAGES = ("text", "toml", "yaml", "ini", "sql", "haproxy")
 
 
 class MarkupError(Exception):
