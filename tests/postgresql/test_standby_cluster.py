@@ -14,6 +14,7 @@ from tests.postgresql.support import await_result, run, shared_directory, shell,
 NEW = {"directory": "/var/lib/postgresql/SQL", "port": 5433}
 FAR = {"directory": "/var/lib/postgresql/FAR", "port": 5434}
 TABLESPACE_MODE = "stat -c %a /var/lib/postgresql/SQL/data/pg_tblspc"
+STREAMING = "select count(*) from pg_stat_replication where state = 'streaming'"
 SYNCHRONOUS = "select count(*) from pg_stat_replication where sync_state = 'sync'"
 
 
@@ -34,11 +35,15 @@ def assert_no_promotion_while_the_source_refuses_logins(node, source):
     as_postgres(source, f"{PROGRAMS}/pg_ctl", "restart", "-D", f"{MOUNT_POINT}/data", "-l", f"{MOUNT_POINT}/log")
     assert "still running" in run(node, "postgresql", "promote", "SQL", status=1)
     assert "No node of SQL streams" in run(node, "postgresql", "promote", "SQL", "--when-source-stops", status=1)
+    sql(source, "alter role copies login")
+    await_result(source, STREAMING, "3")
+
+
+def assert_no_promotion_after_an_unwatched_shutdown(node, source):
     as_postgres(source, f"{PROGRAMS}/pg_ctl", "stop", "-D", f"{MOUNT_POINT}/data")
     assert "If the source has run since then" in run(node, "postgresql", "promote", "SQL", status=1)
     as_postgres(source, f"{PROGRAMS}/pg_ctl", "start", "-D", f"{MOUNT_POINT}/data", "-l", f"{MOUNT_POINT}/log")
-    sql(source, "alter role copies login")
-    await_result(source, "select count(*) from pg_stat_replication where state = 'streaming'", "3")
+    await_result(source, STREAMING, "3")
 
 
 def promote_when_stopped(node, source):
@@ -77,6 +82,7 @@ def test_a_migration_from_patroni_loses_no_commit(patroni):
             await_result(each, "table moved", "5", **NEW)
 
         assert not source.run("patronictl", "-c", SETTINGS, "pause", "--wait").returncode
+        assert_no_promotion_after_an_unwatched_shutdown(node, source)
         assert_no_promotion_while_the_source_refuses_logins(node, source)
         promoted = promote_when_stopped(node, source)
         assert "has every commit" in promoted
