@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from cluster_cli.postgresql.database import Database, failure
+from cluster_cli.postgresql.procedure import await_online
 from cluster_cli.session import CommandFailed
 
 STAGED: Final = "restore"
@@ -154,8 +155,11 @@ class DataExchange:
             session.change("Group", "clear_failures", group)
         session.change("Group", "online", database.replica_group)
         if node:
-            database.await_group("online", database.node(node)["group"])
-        database.change_group("online", database.group, *filter(None, [node]))
+            await_online(database, database.node(node)["group"], node, "Fix that first.")
+            session.change("Group", "online", database.group, node)
+            await_online(database, database.group, node, "Fix that first.")
+        else:
+            database.change_group("online", database.group)
         for group in database.reader_groups:
             if group in journal["groups"]:
                 session.change("Group", "online", group)

@@ -1,4 +1,4 @@
-"""What adoption and upgrades share: the findings of a check, a record of their progress, and waits without a limit."""
+"""What long operations share: the findings of a check, a record of their progress, and waits without a limit."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ from cluster_cli.verbs.errors import ExitCode
 
 BUSY_POLL_INTERVAL_S: Final = 2.0
 REPEAT: Final = "Repeat the command to continue."
+_FIX: Final = "Fix that and repeat the command, or go back with --rollback."
 _LABELS: Final = {"problems": "Problem", "risks": "Warning", "notes": "Note"}
 
 
@@ -160,10 +161,11 @@ def start_primary(database: Database, node: str) -> None:
     for group, target in ((instance_on(database, node), None), (database.group, node)):
         database.call.busy(f"Starting {group}...")
         request_start(database, group, target)
-        _await_online(database, group, node)
+        await_online(database, group, node)
 
 
-def _await_online(database: Database, group: str, node: str) -> None:
+def await_online(database: Database, group: str, node: str, remedy: str = _FIX) -> None:
+    """Wait until a group is online on a node, however long that takes. Fail if the node goes down."""
     session = database.call.session
 
     def poll() -> tuple[WaitState, str]:
@@ -171,7 +173,7 @@ def _await_online(database: Database, group: str, node: str) -> None:
         database.refresh()
         return state if database.node(node)["up"] else (WaitState.FAILED, f"{node} is down.")
 
-    _require(*common.poll_for_outcome(session, poll, None))
+    _require(*common.poll_for_outcome(session, poll, None), remedy)
 
 
 def await_replicas(database: Database, in_sync: Collection[str]) -> None:
@@ -196,8 +198,8 @@ def await_replicas(database: Database, in_sync: Collection[str]) -> None:
     _require(*common.poll_for_outcome(session, poll, database.call.wait_limit_s))
 
 
-def _require(state: WaitState, reason: str) -> None:
+def _require(state: WaitState, reason: str, remedy: str = _FIX) -> None:
     if state is WaitState.PENDING:
         raise CommandFailed(STATUS_PENDING, f"{reason} {REPEAT}", "pending")
     if state is WaitState.FAILED:
-        raise failure(f"{reason} Fix that and repeat the command, or go back with --rollback.")
+        raise failure(f"{reason} {remedy}")
