@@ -80,10 +80,14 @@ class ResilienceCache:
         took_s = self._ended_s - self._began_s
         fresh = config is self._config and start_s < self._ended_s + max(VALID_S, took_s / SHARE_IDLE)
         busy = took_s > QUICK_S and start_s < self._ended_s + took_s / SHARE
-        if not fresh and not busy:
+        if not fresh and not (busy and self._has_same_nodes_up(config)):
             self._problems = node_failure_problems(config, now_ms=now_ms)
             self._config, self._began_s, self._ended_s = config, start_s, self._clock()
         return self._problems
+
+    def _has_same_nodes_up(self, config: Config) -> bool:
+        before = self._config.nodes.values() if self._config else ()
+        return {each.id for each in before if each.up} == {each.id for each in config.nodes.values() if each.up}
 
     def tolerates_node_failure(self, config: Config, *, now_ms: int) -> Resilience:
         """Return the cached results combined into one."""

@@ -81,3 +81,6 @@ def test_result_is_cached_while_the_configuration_is_unchanged(monkeypatch):
     now_s += 1_000
     cache.node_failure_problems(HEALTHY, now_ms=NOW_MS)
     assert asked == [HEALTHY, other, other, HEALTHY]
+    reduced = replace(HEALTHY, nodes={**HEALTHY.nodes, N2: replace(HEALTHY.nodes[N2], up=False)})
+    cache.node_failure_problems(reduced, now_ms=NOW_MS)
+    assert asked[-1] is reduced, "the loss of a node must not leave an outdated all-clear"
