@@ -23,7 +23,6 @@ import pytest
 
 from clussvc.admin.client import connect
 from clussvc.comms.authority import Authority, KeyPair, expiry_of, today
-from clussvc.comms.join_token import parse_token
 from cluster_cli.lab.cluster import run_cli
 from tests import preloaded
 
@@ -363,9 +362,7 @@ def test_an_expired_token_is_refused(one: Machine, machines: tuple[Machine, Mach
     """The cluster refuses it, and nothing is written."""
     _, two = machines
     token = token_for(one, "NODE2", "/validfor:1")
-    expires_ms = parse_token(token).expires_ms
-    while time.time_ns() // 1_000_000 <= expires_ms:
-        time.sleep(0.05)
+    time.sleep(1)  # The validity counts from the commit, which can be well after the time stamp in the token.
     refused = two.join(token)
 
     assert refused.returncode == 1
