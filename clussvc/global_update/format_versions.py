@@ -133,7 +133,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
     "Node": (
         *later_fields("node"),
         *("lacking", "unready", "drained", "quorum_trouble", "needed_lease_ms", "needed_lease_because"),
-        *("down_ms", "stopped"),
+        *("down_ms", "stopped", "attributes", "transient_attributes"),
     ),
     "Group": (*later_fields("group"), "network_failovers", "tenure", "awaits_owner", "start_ms"),
     "Resource": (

@@ -32,6 +32,9 @@ PARALLEL_TYPE = "parallel"
 INSTANCE_SIGN = "#"
 """Separates the name (or id) of a parallel group or one of its resources from the instance number."""
 
+DEFAULT_PRIORITY = 2_000
+"""The priority that Windows Server Failover Clustering calls Medium."""
+
 AUTOMATIC_DELAY = -1
 """The stored value of ``FailoverDelay=auto``."""
 
@@ -177,6 +180,12 @@ class Node:
     """The wall-clock time at which the node was declared down, from functional level 2 on; 0 while it is up."""
     stopped: bool = False
     """The node is down after a clean stop. Set from functional level 2 on."""
+    limits: tuple[str, ...] = ()
+    """The node's capacity as ``name=amount``. A name that is not listed is unlimited."""
+    attributes: Mapping[str, str] = field(default_factory=dict)
+    """The permanent node attributes, which administrators and OCF agents set."""
+    transient_attributes: Mapping[str, str] = field(default_factory=dict)
+    """The node attributes with the lifetime ``reboot``. They take precedence over permanent ones of the same name."""
     secret_properties: tuple[str, ...] = ()
     """The private properties that the user has marked as secret."""
 
@@ -243,6 +252,20 @@ class Group:
     suspend_timeout_s: int = 60
     """How long the group may stay suspended on a node that has lost its lease. 0 terminates it at once."""
     anti_affinity: tuple[str, ...] = ()
+    strict_anti_affinity: tuple[str, ...] = ()
+    priority: int = DEFAULT_PRIORITY
+    uses: tuple[str, ...] = ()
+    """What the group uses of its node's limits, as ``name=amount``."""
+    firm_dependencies: tuple[str, ...] = ()
+    """The names of provider groups, as in the next three fields."""
+    firm_local_dependencies: tuple[str, ...] = ()
+    soft_dependencies: tuple[str, ...] = ()
+    soft_local_dependencies: tuple[str, ...] = ()
+    node_conditions: tuple[str, ...] = ()
+    """Conditions on node attributes, all of which must hold where the group runs."""
+    failover_order: str = "next"
+    failover_follows: str = ""
+    """The name of the group whose node is the first choice in a failover."""
     preferred_owners: tuple[NodeId, ...] = ()
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
     owner: NodeId | None = None
@@ -326,6 +349,8 @@ class Resource:
     """The resource of a parallel group that this resource is an instance of, or None."""
     description: str = ""
     separate_monitor: bool = False
+    enabled: bool = True
+    """A disabled resource and its dependents stay offline when their group is brought online."""
     persistent_state: bool = False
     looks_alive_poll_interval_ms: int | None = None
     """None uses the type's interval. 0 relies on events alone."""
@@ -448,6 +473,8 @@ class FenceDevice:
     """The fencing level. Levels are tried in ascending order, and all devices of a level must succeed."""
     timeout_ms: int = 20_000
     """The timeout for one run of the agent."""
+    enabled: bool = True
+    """A disabled device is never used to fence a node."""
     verify: bool = True
     """Fencing succeeds only when the agent's ``status`` action confirms that the node is off."""
     description: str = ""
@@ -529,6 +556,8 @@ class Config:
     """If true, an unreachable node that has fence devices counts as down only after it was fenced or an administrator
     confirmed that it is down.
     """
+    enforced_anti_affinity: bool = False
+    """If true, all anti-affinity classes are strict."""
     quarantine_threshold: int = 0
     """A node is quarantined after this many failures within the period; 0 disables quarantine."""
     quarantine_period_s: int = 3_600

@@ -18,6 +18,7 @@ from typing import Literal
 
 from clussvc.model.config import (
     AUTOMATIC_DELAY,
+    DEFAULT_PRIORITY,
     FAILOVER_TYPE,
     PARALLEL_TYPE,
     Config,
@@ -118,6 +119,10 @@ def _flag(
     )  # fmt: skip
 
 
+def _texts(name: str, attribute: str, doc: str, *, level: int) -> PropertyDef:
+    return PropertyDef(name=name, kind="M", attribute=attribute, default=(), level=level, doc=doc)
+
+
 def _name(name: str = "Name") -> PropertyDef:
     return PropertyDef(name=name, kind="S", attribute="name", read_only=True, doc="Changed by /rename.")
 
@@ -207,10 +212,21 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         minimum=1,
         doc="Seconds for which a node is quarantined.",
     ),
+    _flag(
+        "ClusterEnforcedAntiAffinity",
+        "enforced_anti_affinity",
+        "1: groups that share a name in AntiAffinityClassNames never start on the same node.",
+        level=2,
+    ),
     _SECRETS,
 )
 
-NODE_PROPERTIES: tuple[PropertyDef, ...] = (_name("NodeName"), _DESCRIPTION, _SECRETS)
+NODE_PROPERTIES: tuple[PropertyDef, ...] = (
+    _name("NodeName"),
+    _DESCRIPTION,
+    _texts("Limits", "limits", "The node's capacity, such as slots=1,memory=64. Other names are unlimited.", level=2),
+    _SECRETS,
+)
 
 GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
     _name(),
@@ -305,6 +321,68 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         level=2,
         doc="Seconds for which the group may stay suspended on a node without quorum; 0: terminate it at once.",
     ),
+    PropertyDef(
+        name="FailoverOrder",
+        kind="S",
+        attribute="failover_order",
+        default="next",
+        choices=("next", "best"),
+        level=2,
+        doc="next: fail over to the node after the owner in the node list. best: to the most preferred node.",
+    ),
+    PropertyDef(
+        name="FailoverFollows",
+        kind="S",
+        attribute="failover_follows",
+        level=2,
+        doc="A group whose node is the first choice in a failover, even against soft anti-affinity.",
+    ),
+    PropertyDef(
+        name="Priority",
+        kind="D",
+        attribute="priority",
+        default=DEFAULT_PRIORITY,
+        minimum=1,
+        level=2,
+        doc="A group with a higher number is placed first, and displaces lower ones if no node has room.",
+    ),
+    _texts("Uses", "uses", "What the group uses of its node's Limits, such as slots=1,memory=16.", level=2),
+    _texts(
+        "StrictAntiAffinity",
+        "strict_anti_affinity",
+        "Class names. Groups that share one never start on the same node.",
+        level=2,
+    ),
+    _texts(
+        "FirmDependencies",
+        "firm_dependencies",
+        "Groups that must be online, on any node, for this group to run.",
+        level=2,
+    ),
+    _texts(
+        "FirmLocalDependencies",
+        "firm_local_dependencies",
+        "Groups that must be online on the same node for this group to run.",
+        level=2,
+    ),
+    _texts(
+        "SoftDependencies",
+        "soft_dependencies",
+        "Groups that start before this group, if they are starting at all.",
+        level=2,
+    ),
+    _texts(
+        "SoftLocalDependencies",
+        "soft_local_dependencies",
+        "Groups whose nodes this group prefers.",
+        level=2,
+    ),
+    _texts(
+        "NodeConditions",
+        "node_conditions",
+        "Conditions on node attributes, such as pingd>0, that must all hold where the group runs.",
+        level=2,
+    ),
     _SECRETS,
 )
 
@@ -379,6 +457,13 @@ RESOURCE_PROPERTIES: tuple[PropertyDef, ...] = (
         "1: maintenance mode; failures are ignored while the resource is online. Also set by /maint.",
         level=1,
     ),
+    _flag(
+        "Enabled",
+        "enabled",
+        "0: the resource and its dependents stop, and stay offline when their group is brought online.",
+        default=1,
+        level=2,
+    ),
     _SECRETS,
 )
 
@@ -417,6 +502,7 @@ FENCE_PROPERTIES: tuple[PropertyDef, ...] = (
         "1: fencing succeeds only when the agent's status action confirms that the node is off.",
         default=1,
     ),
+    _flag("Enabled", "enabled", "0: the device is never used to fence a node.", default=1, level=2),
     _SECRETS,
 )
 
