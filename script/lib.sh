@@ -123,6 +123,21 @@ missing_for_postgresql() {
     [[ -d /usr/lib/python3/dist-packages/etcd ]] || printf '%s\n' python3-etcd
 }
 
+# For script/test-migration: the cluster managers that users come from, and the servers that their agents run.
+missing_for_migration() {
+    local each
+    for each in pacemakerd:pacemaker corosync:corosync crm_simulate:pacemaker-cli-utils crm:crmsh pcs:pcs \
+        keepalived:keepalived haproxy:haproxy mariadbd:mariadb-server rsync:rsync lsof:lsof socat:socat curl:curl \
+        nft:nftables; do
+        command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
+    done
+    for each in ocf/resource.d/heartbeat/IPaddr2:resource-agents ocf/resource.d/heartbeat/pgsqlms:resource-agents-paf \
+        ocf/resource.d/pacemaker/Stateful:pacemaker-resource-agents galera:galera-4 postgresql:postgresql; do
+        [[ -e /usr/lib/${each%:*} ]] || printf '%s\n' "${each#*:}"
+    done
+    command -v fence_dummy >/dev/null || fence_agent_packages
+}
+
 # For script/test-kernels: an emulator, the tools to build an initramfs, and the storage tools that its tests use.
 missing_for_kernels() {
     command -v qemu-system-x86_64 >/dev/null || printf '%s\n' qemu-system-x86
