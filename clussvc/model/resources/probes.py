@@ -58,3 +58,5 @@ class Activity:
     evidence: Evidence = Evidence.CERTAIN
     replaceable: bool = False
     """If the resource starts on this very node, its monitor stops or adopts the service first."""
+    promoted: bool = False
+    """The service is a replica in the primary role."""
