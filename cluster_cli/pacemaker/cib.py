@@ -8,9 +8,15 @@ from typing import Final
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
+from cluster_cli.pacemaker.tracking import TrackedElement, Values, tracked
 from cluster_cli.session import CommandFailed
 
 INFINITY: Final = 1_000_000
+DEPTH_MAX: Final = 50
+COPIES_MAX: Final = 200_000
+"""The number of elements that references may add."""
+_ISO_DURATION: Final = re.compile("p(?:#w)?(?:#d)?(?:t(?:#h)?(?:#m)?(?:#s)?)?".replace("#", "([0-9]{1,9})"))
+_ISO_UNITS_MS: Final = (604_800_000, 86_400_000, 3_600_000, 60_000, 1000)
 _UNITS_MS: Final = {
     **dict.fromkeys(("", "s", "sec"), 1000),
     **dict.fromkeys(("ms", "msec"), 1),
@@ -28,32 +34,69 @@ _SECTIONS: Final = {
 
 
 class Cib:
-    """A parsed CIB."""
+    """A parsed CIB whose elements record what was read from them."""
 
     def __init__(self, root: Element, resources: Element) -> None:
+        self.document = root
         self.root = next(root.iter("configuration"), root)
         self.resources = resources
-        self._named = {each.get("id"): each for each in self.root.iter() if not each.tag.endswith("_ref")}
-        self.nodes = [each.get("uname", "") for each in self.root.iterfind("nodes/node")]
+        # The ids of nodes are not XML ids, and may equal that of a resource.
+        self._named = {
+            each.attrib.get("id"): each for each in self.root.iter() if not each.tag.endswith(("_ref", "node"))
+        }
+        self._copies = 0
+        self._resolve_references(root, 0)
+        self.nodes = [each.attrib.get("uname", "") for each in self.root.iterfind("nodes/node")]
         self.properties = self.values(self.root.find("crm_config"), "cluster_property_set")
+
+    def _resolve_references(self, element: Element, depth: int) -> None:
+        """Replace each ``id-ref`` with a copy of its target, so that every use is tracked separately."""
+        if depth > DEPTH_MAX or self._copies > COPIES_MAX:
+            reason = "The configuration is nested too deeply, or its id-ref attributes form a loop. Run crm_verify."
+            raise CommandFailed(87, reason, "bad-argument")
+        target = self.named(element.attrib.get("id-ref"))
+        if target is not None and target.tag == element.tag:
+            del element.attrib["id-ref"]
+            element.attrib = target.attrib | element.attrib
+            element.extend([self._copy(each, depth) for each in target])
+        for child in element:
+            self._resolve_references(child, depth + 1)
+
+    def _copy(self, element: Element, depth: int) -> Element:
+        self._copies += 1
+        copy = TrackedElement(element.tag, element.attrib)
+        copy.extend([self._copy(each, depth + 1) for each in element if depth <= DEPTH_MAX])
+        return copy
 
     def named(self, name: str | None) -> Element | None:
         """Return the element with that id."""
         return self._named.get(name) if name else None
 
     def children(self, element: Element | None, tag: str) -> Iterator[Element]:
-        """Yield the children with that tag, resolving ``id-ref``."""
+        """Yield the children with that tag. Their attributes and children remain to be consumed."""
         for each in () if element is None else element.iterfind(tag):
-            target = self.named(each.get("id-ref"))
-            yield each if target is None else target
+            tracked(each).visited = True
+            yield each
 
-    def values(self, element: Element | None, tag: str) -> dict[str, str]:
+    def dismiss(self, element: Element) -> None:
+        """Consume an element with everything in it, because it was reported as a whole or has no effect."""
+        tracked(element).dismissed = True
+
+    def values(self, element: Element | None, tag: str) -> Values:
         """Merge the attribute sets with that tag, except those with a rule. The set with the highest score wins."""
-        found: dict[str, str] = {}
-        for one in sorted(self.children(element, tag), key=lambda each: -(score_of(each.get("score", "0")) or 0)):
-            for pair in self.children(one, "nvpair") if one.find("rule") is None else ():
-                found.setdefault(pair.get("name", ""), pair.get("value", ""))
-        return found
+
+        def precedence(one: Element) -> tuple[bool, int]:
+            return one.get("id") != "cib-bootstrap-options", -(score_of(one.get("score", "0")) or 0)
+
+        found: dict[str, list[tuple[Element, str]]] = {}
+        sets = [] if element is None else [each for each in element.iterfind(tag) if each.find("rule") is None]
+        for pair in (each for one in sorted(sets, key=precedence) for each in one.iterfind("nvpair[@name]")):
+            name = pair.get("name", "")
+            if pair.attrib.get("value", "#default") == "#default":
+                pair.get("value")  # Pacemaker treats such a pair as absent.
+            else:
+                found.setdefault(name, []).append((pair, "value"))
+        return Values(found)
 
     def has_rules(self, element: Element | None) -> bool:
         """Return whether some of the element's attributes depend on a rule (a time or a node)."""
@@ -77,10 +120,14 @@ def read_cib(text: str) -> Cib:
     try:
         if "<!ENTITY" in text:
             raise ValueError("it defines entities")
-        root = ElementTree.fromstring(text)  # noqa: S314 -- without entities it is harmless
+        parser = ElementTree.XMLParser(target=ElementTree.TreeBuilder(TrackedElement))  # noqa: S314
+        root = ElementTree.fromstring(text, parser)  # noqa: S314 -- without entities it is harmless
     except (ElementTree.ParseError, ValueError) as error:
         raise CommandFailed(87, f"The file is not usable XML: {error}.", "bad-argument") from error
     resources = next(root.iter("resources"), None)
+    if root.tag in ("crm_mon", "pacemaker-result") and root.find(".//configuration") is None:
+        reason = "This is Pacemaker's status, not its configuration. Use the output of 'cibadmin --query'."
+        raise CommandFailed(87, reason, "bad-argument")
     if resources is None:
         reason = "This is not a Pacemaker configuration; 'cibadmin --query' or 'pcs cluster cib' writes one."
         raise CommandFailed(87, reason, "bad-argument")
@@ -101,10 +148,18 @@ def add_scores(one: int, other: int) -> int:
     return -INFINITY if -INFINITY in (one, other) else max(1 - INFINITY, min(one + other, INFINITY))
 
 
+def duration_ms(text: str) -> int | None:
+    """Parse a duration such as 90, 2min or PT2M to milliseconds; None if it is invalid."""
+    text = text.strip().casefold()
+    if (found := _ISO_DURATION.fullmatch(text)) and any(found.groups()):
+        return sum(int(count) * unit for count, unit in zip(found.groups("0"), _ISO_UNITS_MS, strict=True))
+    found = re.fullmatch(r"([0-9]{1,10}) *([a-z]*)", text)
+    return int(found[1]) * _UNITS_MS[found[2]] if found is not None and found[2] in _UNITS_MS else None
+
+
 def time_ms(text: str) -> int:
     """Parse a duration to milliseconds; 0 if it is empty or invalid."""
-    found = re.fullmatch(r"([0-9]{1,7}) *([a-z]*)", text.strip().casefold())
-    return int(found[1]) * _UNITS_MS[found[2]] if found is not None and found[2] in _UNITS_MS else 0
+    return duration_ms(text) or 0
 
 
 def is_true(text: str | None, *, default: bool = False) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -78,6 +78,7 @@ class Stonith:
     name: str
     agent: str
     parameters: dict[str, str]
+    meta: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -95,6 +96,8 @@ class ImportPlan:
     fence_notes: list[str] = field(default_factory=list)
     fence_commands: list[str] = field(default_factory=list)
     """Commands that set up the same fencing; the administrator runs them."""
+    fence_changes: list[Sequence[Any]] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
     untranslated: list[str] = field(default_factory=list)
 
     def group_of(self, resource: ImportedResource) -> ImportedGroup:
@@ -115,6 +118,7 @@ class ImportPlan:
                 yield from (("Resource", "remove_owner", resource.name, node) for node in group.banned)
             if group.preferred:
                 yield "Group", "set_owners", group.name, group.preferred
+        yield from self.fence_changes
 
     def lines(self) -> Iterator[str]:
         """Yield a description of what would be created."""
