@@ -21,6 +21,7 @@ from clussvc.admin.values import Assigned
 from clussvc.codec import to_plain
 from clussvc.global_update.object_values import (
     ALTERNATIVES,
+    ATTRIBUTE,
     DEPENDENCIES,
     FILES,
     GROUP,
@@ -35,10 +36,11 @@ from clussvc.global_update.object_values import (
 )
 from clussvc.global_update.secret_values import marked_names
 from clussvc.model.aliases import display_name, resolve_alias
-from clussvc.model.config import Config, FenceDevice, Group, Resource
+from clussvc.model.config import Config, FenceDevice, Group, Node, Resource
 from clussvc.model.ids import FenceDeviceId, GroupId, NodeId, ResourceId
 from clussvc.model.properties import BadValue, common_values, convert, default_at_level, find_property, kind_of
 from clussvc.model.reports import Report
+from clussvc.model.resources.node_attributes import configured_attributes
 from clussvc.model.resources.ocf_agents import INSTANCE, OCF_TYPE
 from clussvc.model.resources.resource_type import DWORD_MAX, RegisteredType, TypeDeclaration
 from clussvc.model.resources.state_properties import file_may_remove, file_may_set, is_state
@@ -58,6 +60,7 @@ SECTIONS: Final[Mapping[str, str]] = {
 }
 """The sections other than ``cluster``, each with the API object that changes its entries."""
 PARAMETERS: Final = PRIVATE.removesuffix("/")
+ATTRIBUTES: Final = ATTRIBUTE.removesuffix("/")
 RESOURCES: Final = "Resources"
 LEFT_OUT: Final = "SecretsLeftOut"
 """The key that lists the secret private properties omitted from an export. Applying leaves those unchanged."""
@@ -69,7 +72,7 @@ WISH: Final = "PersistentState"
 _NOT_LINES: Final = "has a single value where 'NAME: VALUE' lines are expected, each with a space after the colon"
 """Error text for a misplaced single value. It does not quote the value, which may be a password."""
 _KEYWORDS: Final = (
-    *(PARAMETERS, RESOURCES, LEFT_OUT, TYPE, AGENT, SEPARATE, WISH, NODE),
+    *(PARAMETERS, ATTRIBUTES, RESOURCES, LEFT_OUT, TYPE, AGENT, SEPARATE, WISH, NODE),
     *(DEPENDENCIES, ALTERNATIVES, POSSIBLE_OWNERS, PREFERRED_OWNERS, FILES, KEYS),
 )
 
@@ -133,13 +136,17 @@ def _by_name(objects: Iterable[Any]) -> list[Any]:
 
 def _object(config: Config, item: ConfigObject, *, reveal: bool = False) -> Plain:
     """Return the document entry of one object, without its name."""
-    found, private, secrets = {}, {}, frozenset() if reveal else secrets_of(config, item)
+    found: Plain = {}
+    private, secrets = {}, frozenset() if reveal else secrets_of(config, item)
     kind = kind_of(item.effective if isinstance(item, RegisteredType) else item)
     for name, value in values_of(config, item).items():
         if name in secrets or (name.startswith(PRIVATE) and _is_state(item, name.removeprefix(PRIVATE))):
             continue
         if name.startswith(PRIVATE):
             private[name.removeprefix(PRIVATE)] = to_plain(value)
+            continue
+        if name.startswith(ATTRIBUTE):
+            found.setdefault(ATTRIBUTES, {})[name.removeprefix(ATTRIBUTE)] = value
             continue
         known = find_property(kind, name)
         if known is None or name in (TYPE, AGENT) or (name == SEPARATE and value):
@@ -274,7 +281,21 @@ class _Planner:
                     f"there is no {name!r} among the {section}, and a document cannot create one; remove it from the "
                     "file"
                 )
+            if isinstance(item, Node):
+                yield from self._attributes(item, entry.get(ATTRIBUTES) or {})
+                entry = _without(entry, ATTRIBUTES)
             yield from self._values(SECTIONS[section], (name,), item, entry)
+
+    def _attributes(self, node: Node, entry: Plain) -> Iterator[Change]:
+        where = f"nodes: {node.name}: {ATTRIBUTES}"
+        _check_object(where, entry)
+        wanted: Plain = dict.fromkeys(configured_attributes(node) if self._prune else ())
+        for name, value in entry.items():
+            if type(value) not in (str, int, type(None)):
+                raise BadDocument(f"{where}: {name} must be a text; put its value in quotes")
+            wanted[str(name)] = None if value is None else str(value)
+        if changed := {name: value for name, value in wanted.items() if node.attributes.get(name) != value}:
+            yield "Node", "set_attributes", [node.name, changed], {}
 
     def _removed(self, members: Sequence[tuple[str, str, Plain]]) -> Iterator[Change]:
         """Yield the deletions of resources and fence devices, dependents before their providers."""

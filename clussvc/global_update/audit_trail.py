@@ -25,6 +25,7 @@ TEXT_LENGTH_MAX: Final = 4_000
 """Longer texts are truncated in the history. A property may have up to 64 KiB."""
 _NON_PROPERTY_FIELDS: Final = (
     "private",
+    "attributes",
     "depends_on",
     "alternatives",
     "possible_owners",

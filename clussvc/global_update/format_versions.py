@@ -108,6 +108,7 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "ResourcesProven": 14,
     "ReportSuspensions": 14,
     "ReportStartTime": 14,
+    "SetNodeAttributes": 14,
     "ReportNodeOutage": 14,
     "RestartResources": 14,
     "RecordUndo": 14,

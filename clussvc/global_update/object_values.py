@@ -14,6 +14,7 @@ from clussvc.model.config import Config, FenceDevice, Group, Network, Node, Reso
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import common_values
 from clussvc.model.resources.dependency_expression import format_expression
+from clussvc.model.resources.node_attributes import configured_attributes
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.security.secrets import SECRET_PROPERTIES
 from clussvc.resources.checkpoints import checkpoints_of
@@ -22,6 +23,8 @@ ConfigObject = Config | Node | Group | Resource | FenceDevice | Network | Regist
 Values = dict[str, PropertyValue]
 
 PRIVATE: Final = "Parameters/"
+ATTRIBUTE: Final = "Attributes/"
+"""The prefix of permanent node attributes."""
 GROUP: Final = "Group"
 DEPENDENCIES: Final = "Dependencies"
 ALTERNATIVES: Final = "Alternatives"
@@ -40,6 +43,8 @@ def values_of(config: Config, obj: ConfigObject) -> Values:
     values: Values = {known.name: value for known, value in common if value or known.name != SECRET_PROPERTIES}
     values |= {f"{PRIVATE}{name}": value for name, value in obj.private.items()}
     match obj:
+        case Node():
+            values |= {ATTRIBUTE + name: value for name, value in configured_attributes(obj).items()}
         case Group():
             values[PREFERRED_OWNERS] = tuple(map(config.node_name, obj.preferred_owners))
         case Resource():

@@ -11,7 +11,7 @@ from typing import Any
 
 from clussvc.model.errors import ClusterError
 from cluster_cli import render
-from cluster_cli.commands import common, maintenance, moving, network
+from cluster_cli.commands import common, maintenance, moving, network, node_attributes
 from cluster_cli.commands.lifecycle import hot_restart
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
@@ -67,6 +67,8 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "clearquarantine":
             session.change("Node", "clear_quarantine", name)
             return _table(session, name)
+        case "attributes" | "setattribute" | "deleteattribute":
+            return node_attributes.run(invocation, session)
         case "listinterfaces":
             return network.interfaces(session, _node_name(session, name))
     raise CommandFailed(87, f"/{action.name} is not supported by 'cluster node'.", "bad-argument")

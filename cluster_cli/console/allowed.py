@@ -19,7 +19,8 @@ COMMANDS: Final = {
     "cluster": f"{_PROPERTIES} status health version rename hold restore undo shutdown testnotification"
     " addnodes validfor quorumresource path witness maxlogsize setnetpriority sessions endsession update upgrade"
     " rotatekeys",
-    "node": f"{_PROPERTIES} status pause drain resume hold stop evict restart confirmdown fence clearquarantine",
+    "node": f"{_PROPERTIES} status pause drain resume hold stop evict restart confirmdown fence clearquarantine"
+    " setattribute deleteattribute transient",
     "group": f"{_PROPERTIES} status create template templates delete rename online offline restart moveto from node"
     " setowners hold clearfailures secret",
     "resource": f"{_PROPERTIES} status create group type separate delete rename online offline restart moveto node"
@@ -47,7 +48,7 @@ ARGUMENTS: Final[Mapping[tuple[str, str], tuple[Callable[[Invocation], bool], st
 
 QUERIES: Final = {
     "Cluster": "status version quorum properties private overview statistics any_node_may_fail any_may_fail what_if",
-    "Node": "status properties private stuck samples",
+    "Node": "status properties private stuck samples attributes",
     "Group": "status health explain properties private owners",
     "Resource": "status properties private owners dependencies checkpoints",
     "ResourceType": "types owners",

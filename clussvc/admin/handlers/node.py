@@ -22,6 +22,7 @@ from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
 from clussvc.model.reports import Report
+from clussvc.model.resources.node_attributes import INTERNAL_PREFIX, attributes_of
 from clussvc.model.states import MoveCause
 
 
@@ -79,6 +80,25 @@ class NodeHandler(Handler):
         """Set private properties."""
         node = self.node(name)
         return updates.SetNodeProperties(node=node.id, private=private_changes_of(node, assigned, reset))
+
+    @query()
+    def attributes(self, name: str | None = None) -> list[Plain]:
+        """Return the attributes of one node or of all, each with ``node``, ``name``, ``value`` and ``lifetime``."""
+        return [
+            {"node": node.name, "name": key, "value": value, "lifetime": lifetime}
+            for node in ([self.node(name)] if name else self.config.nodes.values())
+            for lifetime in ("permanent", "transient")
+            for key, value in attributes_of(node, transient=lifetime == "transient").items()
+            if not key.startswith(INTERNAL_PREFIX)
+        ]
+
+    @change(Role.ADMINISTRATOR)
+    def set_attributes(self, name: str, values: dict[str, str | None], transient: bool = False) -> Update:
+        """Set node attributes; None deletes one. Transient attributes last until the node goes down."""
+        if any(key.startswith(INTERNAL_PREFIX) and value is not None for key, value in values.items()):
+            message = f"Attribute names that start with {INTERNAL_PREFIX} are reserved; choose another name."
+            raise Refused(reports.bad_argument(message))
+        return updates.SetNodeAttributes(node=self.node(name).id, values=values, transient=transient)
 
     @change(Role.OPERATOR)
     def pause(self, name: str | None = None) -> Update:

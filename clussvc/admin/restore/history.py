@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from clussvc.admin.document import (
     AGENT,
+    ATTRIBUTES,
     EVERY_NODE,
     LEFT_OUT,
     PARAMETERS,
@@ -27,6 +28,7 @@ from clussvc.codec import to_plain
 from clussvc.global_update.audit_trail import TEXT_LENGTH_MAX
 from clussvc.global_update.object_values import (
     ALTERNATIVES,
+    ATTRIBUTE,
     DEPENDENCIES,
     GROUP,
     NODE,
@@ -208,10 +210,12 @@ def _document_entries(
     private = {name.removeprefix(PRIVATE): value for name, value in values.items() if name.startswith(PRIVATE)}
     if private:
         yield PARAMETERS, private
+    if attributes := {name.removeprefix(ATTRIBUTE): values[name] for name in values if name.startswith(ATTRIBUTE)}:
+        yield ATTRIBUTES, attributes
     for name, value in values.items():
         known = find_property(kind, name)
         if (
-            name.startswith(PRIVATE)
+            name.startswith((PRIVATE, ATTRIBUTE))
             or name == GROUP
             or (known and known.read_only and (exists or name not in _SET_AT_CREATION))
         ):

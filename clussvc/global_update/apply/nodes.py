@@ -86,6 +86,8 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         interfaces=(),
         # A new incarnation has only ever used the current quorum.
         unsettled=False,
+        # A node that was only unreachable may resume suspended groups, which need its attributes.
+        transient_attributes=node.transient_attributes if update.boot == node.boot else {},
     )
     released = _release_all(
         with_node(config, admitted),
@@ -291,6 +293,8 @@ def _declare_down(
     is_late = "no heartbeat" in because and config.follows_outage(at_ms)
     earlier = " Quorum had only just returned, so it may have failed much earlier." if is_late else ""
     may_return = silent and not quarantine_events
+    if not may_return:
+        down = replace(down, transient_attributes={})
     released = _release_all(
         with_node(config, down), down, cause, f"{node.name} {verb}: {because}", at_ms, silent=may_return
     )

@@ -55,6 +55,7 @@ from clussvc.global_update.updates.nodes import (
     ReportNodeFault,
     ReportNodeOutage,
     ResumeNode,
+    SetNodeAttributes,
     SetNodeProperties,
     StopNode,
 )
@@ -190,6 +191,7 @@ __all__ = [
     "SetNetworkPriorities",
     "SetNetworkProperties",
     "SetNodeAddresses",
+    "SetNodeAttributes",
     "SetNodeProperties",
     "SetPreferredOwners",
     "SetQuorum",
@@ -259,6 +261,7 @@ Update = (
     | PauseNode
     | ResumeNode
     | StopNode
+    | SetNodeAttributes
     | SetNodeProperties
     | SetResourceWarning
     | ReportResourceEvent

@@ -151,3 +151,15 @@ class SetNodeProperties:
     node: NodeId
     common: Mapping[str, PropertyValue | None] = field(default_factory=dict)
     private: Mapping[str, PropertyValue | None] = field(default_factory=dict)
+
+
+@tagged("SetNodeAttributes")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetNodeAttributes:
+    """Set permanent or transient attributes of a node. None deletes an attribute."""
+
+    node: NodeId
+    values: Mapping[str, str | None]
+    transient: bool = False
+    by_agent: bool = False
+    """Agents may write in every monitor action, so their changes cause no events."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster_cli.grammar.common_options import COMMON, HOLD, WAIT, YES, secret_options, status
-from cluster_cli.grammar.spec import ObjectSpec, OptionSpec, action
+from cluster_cli.grammar.spec import ObjectSpec, OptionSpec, action, modifier
 
 NODE = ObjectSpec(
     name="node",
@@ -41,6 +41,12 @@ NODE = ObjectSpec(
             aliases=("listint", "listinterface"),
             help="Show the node's network interfaces.",
             read_only=True,
+        ),
+        OptionSpec(name="attributes", help="Show the attributes of the node or of all nodes.", read_only=True),
+        action("setattribute", ":NAME=VALUE", "Set a node attribute.", needs_name=True),
+        action("deleteattribute", ":NAME", "Delete a node attribute.", needs_name=True),
+        modifier("transient", "", "The attribute lasts only until the node goes down.").of(
+            "setattribute", "deleteattribute"
         ),
         WAIT.of("drain", "pause", "resume", "start", "stop", "forcecleanup"),
         YES.of("stop"),

@@ -19,6 +19,7 @@ from cluster_cli.verbs.parameters import NODE, SECONDS, TEXT, Subject, argument,
 node: Final = Subject("node", "Add, drain, stop, fence and remove nodes.")
 
 _NAME: Final = argument("node", NODE)
+_TRANSIENT: Final = flag("--transient", "The attribute lasts only until the node goes down.")
 
 
 @node.query("list")
@@ -131,6 +132,31 @@ def restart(call: Call, node: str) -> Screen:
 
 
 properties.add_commands(node, "node", NODE)
+
+
+@node.query("attributes")
+@_NAME
+def attributes(call: Call, node: str) -> Screen:
+    """List the attributes that administrators and OCF agents have set."""
+    return call.run("node", node, attributes=True)
+
+
+@node.change("set-attribute")
+@_NAME
+@click.argument("setting", type=TEXT, metavar="NAME=VALUE")
+@_TRANSIENT
+def set_attribute(call: Call, node: str, setting: str, transient: bool) -> Screen:
+    """Set a node attribute."""
+    return call.run("node", node, setattribute=setting, transient=transient)
+
+
+@node.change("delete-attribute")
+@_NAME
+@argument("name", TEXT)
+@_TRANSIENT
+def delete_attribute(call: Call, node: str, name: str, transient: bool) -> Screen:
+    """Delete a node attribute."""
+    return call.run("node", node, deleteattribute=name, transient=transient)
 
 
 @node.change("fence")

@@ -13,6 +13,7 @@ import { editableCard } from "../groups/details.js";
 import { addressesOf, none, replicationOf, stateBadge } from "../groups/status.js";
 import { chartsCard } from "./charts.js";
 import { nodeActions, nodesOf } from "./node-actions.js";
+import { attributesCard } from "./node-attributes.js";
 import { rolesOf } from "./nodes.js";
 import { addressList, analysis, problemsWhere, reasons, stateBadges, unknownCard } from "./parts.js";
 
@@ -21,14 +22,16 @@ const PARENT = ["Nodes", "#nodes"];
 const PROMINENT = ["Start", "Drain", "Pause", "Resume", "Stop", "Confirm down", "Evict"];
 
 async function loadDetails(name) {
-  const [[status], interfaces, devices, common, own] = await Promise.all([
+  const [[status], interfaces, devices, common, own, attributes] = await Promise.all([
     query("Node", "status", name),
     query("NetInterface", "status", name),
     query("Fence", "status"),
     query("Node", "properties", name),
     query("Node", "private", name),
+    query("Node", "attributes", name),
   ]);
-  return { status, interfaces, devices, properties: [...common.filter((each) => !each.read_only), ...own] };
+  const properties = [...common.filter((each) => !each.read_only), ...own];
+  return { status, interfaces, devices, attributes, properties };
 }
 
 function figures(node, { status, devices }, isCurrent) {
@@ -124,7 +127,8 @@ export function node(state, wanted) {
     if (!found) return;
     patch(top, topParts(found, details, state));
     const interfaces = interfacesCard(details.interfaces, state.cluster.holds_quorum);
-    patch(settings, columns(interfaces, propertiesCard(found.name, details)));
+    const attributes = attributesCard(found.name, details.attributes);
+    patch(settings, columns(interfaces, propertiesCard(found.name, details)), attributes);
     rest.hidden = false;
   }
 
