@@ -20,6 +20,7 @@ CORE, ADAPTER, SERVICE, INTERFACE = range(4)
 LAYERS = {
     CORE: (
         "model", "membership", "quorum", "resources", "global_update", "nlb", "groups", "core", "insight", "health",
+        "constraints",
     ),
     ADAPTER: (
         "ports", "codec", "framing", "tls", "http_server", "linux", "native", "admin", "comms", "configdb", "eventlog",
@@ -39,11 +40,12 @@ MAY_IMPORT = {
     "membership": {"quorum", "global_update"},  # Regroup counts votes, and its results are updates.
     "quorum": {"membership", "global_update"},  # Leases and tie-breakers need the heartbeat table.
     "resources": {"nlb", "global_update"},  # NLB properties are validated here, and replicas propose updates.
-    "global_update": {"membership", "quorum", "resources", "nlb"},  # apply validates with their rules.
-    "groups": {"membership", "quorum", "resources", "global_update"},
+    "constraints": {"resources"},
+    "global_update": {"membership", "quorum", "resources", "nlb", "constraints"},  # apply validates with their rules.
+    "groups": {"membership", "quorum", "resources", "global_update", "constraints"},
     "core": {"membership", "quorum", "resources", "global_update", "groups"},
-    "health": {"membership", "resources", "global_update", "groups", "nlb"},
-    "insight": {"membership", "resources", "global_update", "groups", "health"},
+    "health": {"membership", "resources", "global_update", "groups", "nlb", "constraints"},
+    "insight": {"membership", "resources", "global_update", "groups", "health", "constraints"},
     # Adapters.
     "resources.monitor": {"resources.types", "resources.sdk"},  # The monitor calls the entry points of types.
     "resources.types": {"resources.sdk", "nlb.nic", "nlb.host.control_socket"},

@@ -109,6 +109,7 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "ReportSuspensions": 14,
     "ReportStartTime": 14,
     "SetNodeAttributes": 14,
+    "AllowStart": 14,
     "ReportNodeOutage": 14,
     "RestartResources": 14,
     "RecordUndo": 14,
@@ -119,6 +120,8 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
 _NEW_VALUES: Final[Mapping[tuple[str, str, object], int]] = {
     ("Rename", "kind", "network"): 6,
     ("MoveGroup", "cause", MoveCause.NETWORK_FAILURE): 6,
+    ("MoveGroup", "cause", MoveCause.DEPENDENCY): 14,
+    ("MoveGroup", "cause", MoveCause.DISPLACED): 14,
 }
 """The format version that introduced each later value of an existing field."""
 
@@ -136,7 +139,11 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         *("lacking", "unready", "drained", "quorum_trouble", "needed_lease_ms", "needed_lease_because"),
         *("down_ms", "stopped", "attributes", "transient_attributes"),
     ),
-    "Group": (*later_fields("group"), "network_failovers", "tenure", "awaits_owner", "start_ms"),
+    "Group": (
+        *later_fields("group"),
+        *("network_failovers", "tenure", "awaits_owner", "start_ms"),
+        *("separation_pending", "wait", "wait_since_ms", "may_resume", "dependency_moves"),
+    ),
     "Resource": (
         *later_fields("resource"),
         *("in_step", "term", "standings", "history", "alternatives", "reload_failure", "unproven", "warnings"),

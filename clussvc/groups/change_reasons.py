@@ -18,11 +18,15 @@ REASON_BY_CAUSE: Final[Mapping[MoveCause, StateChangeReason]] = {
     MoveCause.FAILBACK: StateChangeReason.MOVE,
     MoveCause.FIRST_PLACEMENT: StateChangeReason.UNKNOWN,
     MoveCause.OWNERS_CHANGED: StateChangeReason.MOVE,
+    MoveCause.DEPENDENCY: StateChangeReason.DEPENDENCY,
+    MoveCause.DISPLACED: StateChangeReason.MOVE,
 }
 
 
 def start_reason(group: Group) -> StateChangeReason:
     """Return why a group's resources start on the node that it was just assigned to."""
+    if group.released_cause is MoveCause.DEPENDENCY:
+        return StateChangeReason.FAILOVER
     reason = REASON_BY_CAUSE[group.released_cause]
     # The previous owner was shut down, but for this node it is an ordinary planned move.
     return StateChangeReason.MOVE if reason is StateChangeReason.SHUTDOWN else reason

@@ -11,13 +11,15 @@ from clussvc.groups.change_reasons import REASON_BY_CAUSE
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.monitor_messages import LiveMigration
-from clussvc.model.states import ResourceState, StateChangeReason
+from clussvc.model.states import CONSTRAINT_CAUSES, ResourceState, StateChangeReason
 from clussvc.resources.known_types import find_type
 
 
 def migrating_resources(config: Config, group: Group, resources: Iterable[Resource]) -> list[Resource]:
     """Return the resources of a moving group that are live-migrated to its next owner."""
     if group.move is None or group.released or REASON_BY_CAUSE[group.move.cause] is StateChangeReason.FAILOVER:
+        return []
+    if group.waiting or (group.move.to is None and group.move.cause in CONSTRAINT_CAUSES):
         return []
     return [
         each

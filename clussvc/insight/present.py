@@ -10,7 +10,8 @@ from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.impact.losses import listed
 from clussvc.groups.networks import failed_network_nodes
 from clussvc.groups.planning.failover_policy import better_owners, failback
-from clussvc.groups.planning.placement import Hosting, rejection
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import rejection
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.resilience import problems_after, second_failure_problems

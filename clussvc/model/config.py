@@ -21,7 +21,7 @@ from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
 from clussvc.model.resources.resource_type import RegisteredType
 from clussvc.model.settings import LAN, Timing
-from clussvc.model.states import MoveCause, NodeState, ResourceState
+from clussvc.model.states import MoveCause, NodeState, ResourceState, StartWait
 from clussvc.model.tags import tagged
 from clussvc.model.witness import Witness
 
@@ -306,8 +306,33 @@ class Group:
     As in MSCS, only such an event triggers failback. Otherwise a group that failed on its preferred node would return
     there immediately.
     """
+    separation_pending: bool = False
+    """The group shared its node with another of its anti-affinity class when a node came up or was resumed."""
+    wait: StartWait = StartWait.NONE
+    wait_since_ms: int = 0
+    """The wall-clock time at which ``wait`` began."""
+    may_resume: bool = False
+    """Its last owner may hold it suspended. Set only for groups that have providers or dependents."""
+    dependency_moves: tuple[int, ...] = ()
+    """The wall-clock times at which it last changed its node to follow a provider or a node condition."""
     secret_properties: tuple[str, ...] = ()
     """The private properties that the user has marked as secret."""
+
+    @property
+    def waiting(self) -> bool:
+        """Whether the owner must not start the group yet."""
+        return self.wait is not StartWait.NONE
+
+    @property
+    def provider_names(self) -> tuple[str, ...]:
+        """The names in all four lists of dependencies."""
+        firm = self.firm_dependencies + self.firm_local_dependencies
+        return firm + self.soft_dependencies + self.soft_local_dependencies
+
+    @property
+    def anti_affinity_classes(self) -> frozenset[str]:
+        """The soft anti-affinity classes. Like all names, they are case-insensitive."""
+        return frozenset(name.strip().casefold() for name in self.anti_affinity if name.strip())
 
     @property
     def owned(self) -> NodeId | None:

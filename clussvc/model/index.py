@@ -11,7 +11,7 @@ The cache only saves time and never affects a result. Indexes are immutable and 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import compress
 from operator import is_, is_not
 from typing import Any, Protocol, TypeVar
@@ -49,6 +49,8 @@ class Index:
     """For a mapping of groups, the parallel groups in order of creation."""
     types: Mapping[str, Any] = field(default_factory=dict)
     """For a mapping of resources, the types in use, each with one of its resources."""
+    dependents: Mapping[str, tuple[Any, ...]] = field(default_factory=dict)
+    """For a mapping of groups, the dependents of each provider by its exact name, in order of creation."""
 
 
 _cache: tuple[tuple[Mapping[Any, Any], Index], ...] = ()
@@ -81,15 +83,18 @@ def derive_index(before: Mapping[Any, V], after: Mapping[Any, V], changed: Itera
     index = _find(before)
     if index is None:
         return
-    added, keys = [], []
+    added, keys, relinked = [], [], []
     for each in changed:
         keys.append(each.id)
         old = before.get(each.id)
+        if _providers_of(old) != _providers_of(each):
+            relinked.append((old, each))
         if old is None:
             added.append(each)
         elif not _indexed_alike(old, each):
             return
     index = _extended(index, added) if added else index
+    index = _relinked(index, relinked) if relinked else index
     _cache_index(after, index)
     _derivations = (
         (before, after, sorted(keys, key=index.positions.__getitem__)),
@@ -121,7 +126,9 @@ def _reuse_index(objects: Mapping[Any, Any]) -> Index | None:
     for mapping, index in _cache:
         if len(mapping) == len(objects) and all(map(is_, mapping, objects)):
             changed = compress(objects, map(is_not, mapping.values(), objects.values()))
-            return index if all(_indexed_alike(mapping[key], objects[key]) for key in changed) else None
+            pairs = ((mapping[key], objects[key]) for key in changed)
+            alike = all(_indexed_alike(old, new) and _providers_of(old) == _providers_of(new) for old, new in pairs)
+            return index if alike else None
     return None
 
 
@@ -147,9 +154,12 @@ def _build_index(objects: Iterable[Named]) -> Index:
     members: dict[Any, list[Any]] = {}
     parallel: list[Any] = []
     types: dict[str, Any] = {}
+    linked: list[tuple[None, Named]] = []
     for each in objects:
         if kind := _type_of(each):
             types.setdefault(kind, each.id)
+        elif _providers_of(each):
+            linked.append((None, each))
         positions[each.id] = len(positions)
         ids.setdefault(each.name.casefold(), each.id)
         group = _group_of(each)
@@ -158,7 +168,29 @@ def _build_index(objects: Iterable[Named]) -> Index:
         if _parallel(each):
             parallel.append(each.id)
     found = {group: tuple(held) for group, held in members.items()}
-    return Index(ids=ids, positions=positions, members=found, parallel=tuple(parallel), types=types)
+    return _relinked(Index(ids=ids, positions=positions, members=found, parallel=tuple(parallel), types=types), linked)
+
+
+def _relinked(index: Index, changes: Iterable[tuple[Named | None, Named]]) -> Index:
+    """Return the index with the dependents updated for these pairs of an old and a new group."""
+    touched: dict[str, set[Any]] = {}
+    for old, new in changes:
+        for name in (*_providers_of(old), *_providers_of(new)):
+            if name not in touched:
+                touched[name] = set(index.dependents.get(name, ()))
+            touched[name].discard(new.id)
+        for name in _providers_of(new):
+            touched[name].add(new.id)
+    dependents = dict(index.dependents)
+    for name, found in touched.items():
+        dependents[name] = tuple(sorted(found, key=index.positions.__getitem__))
+        if not found:
+            del dependents[name]
+    return replace(index, dependents=dependents)
+
+
+def _providers_of(each: Any) -> tuple[str, ...]:
+    return getattr(each, "provider_names", ())
 
 
 def _extended(index: Index, added: Sequence[Named]) -> Index:
@@ -171,7 +203,9 @@ def _extended(index: Index, added: Sequence[Named]) -> Index:
             members[group] = (*members.get(group, ()), each.id)
     parallel = tuple(each.id for each in added if _parallel(each))
     types = {kind: each.id for each in reversed(added) if (kind := _type_of(each))} | dict(index.types)
-    return Index(ids=ids, positions=positions, members=members, parallel=(*index.parallel, *parallel), types=types)
+    return replace(
+        index, ids=ids, positions=positions, members=members, parallel=(*index.parallel, *parallel), types=types
+    )
 
 
 def _group_of(each: Any) -> Any:

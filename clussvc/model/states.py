@@ -150,6 +150,25 @@ class MoveCause(Enum):
     FIRST_PLACEMENT = "first placement"
     OWNERS_CHANGED = "its possible owners changed"
     NETWORK_FAILURE = "a client network failed"
+    DEPENDENCY = "a dependency is not met"
+    DISPLACED = "displaced by a higher priority"
+
+
+CONSTRAINT_CAUSES = (MoveCause.DEPENDENCY, MoveCause.DISPLACED)
+"""The causes for which a group has to stop, but may start again on the same node."""
+
+
+@unique
+class StartWait(Enum):
+    """Whether a group waits for AllowStart, and how freely the coordinator may choose another node meanwhile."""
+
+    NONE = "none"
+    ANY_NODE = "any node"
+    """It got its owner while it was offline, so its constraints have not been considered yet."""
+    PLACED = "placed"
+    """It moves only if it cannot start on its owner."""
+    PINNED = "pinned"
+    """An administrator named the node, where its service may already be running. It does not move."""
 
 
 @unique

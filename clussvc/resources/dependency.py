@@ -69,6 +69,12 @@ def blocked_by(missing: set[ResourceId], resources: Sequence[Resource]) -> set[R
     return found
 
 
+def disabled_resources(resources: Sequence[Resource]) -> set[ResourceId]:
+    """Return the resources with ``Enabled=0``, and those that cannot run without them."""
+    found = {each.id for each in resources if not each.enabled}
+    return found | blocked_by(found, resources) if found else found
+
+
 def connected(graph: Graph, start: ResourceId) -> tuple[ResourceId, ...]:
     """Return every resource connected to ``start`` by dependencies in either direction, ``start`` first."""
     neighbours = reversed_graph(graph)

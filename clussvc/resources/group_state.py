@@ -1,7 +1,7 @@
 """The state of a group, derived from the states of its resources.
 
 MSCS: failed if one resource failed; else pending if one is pending; else online or offline if all are (an empty group
-is offline); else partially online.
+is offline); else partially online. A disabled resource that is offline does not count.
 """
 
 from __future__ import annotations
@@ -14,7 +14,9 @@ from clussvc.model.states import GroupState, ResourceState
 
 def group_state(resources: Iterable[Resource]) -> GroupState:
     """Return the state of a group with these resources, as administrators see it."""
-    states = {resource.state for resource in resources}
+    states = {
+        resource.state for resource in resources if resource.enabled or resource.state is not ResourceState.OFFLINE
+    }
     if ResourceState.FAILED in states:
         return GroupState.FAILED
     if any(state.pending for state in states):

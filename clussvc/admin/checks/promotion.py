@@ -7,7 +7,8 @@ from dataclasses import replace
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.global_update.updates import Batch, MoveGroup, Update
-from clussvc.groups.planning.placement import Hosting, choose_target
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import choose_target
 from clussvc.groups.promotion import is_leadership, promotion_obstacle, worse_candidates
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId

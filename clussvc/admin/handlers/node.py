@@ -16,7 +16,8 @@ from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.groups.planning import drain
 from clussvc.groups.planning.drain import Avoided
-from clussvc.groups.planning.placement import Hosting, choose_target
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import choose_target
 from clussvc.groups.reporting.status import is_unused_default_group
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
+from clussvc.global_update.apply.constraints import with_renamed_references
 from clussvc.global_update.apply.networks import find_network, with_network
 from clussvc.global_update.apply.quorum.change import check_quorum
 from clussvc.global_update.apply.quorum.timing import with_timing_settings
@@ -207,7 +208,7 @@ def rename(config: Config, update: Rename) -> Result:
     if isinstance(changed, Node):
         renamed = with_node(config, changed)
     elif isinstance(changed, Group):
-        renamed = with_groups(config, [changed])
+        renamed = with_renamed_references(with_groups(config, [changed]), obj.name, update.name)
     elif isinstance(changed, Network):
         renamed = with_network(config, changed)
     else:

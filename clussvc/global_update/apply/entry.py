@@ -15,6 +15,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from clussvc.global_update.apply import cluster, networks
+from clussvc.global_update.apply.constraints import enforce_constraints
 from clussvc.global_update.apply.farm_events import farm_events
 from clussvc.global_update.apply.handlers import handle
 from clussvc.global_update.apply.network_outages import cut_off_events
@@ -169,7 +170,7 @@ def _apply_one(config: Config, update: Update, proposal: Proposal) -> Result:
         result = replace(result, records=(*result.records, *of_networks))
     if of_farms := farm_events(config, after, update):
         result = replace(result, records=(*result.records, *of_farms))
-    return result
+    return enforce_constraints(config, result, update, proposal.at_ms) if config.level >= 2 else result
 
 
 def _may_change_instances(before: Config, after: Config, update: Update) -> bool:

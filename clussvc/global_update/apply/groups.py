@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
+from clussvc.constraints.availability import Availability, availability
+from clussvc.constraints.dependencies import all_firm_providers, instances_or_self
 from clussvc.global_update.apply.ownership import with_pending_move, without_failures
+from clussvc.global_update.checks.constraints import check_not_referenced, with_valid_constraints
 from clussvc.global_update.checks.eligibility import check_can_own, check_possible_owner
 from clussvc.global_update.checks.names import check_new_name
 from clussvc.global_update.checks.prerequisites import check_prerequisites
@@ -42,9 +45,10 @@ from clussvc.global_update.updates import (
     SetGroupProperties,
     SetPreferredOwners,
 )
-from clussvc.model.config import Config, Group, Move
+from clussvc.model.config import Config, Group, Move, Resource
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.properties import GROUP_PROPERTIES, StoredValue, common_changes, display_value, private_changes
+from clussvc.model.records import Record
 from clussvc.model.reports import (
     Report,
     bad_argument,
@@ -57,6 +61,7 @@ from clussvc.model.reports import (
 )
 from clussvc.model.settings import GROUPS_MAX
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.resources.dependency import disabled_resources
 
 QUOTED_LENGTH_MAX = 64
 """The maximum length of a property value quoted in a refusal, which every node stores for a while."""
@@ -94,7 +99,7 @@ def delete_group(config: Config, update: DeleteGroup) -> Result:
         return group
     if group.id == config.default_group:
         return core_group(group.name)
-    bad = check_no_instance(config, group)
+    bad = check_no_instance(config, group) or check_not_referenced(config, group)
     if bad is not None:
         return bad
     left = [instance.name for instance in config.instances_of(group.id)]
@@ -131,7 +136,10 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
     private = private_changes(owner, group.private, update.private)
     if isinstance(private, Report):
         return private
-    changed = replace(group, private=private, **common)  # type: ignore[arg-type]  # the table pairs fields and types
+    given = replace(group, private=private, **common)  # type: ignore[arg-type]  # the table pairs fields and types
+    changed = with_valid_constraints(config, given)
+    if isinstance(changed, Report):
+        return changed
     if changed.group_type != group.group_type:
         bad = _check_type_change(config, group, changed)
         if bad is not None:
@@ -237,16 +245,38 @@ def set_preferred_owners(config: Config, update: SetPreferredOwners) -> Result:
 
 
 def online_group(config: Config, update: OnlineGroup) -> Result:
-    """Set the desired state of all resources to online, retry failed ones, and resume a halted group.
-
-    A group without an owner comes online when a node takes it.
-    """
+    """Bring a group online, together with those of its firm providers that are set to offline."""
     group = find_group(config, update.group)
     if isinstance(group, Report):
         return group
+    records: tuple[Record, ...] = ()
+    for provider in reversed(all_firm_providers(config, group)):
+        if any(availability(config, each) is not Availability.OFFLINE for each in instances_or_self(config, provider)):
+            continue
+        result = _online_alone(config, provider, OnlineGroup(group=provider.id))
+        if isinstance(result, Report):
+            return replace(result, message=f"Group {group.name!r} depends on {provider.name!r}. {result.message}")
+        config = result.config
+        records += tuple(replace(each, because=f"{group.name} depends on it") for each in result.records)
+    result = _online_alone(config, group, update)
+    return result if isinstance(result, Report) else replace(result, records=(*result.records, *records))
+
+
+def _enabled_resources(config: Config, group: Group) -> list[Resource]:
+    members = list(config.resources_of(group.id))
+    skipped = disabled_resources(members)
+    return [each for each in members if each.id not in skipped]
+
+
+def _online_alone(config: Config, group: Group, update: OnlineGroup) -> Result:
+    """Set the desired state of all enabled resources to online, retry failed ones, and resume a halted group.
+
+    A group without an owner comes online when a node takes it.
+    """
     if group.parallel:
         return _online_instances(config, group, update)
-    bad = _check_target_node(config, group, update) or check_prerequisites(config, list(config.resources_of(group.id)))
+    enabled = _enabled_resources(config, group)
+    bad = _check_target_node(config, group, update) or check_prerequisites(config, enabled)
     if bad is not None:
         return bad
     wanted = replace(group, persistent_state=True, halted=False, failover=None)
@@ -255,7 +285,7 @@ def online_group(config: Config, update: OnlineGroup) -> Result:
         wanted = with_pending_move(wanted, update.to, MoveCause.ADMIN, because, bring_online=True)
     resources = [
         replace(resource, persistent_state=True, online_ticket=resource.online_ticket + 1, failures=())
-        for resource in config.resources_of(group.id)
+        for resource in enabled
     ]
     where = f" on {config.node_name(update.to)}" if update.to is not None else ""
     message = f"Group {group.name} was requested to come online{where}."
@@ -274,13 +304,13 @@ def _online_instances(config: Config, group: Group, update: OnlineGroup) -> Resu
     instances = config.instances_of(group.id)
     if update.to is not None:
         return instance_required("group", group.name, [each.name for each in instances])
-    bad = check_prerequisites(config, list(config.resources_of(group.id)))
+    bad = check_prerequisites(config, _enabled_resources(config, group))
     if bad is not None:
         return bad
     refusals: list[Report] = []
     wanted = config
     for instance in instances:
-        result = online_group(wanted, OnlineGroup(group=instance.id))
+        result = _online_alone(wanted, instance, OnlineGroup(group=instance.id))
         if isinstance(result, Accepted):
             wanted = result.config
         else:
@@ -301,7 +331,7 @@ def _online_instances(config: Config, group: Group, update: OnlineGroup) -> Resu
 
 def _with_desired_state(config: Config, group: Group, *, online: bool) -> Config:
     """Set the desired state on a parallel group and its resources. Future instances start with that state."""
-    resources = [replace(resource, persistent_state=online) for resource in config.resources_of(group.id)]
+    resources = [replace(resource, persistent_state=online) for resource in _enabled_resources(config, group)]
     return with_resources(with_groups(config, [replace(group, persistent_state=online)]), resources)
 
 

@@ -11,6 +11,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from clussvc.constraints.availability import Availability, availability
+from clussvc.constraints.dependencies import dependents
+from clussvc.global_update.checks.constraints import with_valid_limits
 from clussvc.global_update.result import Accepted, Result, all_offline, event_records, find_node, with_groups, with_node
 from clussvc.global_update.stored_reasons import NODE_REJOINED, REJOINS_TOO_OFTEN
 from clussvc.global_update.updates import (
@@ -96,6 +99,9 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         NODE_REJOINED.at_level(config.level, node.name),
         at_ms,
     )
+    if update.boot != node.boot:
+        ended = (each for each in released.groups.values() if each.may_resume and each.owner == node.id)
+        released = with_groups(released, (replace(each, may_resume=False) for each in ended))
     released = _mark_for_failback(released, admitted)
     message = f"Node {node.name} is up."
     return Accepted(
@@ -117,7 +123,18 @@ def _mark_for_failback(config: Config, node: Node) -> Config:
             continue
         if group.instance_of is None or group is _worst_placed(config, group.instance_of, node.id):
             marked.append(replace(group, homecoming=True))
-    return with_groups(config, marked) if marked else config
+    return _mark_for_separation(with_groups(config, marked))
+
+
+def _mark_for_separation(config: Config) -> Config:
+    """Mark the groups that share a node despite soft anti-affinity, because another node has become available."""
+    sharing: dict[tuple[NodeId, str], list[Group]] = {}
+    for group in config.groups.values() if config.level >= 2 else ():
+        if group.anti_affinity and group.owner is not None:
+            for name in group.anti_affinity_classes:
+                sharing.setdefault((group.owner, name), []).append(group)
+    marked = (each for groups in sharing.values() if len(groups) > 1 for each in groups)
+    return with_groups(config, (replace(each, separation_pending=True) for each in marked))
 
 
 def _worst_placed(config: Config, parent: GroupId, node: NodeId) -> Group | None:
@@ -327,12 +344,20 @@ def _release_all(
             released_because=because,
             released_cause=cause,
             awaits_owner=silent,
+            may_resume=cause is MoveCause.NODE_DOWN and _may_be_suspended(config, group),
             failover=None,
             move=group.move if group.move is not None and group.move.to not in (None, node.id) else None,
         )
         for group in config.groups_owned_by(node.id)
     ]
     return all_offline(with_groups(config, released), [group.id for group in released], at_ms)
+
+
+def _may_be_suspended(config: Config, group: Group) -> bool:
+    """Return whether a provider or dependent was running in a state in which its owner can suspend it."""
+    if not group.suspend_timeout_s or not (group.provider_names or dependents(config, group)):
+        return False
+    return availability(config, group) >= Availability.UNSETTLED
 
 
 def stop_node(config: Config, update: StopNode) -> Result:
@@ -399,7 +424,10 @@ def set_node_properties(config: Config, update: SetNodeProperties) -> Result:
     private = private_changes(owner, node.private, update.private)
     if isinstance(private, Report):
         return private
-    changed = replace(node, private=private, **common)  # type: ignore[arg-type]  # the table pairs fields and types
+    given = replace(node, private=private, **common)  # type: ignore[arg-type]  # the table pairs fields and types
+    changed = with_valid_limits(given)
+    if isinstance(changed, Report):
+        return changed
     names = ", ".join((*update.common, *update.private)) or "nothing"
     message = f"Properties of node {node.name} were set: {names}."
     return Accepted(

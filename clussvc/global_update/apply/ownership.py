@@ -10,6 +10,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from clussvc.constraints.capacity import needs_permission
+from clussvc.constraints.dependencies import named
+from clussvc.global_update.apply.constraints import stopping_event
 from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.refusals import instance_required
 from clussvc.global_update.result import (
@@ -26,7 +29,10 @@ from clussvc.model.config import Config, FailoverRequest, Group, Move, failovers
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.reports import Report, Severity, group_is_moving, stale
 from clussvc.model.settings import FAILOVER_HISTORY_MAX
-from clussvc.model.states import MoveCause
+from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, StartWait
+
+DEPENDENCY_MOVES_MAX = 10
+"""The number of entries that ``Group.dependency_moves`` keeps."""
 
 
 def with_pending_move(
@@ -58,7 +64,7 @@ def move_group(config: Config, update: MoveGroup, at_ms: int) -> Result:
             return bad
     if group.owned is None and update.cause is not MoveCause.ADMIN:
         return stale(f"group {group.name!r} has no owner, so it is assigned, not moved")
-    if group.owned is not None and group.move is not None and not _names_target(config, group.move, update):
+    if group.owned is not None and group.move is not None and not _replaces(config, group.move, update):
         return group_is_moving(group.name, f" to {config.node_name(group.move.to)}" if group.move.to else "")
     if update.to is not None and update.to == group.owned:
         return Accepted(config=config)
@@ -68,6 +74,8 @@ def move_group(config: Config, update: MoveGroup, at_ms: int) -> Result:
         moving = replace(moving, network_failovers=noted)
     elif update.cause in (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE):
         moving = _count_failover(moving, update.at_ms or at_ms)
+    if update.cause in CONSTRAINT_CAUSES and update.to is None:
+        return Accepted(config=with_groups(config, [moving]), records=stopping_event(config, group, update.because))
     target = config.node_name(update.to) if update.to is not None else "the best possible node"
     source = f" from {config.node_name(group.owned)}" if group.owned is not None else ""
     message = f"Group {group.name} is moving{source} to {target}: {update.because}."
@@ -84,8 +92,13 @@ def move_group(config: Config, update: MoveGroup, at_ms: int) -> Result:
     )
 
 
-def _names_target(config: Config, move: Move, update: MoveGroup) -> bool:
-    """Return whether the update is the coordinator choosing the target of a pending move that has none."""
+def _replaces(config: Config, move: Move, update: MoveGroup) -> bool:
+    """Return whether the update may replace a pending move that has no target.
+
+    The coordinator may choose that target, and anybody may move a group that is only stopping for a constraint.
+    """
+    if move.to is None and move.cause in CONSTRAINT_CAUSES:
+        return True
     return config.level >= 1 and move.to is None and update.cause is move.cause and update.epoch is not None
 
 
@@ -99,7 +112,7 @@ def _count_failover(group: Group, at_ms: int) -> Group:
 
 def without_failures(group: Group) -> Group:
     """Return the group with its fail counts, failover request and halted flag cleared."""
-    return replace(group, failovers=(), network_failovers=(), failover=None, halted=False)
+    return replace(group, failovers=(), network_failovers=(), dependency_moves=(), failover=None, halted=False)
 
 
 def with_new_tenure(config: Config, group: GroupId) -> Config:
@@ -149,7 +162,7 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
     else:
         name, event_id = "group.moved", 1641
         message = f"Group {group.name} moved from {config.node_name(group.owner)} to {new}: {update.because}."
-    config = with_groups(config, [assigned])
+    config = with_groups(config, _with_constraint_state(config, group, assigned, update.at_ms or at_ms))
     if update.to != group.owner or not group.epoch:
         config = with_new_tenure(config, group.id)
     return Accepted(
@@ -158,6 +171,41 @@ def assign_group(config: Config, update: AssignGroup, at_ms: int) -> Result:
             name, message, kind="group", subject=group.name, because=update.because, event_id=event_id, node=new
         ),
     )
+
+
+def _with_constraint_state(config: Config, before: Group, assigned: Group, at_ms: int) -> list[Group]:
+    """Return a newly assigned group with the state that its constraints need, and the group that it has followed."""
+    if config.level < 2:
+        return [assigned]
+    move, stays = before.move, assigned.owner == before.owner
+    cause = move.cause if move is not None else before.released_cause
+    wait = StartWait.NONE
+    if needs_permission(config, assigned):
+        wait = StartWait.PINNED if requested_start_node(before) == assigned.owner else StartWait.PLACED
+    # A constraint may have kept it off a preferred owner, and its end is no event that would trigger the failback.
+    diverted = wait is StartWait.PLACED and cause not in (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
+    diverted = diverted and assigned.auto_failback and assigned.preferred_owners[:1] not in ((), (assigned.owner,))
+    moves = (
+        (*before.dependency_moves, at_ms) if cause is MoveCause.DEPENDENCY and not stays else before.dependency_moves
+    )
+    followed = [each for each in named(config, [assigned.failover_follows]) if each.owned == assigned.owner]
+    assigned = replace(
+        assigned,
+        wait=wait,
+        wait_since_ms=0 if wait is StartWait.NONE else at_ms,
+        may_resume=before.may_resume and stays and move is None,
+        homecoming=assigned.homecoming or (diverted and (before.homecoming or not stays)),
+        dependency_moves=moves[-DEPENDENCY_MOVES_MAX:],
+        separation_pending=bool(followed) or (before.separation_pending and stays),
+    )
+    return [assigned, *(replace(each, separation_pending=True) for each in followed)]
+
+
+def requested_start_node(group: Group) -> NodeId | None:
+    """Return the node that an administrator has named for a start that has not happened yet."""
+    if group.move is not None:
+        return group.move.to if group.move.bring_online else None
+    return group.owner if group.wait is StartWait.PINNED else None
 
 
 def group_released(config: Config, update: GroupReleased) -> Result:

@@ -56,7 +56,7 @@ from clussvc.model.reports import (
 from clussvc.model.resources.resource_type import check_kinds
 from clussvc.model.settings import RESOURCES_MAX
 from clussvc.model.states import ResourceState
-from clussvc.resources.dependency import blocked_by, dependents_closure, graph_of, providers_closure
+from clussvc.resources.dependency import blocked_by, dependents_closure, disabled_resources, graph_of, providers_closure
 from clussvc.resources.known_types import check_private, find_type, type_names
 
 
@@ -198,9 +198,24 @@ def set_resource_properties(config: Config, update: SetResourceProperties) -> Re
     message = f"Properties of resource {resource.name} were set: {names}."
     because = update.because or BY_ADMINISTRATOR
     return Accepted(
-        config=with_resources(config, everywhere),
+        config=_with_enabled_state(config, with_resources(config, everywhere), changed),
         records=event_records("resource.properties", message, kind="resource", subject=resource.name, because=because),
     )
+
+
+def _with_enabled_state(before: Config, after: Config, changed: Resource) -> Config:
+    """Set newly disabled resources and their dependents to offline.
+
+    Newly enabled ones stay offline and count as new, so that their absence stops no group that depends on theirs.
+    """
+    if changed.enabled == before.resources[changed.id].enabled:
+        return after
+    old, new = (disabled_resources(list(each.resources_of(changed.group))) for each in (before, after))
+    own = [each for each in after.resources_of(changed.group) if each.id in old ^ new]
+    affected = [*own, *(instance for each in own for instance in resource_instances(after, each))]
+    if changed.enabled:
+        return with_resources(after, as_unproven(after, (replace(each, since_ms=0) for each in affected)))
+    return with_resources(after, (replace(each, persistent_state=False) for each in affected))
 
 
 def _with_instances(config: Config, resource: Resource, changed: Resource, *, by_hand: bool) -> list[Resource]:

@@ -15,6 +15,10 @@ from clussvc.resources.known_types import check_private, find_type, type_names
 def check_prerequisites(config: Config, resources: Sequence[Resource]) -> Report | None:
     """Return the refusal for the first missing prerequisite, or None if all these resources may be brought online."""
     for resource in resources:
+        if not resource.enabled:
+            name = config.resources[resource.instance_of].name if resource.instance_of else resource.name
+            message = f'Resource {name!r} is disabled. Enable it first: cluster resource enable "{name}"'
+            return Report(code="resource-disabled", status=5023, message=message)
         info = find_type(config, resource.type)
         if info is None:
             return type_not_found(resource.type, type_names(config))

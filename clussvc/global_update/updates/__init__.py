@@ -65,7 +65,14 @@ from clussvc.global_update.updates.notices import (
     ResourcesStable,
     SetResourceWarning,
 )
-from clussvc.global_update.updates.ownership import AssignGroup, DenyFailover, GroupReleased, MoveGroup, RequestFailover
+from clussvc.global_update.updates.ownership import (
+    AllowStart,
+    AssignGroup,
+    DenyFailover,
+    GroupReleased,
+    MoveGroup,
+    RequestFailover,
+)
 from clussvc.global_update.updates.quorum import (
     CloseWitness,
     DropVote,
@@ -112,6 +119,7 @@ __all__ = [
     "AddJoinToken",
     "AddPossibleOwner",
     "AdmitNode",
+    "AllowStart",
     "AssignGroup",
     "Batch",
     "ClearFailures",
@@ -272,6 +280,7 @@ Update = (
     | GroupReleased
     | RequestFailover
     | DenyFailover
+    | AllowStart
     | SetQuorum
     | ReportQuorumAccess
     | ReportLeaseNeed

@@ -39,6 +39,15 @@ class AssignGroup:
     counts_as_failover: bool = False
 
 
+@tagged("AllowStart")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AllowStart:
+    """Let the owner under ``epoch`` start a group that waits for its providers or for room on its node."""
+
+    group: GroupId
+    epoch: int
+
+
 @tagged("GroupReleased")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GroupReleased:

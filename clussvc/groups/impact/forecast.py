@@ -10,7 +10,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from clussvc.global_update.instances import primary_resource_of
-from clussvc.groups.planning.placement import Hosting, choose_target
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import choose_target
 from clussvc.groups.replica_users import READER_TYPE, replicas_used_by
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from dataclasses import dataclass, field
 
+from clussvc.constraints.availability import stopping_dependents
 from clussvc.global_update.instances import replicas_of
 from clussvc.global_update.updates import (
     GroupReleased,
@@ -103,6 +104,8 @@ class OwnedGroups:
         self._suspended = suspended if suspended is not None else SuspendedGroups(node)
         self._blocked: set[GroupId] = set()
         """Groups that are due for a step, but wait for the end of a suspension."""
+        self._outlasting: set[GroupId] = set()
+        """Groups that must not stop until their dependent groups have stopped."""
         self._node = node
         self._failures = failures
         self._sequencers: dict[GroupId, Sequencer] = {}
@@ -143,6 +146,8 @@ class OwnedGroups:
             return
         before, self._config, owned = self._config, config, self._owned
         touched = update_groups(self._by_group, before, config)
+        self._dirty |= self._outlasting
+        self._outlasting.clear()
         for deleted in [each for each in self._streaks if each not in config.resources]:
             del self._streaks[deleted]
         regrouped = False
@@ -463,7 +468,9 @@ class OwnedGroups:
             # Released groups only wait for the log. If they counted, many of them would keep a step due at all times.
             examined += 0 if sequencer.released else 1 + len(self._by_group.get(group_id, ()))
             self._unreported.add(group_id)
-            step = sequencer.step(group, self._by_group.get(group_id, []), now_ms, ready=ready)
+            if outlasts := bool(stopping_dependents(config, group)):
+                self._outlasting.add(group_id)
+            step = sequencer.step(group, self._by_group.get(group_id, []), now_ms, ready=ready, keep_online=outlasts)
             self._note_failures(sequencer, sequencer.locals)
             for command in step.commands:
                 if isinstance(command, BringOnline):

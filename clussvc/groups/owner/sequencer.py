@@ -119,9 +119,19 @@ class Sequencer:
         local.begin_terminate(local.epoch)
 
     def step(
-        self, group: Group, resources: Sequence[Resource], now_ms: int, *, ready: Callable[[ResourceId], bool]
+        self,
+        group: Group,
+        resources: Sequence[Resource],
+        now_ms: int,
+        *,
+        ready: Callable[[ResourceId], bool],
+        keep_online: bool = False,
     ) -> Step:
-        """Return what can be done now. ``ready`` reports whether a resource's monitor accepts commands."""
+        """Return what can be done now.
+
+        ``ready`` reports whether a resource's monitor accepts commands. ``keep_online`` postpones the stop of healthy
+        resources, because dependent groups have to stop first.
+        """
         assert (group.id, group.epoch) == (self.group, self.epoch), (group.id, group.epoch, self.epoch)
         step = Step()
         if self.released:
@@ -151,7 +161,7 @@ class Sequencer:
                 is_certain = resource.id not in uncertain and not self._awaits_alternatives(resource, starting)
                 support = _ProviderStatus(online=resource.id not in unsupported, is_certain=is_certain)
                 self._step_online(resource, local, now_ms, step, dependents, support)
-            else:
+            elif not (keep_online and local.state is ResourceState.ONLINE):
                 reason = stop_reason(group, resource, local)
                 self._step_offline(resource, local, step, stop_order, reason)
         self._sweep_deleted(resources, now_ms, step, ready)
@@ -249,7 +259,7 @@ class Sequencer:
         """Return the resources that should be online here: those that are set to be online, need not stop for a
         requested restart, and whose restart policy has not given up. Their providers must meet the same conditions.
         """
-        if group.move is not None or group.halted:
+        if group.move is not None or group.halted or group.waiting:
             return set()
         wanted = {
             resource.id

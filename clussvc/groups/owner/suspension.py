@@ -139,6 +139,8 @@ def resume_obstacle(config: Config, suspension: Suspension, node: NodeId) -> str
         if group.owner != node:
             return f"it was assigned to {config.node_name(group.owner)}"
         return "it was assigned to another node meanwhile, or resources were moved between groups"
+    if group.waiting and group.move is not None:
+        return f"it has to stop ({group.move.because})"
     if group.instance_of is not None:
         for other in config.instances_of(group.instance_of):
             if other.id != group.id and other.owned == node:
@@ -164,7 +166,8 @@ def _change(config: Config, before: Resource) -> str:
 def is_assigned_back(config: Config, suspension: Suspension, node: NodeId) -> bool:
     """Return whether the log assigns the group to this node again. The node must be a member.
 
-    Its admission released all of its groups, so such an assignment was made to the current incarnation.
+    Its admission released all of its groups, so such an assignment was made to the current incarnation. A
+    constrained group also waits for its providers and for room, as it does before a start.
     """
     group = config.groups.get(suspension.group.id)
-    return group is not None and group.owned == node
+    return group is not None and group.owned == node and not group.waiting

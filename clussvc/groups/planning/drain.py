@@ -14,8 +14,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from clussvc.constraints.dependencies import is_wanted
 from clussvc.global_update.updates import Batch, MoveGroup, PauseNode, ResumeNode, StopNode
-from clussvc.groups.planning.placement import Hosting, choose_target
+from clussvc.groups.planning.constraints.outlook import Outlook
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import choose_target, constraint_obstacle
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.states import MoveCause
@@ -40,7 +43,7 @@ def drain(config: Config, node: Node, avoid: Avoided | None = None) -> Drain:
     resources, hosting = config.resources_by_group(), Hosting.of(config)
     moves: list[MoveGroup] = []
     stay: list[tuple[GroupId, str]] = []
-    for group in config.groups_owned_by(node.id):
+    for group in sorted(config.groups_owned_by(node.id), key=hosting.outlook.precedence.key):
         if group.move is not None:
             continue
         hosting.unhealthy = (avoid or {}).get(group.id, {})
@@ -104,18 +107,16 @@ def waits_for_resume(config: Config, group: Group, resources: Sequence[Resource]
 
 def resume(config: Config, node: Node) -> Batch:
     """Return the updates that resume the node and move its drained groups back, except those moved manually since."""
-    moves = [
-        MoveGroup(
-            group=group.id,
-            to=node.id,
-            cause=MoveCause.FAILBACK,
-            because=f"{node.name} owned it before the drain and has been resumed",
-            epoch=group.epoch,
-        )
-        for each in node.drained
-        if (group := config.groups.get(each)) is not None
-        and group.owned not in (None, node.id)
-        and group.move is None
-        and not group.moved_by_hand
-    ]
+    outlook, moves = Outlook(config), []
+    because = f"{node.name} owned it before the drain and has been resumed"
+    for group in sorted(
+        (config.groups[each] for each in node.drained if each in config.groups), key=outlook.precedence.key
+    ):
+        if group.owned in (None, node.id) or group.move is not None or group.moved_by_hand:
+            continue
+        if not is_wanted(config, group) or constraint_obstacle(outlook, group, node.id) is None:
+            outlook.put(group, node.id)
+            moves.append(
+                MoveGroup(group=group.id, to=node.id, cause=MoveCause.FAILBACK, because=because, epoch=group.epoch)
+            )
     return Batch(updates=(ResumeNode(node=node.id), *moves))

@@ -20,12 +20,15 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from clussvc.groups.networks import failed_network_nodes
+from clussvc.groups.planning.constraints.damping import unstable_ms
+from clussvc.groups.planning.constraints.preferences import avoided_nodes
 from clussvc.groups.planning.failback_delay import SILENT_RETRY_MS, failback_wait_ms
-from clussvc.groups.planning.placement import Hosting, obstacle
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import obstacle
 from clussvc.groups.readiness import unready_nodes
 from clussvc.model.config import Config, Group, Resource, failback_window_open, failovers_in_period
 from clussvc.model.ids import NodeId
-from clussvc.model.states import ResourceState
+from clussvc.model.states import ResourceState, StartWait
 from clussvc.model.view import NodeUptime
 
 HOUR_MS = 3_600_000
@@ -138,7 +141,7 @@ def failback(
         return None
     if not group.homecoming or group.moved_by_hand:
         return None
-    if group.move is not None or group.failover is not None or group.halted:
+    if group.move is not None or group.failover is not None or group.halted or group.wait is StartWait.PINNED:
         return None
     needed = list(resources)
     if any(resource.state is ResourceState.FAILED for resource in needed):
@@ -150,21 +153,31 @@ def failback(
             node in avoided
             or obstacle(config, group, node, resources=needed, hosting=hosting) is not None
             or hosting.anti_affinity_conflict(group, node) is not None
+            or node in avoided_nodes(hosting.outlook, group, (group.owned, node))
         ):
             continue
         better = _failback_reason(config, group, node)
-        uptime = (uptimes or {}).get(node)
-        wait_ms = failback_wait_ms(uptime, group.failback_delay_s) if uptime is not None else 0
-        if not failback_window_open(group, local_hour(config, now_ms)):
-            opens_ms = next_opening_ms(config, group, now_ms)
-            because = f"{better}, but failback waits until {group.failback_window_start_h:02}:00"
-            return Failback(node=node, because=because, opens_ms=opens_ms)
-        if uptime is not None and wait_ms:
-            lost = f" and has failed {uptime.losses} times recently" if uptime.losses > 1 else ""
-            because = f"{better}, but has been up for only {uptime.up_ms // 1000} s{lost}; failback waits"
-            return Failback(node=node, because=f"{because} another {-(-wait_ms // 1000)} s", opens_ms=now_ms + wait_ms)
-        if uptime is not None and uptime.silent:
-            because = f"failback to {config.node_name(node)} waits, because its heartbeats are missing"
-            return Failback(node=node, because=because, opens_ms=now_ms + SILENT_RETRY_MS)
-        return Failback(node=node, because=f"{FAILBACK_PREFIX}{better}")
+        return scheduled_failback(config, group, node, better, now_ms, (uptimes or {}).get(node))
     return None
+
+
+def scheduled_failback(
+    config: Config, group: Group, node: NodeId, better: str, now_ms: int, uptime: NodeUptime | None
+) -> Failback:
+    """Return when the failback window and delay allow a move to the node. ``better`` is the reason for the move."""
+    wait_ms = failback_wait_ms(uptime, group.failback_delay_s) if uptime is not None else 0
+    if not failback_window_open(group, local_hour(config, now_ms)):
+        opens_ms = next_opening_ms(config, group, now_ms)
+        because = f"{better}, but failback waits until {group.failback_window_start_h:02}:00"
+        return Failback(node=node, because=because, opens_ms=opens_ms)
+    if uptime is not None and wait_ms:
+        lost = f" and has failed {uptime.losses} times recently" if uptime.losses > 1 else ""
+        because = f"{better}, but has been up for only {uptime.up_ms // 1000} s{lost}; failback waits"
+        return Failback(node=node, because=f"{because} another {-(-wait_ms // 1000)} s", opens_ms=now_ms + wait_ms)
+    if left_ms := unstable_ms(config, group, node, now_ms, at_least_ms=group.failback_delay_s * 1_000):
+        because = f"{better}, but must stay healthy for another {-(-left_ms // 1000)} s"
+        return Failback(node=node, because=because, opens_ms=now_ms + left_ms)
+    if uptime is not None and uptime.silent:
+        because = f"failback to {config.node_name(node)} waits, because its heartbeats are missing"
+        return Failback(node=node, because=because, opens_ms=now_ms + SILENT_RETRY_MS)
+    return Failback(node=node, because=f"{FAILBACK_PREFIX}{better}")

@@ -10,35 +10,44 @@ depends on why the group moves:
 | node failure or stop | next candidate after the owner in the node list, wrapping around | any candidate |
 | best possible, first placement | first preferred candidate, else any | any candidate |
 
-For "any", MSCS chooses at random to spread the load. Here it is a hash of the group and its epoch, so that every node
-makes the same choice and a plan is predictable.
+"Any" is a hash of the group and its epoch, so that every node makes the same choice. From functional level 2 on, the
+candidates that are not preferred are first ordered by their number of groups, nodes on which the group has just failed
+come last, and ``FailoverOrder=best`` starts every search at the top.
 
 Anti-affinity (AntiAffinityClassNames) is a soft constraint: the first candidate that hosts no group of the same class
 is chosen. The rule is ignored only if every candidate hosts one, or if the group keeps failing on all that do not.
 Likewise, a node is the last resort if a client network that the group needs has failed there, or if its readiness check
 for the group has failed.
 
-Two constraints are hard. A node that has an instance of a parallel group is not a candidate for another instance. A
-Leadership resource goes only to a node whose replica may be promoted, and among those to one with the best promotion
-score (:mod:`clussvc.groups.promotion`).
+The other constraints are hard. A node that has an instance of a parallel group is not a candidate for another instance.
+A Leadership resource goes only to a node whose replica may be promoted, and among those to one with the best promotion
+score (:mod:`clussvc.groups.promotion`). A group that should be online needs its firm local providers, its node
+conditions, and room. If only room is missing on every node, it may displace groups of lower priority.
 
 In Pacemaker's terms, preferred and possible owners are location constraints, a group is a colocation, and stickiness is
-the absence of failback. Node selection ignores capacity, so there is no bin packing, preemption or automatic
-rebalancing.
+the absence of failback.
 """
 
 from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
+from clussvc.constraints.availability import Availability
+from clussvc.constraints.capacity import demand, needs_permission
+from clussvc.constraints.dependencies import is_wanted, named
 from clussvc.groups.networks import failed_network_nodes
+from clussvc.groups.planning.constraints.displacement import cheapest_displacements
+from clussvc.groups.planning.constraints.outlook import Outlook
+from clussvc.groups.planning.constraints.preferences import avoided_nodes
+from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.promotion import force_hint, is_leadership, promotion_obstacle, worse_candidates
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.replica_users import READER_TYPE, reads_delayed_replica
 from clussvc.model.config import Config, Group, Resource
-from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.ids import NodeId
+from clussvc.model.index import index_of
 from clussvc.model.states import MoveCause
 from clussvc.resources.known_types import is_type_missing
 from clussvc.resources.replicas.sync_set import out_of_sync_reason
@@ -60,83 +69,8 @@ class Choice:
     node: NodeId | None
     because: str
     rejected: tuple[tuple[NodeId, str], ...] = ()
-
-
-@dataclass(slots=True)
-class Hosting:
-    """The anti-affinity classes and parallel instances on each node. The planner updates it while it builds a plan."""
-
-    classes: dict[NodeId, dict[str, set[GroupId]]] = field(default_factory=dict)
-    locations: dict[GroupId, NodeId] = field(default_factory=dict)
-    instances: dict[GroupId, dict[GroupId, frozenset[NodeId]]] = field(default_factory=dict)
-    """For each parallel group and instance, the instance's owner and move target. Targets of unowned instances are left
-    out, because two such instances could keep each other off the same node forever.
-    """
-    unhealthy: Mapping[NodeId, str] = field(default_factory=dict)
-    """Nodes that the configuration shows as up but that are unhealthy, each with the reason. They get no groups."""
-
-    @classmethod
-    def of(cls, config: Config, unfit: Mapping[NodeId, str] | None = None) -> Hosting:
-        """Build the table from each group's move target or, without one, its owner."""
-        hosting = cls(unhealthy=unfit or {})
-        for group in config.groups.values():
-            if not group.anti_affinity and group.instance_of is None:
-                continue
-            target = group.move.to if group.move is not None and group.move.to is not None else group.owned
-            if target is not None:
-                hosting.put(group, target)
-            if group.owned is None:
-                hosting._leave(group)
-        return hosting
-
-    def put(self, group: Group, node: NodeId) -> None:
-        """Record that the group is, or will be, on the node."""
-        self.remove(group)
-        if group.instance_of is not None:
-            locations = frozenset((node,)) if group.owned is None else frozenset((node, group.owned))
-            self.instances.setdefault(group.instance_of, {})[group.id] = locations
-        if not group.anti_affinity:
-            return
-        self.locations[group.id] = node
-        hosted = self.classes.setdefault(node, {})
-        for name in anti_affinity_classes(group):
-            hosted.setdefault(name, set()).add(group.id)
-
-    def remove(self, group: Group) -> None:
-        """Record that the group is on no node."""
-        self._leave(group)
-        node = self.locations.pop(group.id, None)
-        if node is None:
-            return
-        for name in anti_affinity_classes(group):
-            self.classes[node][name].discard(group.id)
-
-    def _leave(self, group: Group) -> None:
-        if group.instance_of is not None:
-            self.instances.get(group.instance_of, {}).pop(group.id, None)
-
-    def occupied_by(self, group: Group, node: NodeId) -> GroupId | None:
-        """Return another instance of the same parallel group that is on the node or is moving to it."""
-        if group.instance_of is None:
-            return None
-        for other, locations in self.instances.get(group.instance_of, {}).items():
-            if other != group.id and node in locations:
-                return other
-        return None
-
-    def anti_affinity_conflict(self, group: Group, node: NodeId) -> GroupId | None:
-        """Return a group on the node that shares an anti-affinity class with this one."""
-        hosted = self.classes.get(node, {})
-        for name in anti_affinity_classes(group):
-            for other in sorted(hosted.get(name, ())):
-                if other != group.id:
-                    return other
-        return None
-
-
-def anti_affinity_classes(group: Group) -> frozenset[str]:
-    """Return the group's anti-affinity classes. Like all names, they are case-insensitive."""
-    return frozenset(name.strip().casefold() for name in group.anti_affinity if name.strip())
+    displaced: tuple[Group, ...] = ()
+    """The groups that have to leave the chosen node first."""
 
 
 def node_list(config: Config, group: Group) -> tuple[NodeId, ...]:
@@ -196,6 +130,32 @@ def obstacle(
     hosting: Hosting,
     allow_paused: bool = False,
 ) -> str | None:
+    """Like :func:`ownership_obstacle`, but also apply the constraints of a group that should be online."""
+    reason = ownership_obstacle(config, group, node, resources, hosting, allow_paused=allow_paused)
+    if reason is None and _is_constrained(config, group):
+        return constraint_obstacle(hosting.outlook, group, node)
+    return reason
+
+
+def _is_constrained(config: Config, group: Group) -> bool:
+    return needs_permission(config, group) and is_wanted(config, group)
+
+
+def constraint_obstacle(outlook: Outlook, group: Group, node: NodeId) -> str | None:
+    """Describe the firm local dependency, node condition or limit that keeps the group from running on the node."""
+    reason = outlook.local_obstacle(group, node)
+    return outlook.reserved.shortage(group, node) if reason is None and demand(outlook.config, group) else reason
+
+
+def ownership_obstacle(
+    config: Config,
+    group: Group,
+    node: NodeId,
+    resources: Iterable[Resource],
+    hosting: Hosting,
+    *,
+    allow_paused: bool = False,
+) -> str | None:
     """Like :func:`rejection`, but also reject unhealthy nodes and nodes with another instance of the parallel group."""
     other = hosting.occupied_by(group, node)
     reason = rejection(config, resources, node, allow_paused=allow_paused) or hosting.unhealthy.get(node)
@@ -216,38 +176,30 @@ def choose_target(
     """Choose the group's next owner. Nodes in ``exclude`` are not considered."""
     resources = list(resources)
     needed = constraining_resources(config, resources)
-    reasons: dict[NodeId, str] = {}
-    eligible: set[NodeId] = set()
-    for node in sorted(config.nodes.keys() - exclude):
-        reason = obstacle(config, group, node, resources=needed, hosting=hosting)
-        if reason is None:
-            eligible.add(node)
-        else:
-            reasons[node] = reason
+    eligible, reasons, displaced = _eligible(config, group, needed, hosting, sorted(config.nodes.keys() - exclude))
     if not eligible:
         because = _no_candidate_text(reasons, exclude) + force_hint(config, needed)
         return Choice(node=None, because=because, rejected=tuple(reasons.items()))
-    network_failed = {
-        node: explanation for node, explanation in failed_network_nodes(config, resources).items() if node in eligible
-    }
-    if len(network_failed) < len(eligible):
-        eligible -= network_failed.keys()
-        reasons |= network_failed
-    not_ready = {
-        node: explanation for node, explanation in unready_nodes(config, resources).items() if node in eligible
-    }
-    if len(not_ready) < len(eligible):
-        eligible -= not_ready.keys()
-        reasons |= not_ready
-    worse = worse_candidates(config, resources, eligible)
-    eligible -= worse.keys()
-    reasons |= worse
-    ranked = _ranked(config, group, cause, eligible)
+    network_failed, not_ready = failed_network_nodes(config, resources), unready_nodes(config, resources)
+    failed = _failed_nodes(resources) if cause is MoveCause.RESOURCE_FAILURE else set()
+    _narrow(eligible, reasons, network_failed)
+    _narrow(eligible, reasons, not_ready)
+    _narrow(eligible, reasons, worse_candidates(config, resources, eligible))
+    if index_of(config.groups).dependents:
+        avoided = avoided_nodes(hosting.outlook, group, eligible)
+        if not failed.issuperset(eligible - avoided.keys()):
+            _narrow(eligible, reasons, avoided)
+    ranked = _ranked(hosting.outlook, group, cause, eligible, failed)
     order = [node for node in ranked if node in eligible]
-    failed = _failed_nodes(resources) if cause is MoveCause.RESOURCE_FAILURE and group.anti_affinity else set()
-    node, avoided, remark = _with_anti_affinity(config, group, order, hosting, failed)
-    reasons |= avoided
-    what = f"{config.node_name(node)} is {_choice_text(config, group, cause, node, eligible, exclude)}{remark}"
+    if (node := _followed_node(hosting.outlook, group, cause, eligible - failed)) is not None:
+        what = f"{config.node_name(node)} runs {group.failover_follows} (FailoverFollows)"
+    else:
+        node, avoided, remark = _with_anti_affinity(config, group, order, hosting, failed)
+        reasons |= avoided
+        chosen = _choice_text(hosting.outlook, group, cause, node, eligible, exclude)
+        what = f"{config.node_name(node)} is {chosen}{remark}"
+    if victims := tuple(displaced.get(node, ())):
+        what += f"; it displaces {', '.join(each.name for each in victims[:5])}"
     if node in network_failed:
         what += f"; every candidate has lost a network that {group.name} needs"
     if node in not_ready:
@@ -256,7 +208,45 @@ def choose_target(
     # Leave out the last owner and the requested target. The caller explains why the group does not go to those nodes.
     known = (group.owner, group.move.to if group.move is not None else None)
     skipped = [reasons[other] for other in earlier if other in reasons and other not in known]
-    return Choice(node=node, because="; ".join((what, *skipped)), rejected=tuple(reasons.items()))
+    because = "; ".join(dict.fromkeys((what, *skipped)))
+    return Choice(node=node, because=because, rejected=tuple(reasons.items()), displaced=victims)
+
+
+def _eligible(
+    config: Config, group: Group, resources: list[Resource], hosting: Hosting, nodes: list[NodeId]
+) -> tuple[set[NodeId], dict[NodeId, str], dict[NodeId, list[Group]]]:
+    """Return the candidates, why the other nodes are none, and the groups to displace if no node has room."""
+    reasons = {
+        node: reason for node in nodes if (reason := ownership_obstacle(config, group, node, resources, hosting))
+    }
+    displaced: dict[NodeId, list[Group]] = {}
+    if _is_constrained(config, group):
+        outlook = hosting.outlook
+        if group.firm_local_dependencies or group.node_conditions:
+            reasons = {
+                node: reason for node in nodes if (reason := reasons.get(node) or outlook.local_obstacle(group, node))
+            }
+        left = [node for node in nodes if node not in reasons] if demand(config, group) else []
+        full = {node: reason for node in left if (reason := outlook.reserved.shortage(group, node))}
+        if full and len(full) == len(left):
+            displaced = cheapest_displacements(outlook, group, left)
+        reasons |= {node: reason for node, reason in full.items() if node not in displaced}
+    return {node for node in nodes if node not in reasons}, reasons, displaced
+
+
+def _narrow(eligible: set[NodeId], reasons: dict[NodeId, str], avoided: Mapping[NodeId, str]) -> None:
+    """Remove the avoided nodes from the candidates, unless none would be left."""
+    if avoided and eligible - avoided.keys():
+        reasons.update((node, reason) for node, reason in avoided.items() if node in eligible)
+        eligible.difference_update(avoided)
+
+
+def _followed_node(outlook: Outlook, group: Group, cause: MoveCause, eligible: set[NodeId]) -> NodeId | None:
+    """Return the candidate on which the group in FailoverFollows is online, if this is a failover."""
+    if not group.failover_follows or cause not in _ORDERED:
+        return None
+    (followed,) = named(outlook.config, [group.failover_follows])
+    return next((node for node in sorted(eligible) if outlook.offers(followed).get(node) is Availability.ONLINE), None)
 
 
 def _failed_nodes(resources: Iterable[Resource]) -> set[NodeId]:
@@ -277,6 +267,9 @@ def _with_anti_affinity(
     }
     free = [node for node in order if node not in conflicts]
     if not free:
+        free = [node for node in order if hosting.anti_affinity_conflict(group, node, started_only=True) is None]
+        conflicts = {node: reason for node, reason in conflicts.items() if node not in free}
+    if not free:
         return order[0], {}, f"; every candidate hosts a group that has anti-affinity with {group.name}"
     if not conflicts or not failed.issuperset(free):
         return free[0], conflicts, ""
@@ -287,23 +280,34 @@ def _with_anti_affinity(
 
 def _starts_after_owner(config: Config, group: Group, cause: MoveCause) -> bool:
     """Return whether the search starts after the owner in the node list, rather than at the top or at a hashed node."""
-    if group.owner not in config.nodes:
+    if group.owner not in config.nodes or group.failover_order == "best":
         return False
     return cause in _FAILED or (bool(group.preferred_owners) and cause in _ORDERED)
 
 
-def _ranked(config: Config, group: Group, cause: MoveCause, eligible: set[NodeId]) -> list[NodeId]:
+def _ranked(
+    outlook: Outlook, group: Group, cause: MoveCause, eligible: set[NodeId], failed: set[NodeId]
+) -> list[NodeId]:
     """Return the nodes in the order in which they are considered. All eligible nodes are included."""
-    listed = node_list(config, group)
-    if group.owner is not None and _starts_after_owner(config, group, cause):
+    config, listed = outlook.config, node_list(outlook.config, group)
+    ring = list(listed)
+    if group.owner in listed:
         position = listed.index(group.owner) + 1
-        return [*listed[position:], *listed[:position]]
-    first = [node for node in listed if node in group.preferred_owners]
-    rest = sorted(eligible.difference(first))
-    if rest:
-        turn = _spread(group) % len(rest)
-        rest = rest[turn:] + rest[:turn]
-    return first + rest
+        ring = ring[position:] + ring[:position]
+    if _starts_after_owner(config, group, cause):
+        order = ring
+    else:
+        rest = sorted(eligible.difference(group.preferred_owners))
+        turn = _spread(group) % len(rest) if rest else 0
+        order = [node for node in listed if node in group.preferred_owners] + rest[turn:] + rest[:turn]
+    if config.level < 2:
+        return order
+    if cause is MoveCause.RESOURCE_FAILURE and failed - {group.owner}:
+        # Try every node before any gets a second turn. Otherwise the group could alternate between the two best.
+        order = [node for node in order if node not in failed] + [node for node in ring if node in failed]
+    equal = eligible.difference(group.preferred_owners, failed)
+    by_load = iter(sorted((node for node in order if node in equal), key=outlook.load.__getitem__))
+    return [next(by_load) if node in equal else node for node in order]
 
 
 def _spread(group: Group) -> int:
@@ -312,16 +316,19 @@ def _spread(group: Group) -> int:
 
 
 def _choice_text(
-    config: Config, group: Group, cause: MoveCause, node: NodeId, eligible: set[NodeId], exclude: frozenset[NodeId]
+    outlook: Outlook, group: Group, cause: MoveCause, node: NodeId, eligible: set[NodeId], exclude: frozenset[NodeId]
 ) -> str:
     """Describe why the node was chosen."""
-    walked = _starts_after_owner(config, group, cause)
+    walked = _starts_after_owner(outlook.config, group, cause)
     other = "other " if exclude else ""
     if node in group.preferred_owners:
         position = "next" if walked else f"first {other}".rstrip()
         return f"the {position} preferred owner that can take it"
     if len(eligible) == 1:
         return f"the only {other}node that can take it"
+    loads = {outlook.load[each][0] for each in eligible if each not in group.preferred_owners}
+    if len(loads) > 1 and outlook.load[node][0] == min(loads) and outlook.config.level >= 2:
+        return "the least loaded node that can take it"
     return "the next node that can take it" if walked else f"one of the {other}nodes that can take it"
 
 
@@ -329,4 +336,4 @@ def _no_candidate_text(reasons: dict[NodeId, str], exclude: frozenset[NodeId]) -
     other = "other " if exclude else ""
     if not reasons:
         return f"there is no {other}node"
-    return f"no {other}node can take it: {'; '.join(reasons.values())}"
+    return f"no {other}node can take it: {'; '.join(dict.fromkeys(reasons.values()))}"

@@ -5,6 +5,9 @@ The scenarios in tests/scenarios/planner are its specification. It examines ever
 | group | decision |
 |---|---|
 | released | AssignGroup, or blocked if no node can take it or it waits for its FailoverDelay |
+| waiting to start | AllowStart once its providers are online and its node has room; or MoveGroup to a better node |
+| in the way of a higher priority | MoveGroup without a target |
+| soft constraint broken | MoveGroup, after its parallel provider has failed there or a node has returned |
 | failover requested | MoveGroup, now or after a delay; or DenyFailover, and its owner retries it |
 | client network failed | MoveGroup, if the network works on another node and the threshold allows it |
 | cannot promote on its owner | MoveGroup, if the replica on another node can be promoted |
@@ -13,8 +16,10 @@ The scenarios in tests/scenarios/planner are its specification. It examines ever
 | halted | OnlineResource after a delay (earlier releases halted a group that failed too often) |
 
 Every decision carries its reason as text, which goes through the replicated log into the event history. Once the
-decisions are applied, planning again yields nothing new, except for a halted group. A parallel group is not planned
-itself. Its instances are planned like other groups, but never two on one node (docs/decisions/parallel-groups.md).
+decisions are applied, planning again yields nothing new, except for halted and waiting groups.
+
+A parallel group is not planned itself. Its instances are planned like other groups, but never two on one node
+(docs/decisions/parallel-groups.md).
 """
 
 from __future__ import annotations
@@ -23,37 +28,36 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
+from clussvc.constraints.availability import Availability
+from clussvc.constraints.capacity import needs_permission
+from clussvc.constraints.dependencies import is_wanted, named
+from clussvc.global_update.apply.ownership import requested_start_node
 from clussvc.global_update.apply.resources import online_resource
 from clussvc.global_update.result import Accepted
-from clussvc.global_update.updates import AssignGroup, DenyFailover, MoveGroup, OnlineResource, SetMaintenanceMode
+from clussvc.global_update.updates import AssignGroup, DenyFailover, OnlineResource, SetMaintenanceMode
 from clussvc.groups.live_migration import migrating_resources
 from clussvc.groups.networks import doubtful_network_nodes, failed_network_nodes
+from clussvc.groups.planning.constraints import soft_moves, starts
+from clussvc.groups.planning.draft import Blocked, Draft, PlannedUpdate
 from clussvc.groups.planning.drain import waits_for_resume
 from clussvc.groups.planning.failover_delay import describe_delay, describe_wait, remaining_delay_ms
 from clussvc.groups.planning.failover_policy import failback, failover_allowance
 from clussvc.groups.planning.maintenance_timers import due_maintenance_updates
-from clussvc.groups.planning.placement import Choice, Hosting, choose_target, obstacle
+from clussvc.groups.planning.placement import Choice, choose_target, obstacle, ownership_obstacle
 from clussvc.groups.promotion import is_leadership, owner_obstacle
 from clussvc.membership.connectivity import no_problems_reported
 from clussvc.model.config import Config, Group, Move, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.index import index_of
 from clussvc.model.maintenance_mode import maintenance_reason
-from clussvc.model.states import MoveCause, ResourceState
+from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState, StartWait
 from clussvc.model.view import NodeUptime
 from clussvc.resources.dependency import graph_of, providers_closure
 from clussvc.resources.known_types import find_type
 
-PlannedUpdate = AssignGroup | MoveGroup | DenyFailover | OnlineResource | SetMaintenanceMode
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Blocked:
-    """A group that no node can take now."""
-
-    group: GroupId
-    because: str
-    rejected: tuple[tuple[NodeId, str], ...]
+_RETURNING = (MoveCause.NODE_STOPPING, MoveCause.FAILBACK, *CONSTRAINT_CAUSES)
+"""The causes after which a group returns to its last owner if it can."""
+_FAILURES = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,36 +66,10 @@ class Plan:
 
     updates: tuple[PlannedUpdate, ...]
     blocked: tuple[Blocked, ...] = ()
+    waiting: Mapping[GroupId, str] = field(default_factory=dict)
+    """The groups that will start once a provider has started or another group has stopped, each with the reason."""
     next_ms: int | None = None
     """Wall-clock time at which to plan again if nothing changes, such as the next failback window or failover."""
-
-
-class _ResourcesByGroup(dict[GroupId, list[Resource]]):
-    """The resources of each group, looked up on first use. A plan needs them for only a few groups."""
-
-    def __init__(self, config: Config) -> None:
-        self._config = config
-
-    def __missing__(self, group: GroupId) -> list[Resource]:
-        found = self[group] = list(self._config.resources_of(group))
-        return found
-
-
-@dataclass(slots=True)
-class _Draft:
-    config: Config
-    now_ms: int
-    resources: dict[GroupId, list[Resource]]
-    hosting: Hosting
-    uptimes: Mapping[NodeId, NodeUptime]
-    down_ms: Mapping[NodeId, int]
-    updates: list[PlannedUpdate] = field(default_factory=list)
-    blocked: list[Blocked] = field(default_factory=list)
-    next_ms: int | None = None
-
-    def wake_at(self, at_ms: int) -> None:
-        """Request another plan no later than ``at_ms``."""
-        self.next_ms = at_ms if self.next_ms is None else min(self.next_ms, at_ms)
 
 
 def plan(
@@ -113,47 +91,52 @@ def plan(
     - ``holds_elapsed``: see :mod:`clussvc.groups.planning.maintenance_timers`.
     - ``max_decisions``: after this many decisions, the remaining groups are left to the next plan.
     """
-    hosting = Hosting.of(config, unfit)
-    draft = _Draft(
-        config=config,
-        now_ms=now_ms,
-        resources=_ResourcesByGroup(config),
-        hosting=hosting,
-        uptimes=uptimes or {},
-        down_ms=down_ms or {},
-    )
+    draft = Draft.of(config, now_ms=now_ms, unfit=unfit)
+    draft.uptimes, draft.down_ms, draft.max_decisions = uptimes or {}, down_ms or {}, max_decisions
     networks_work = no_problems_reported(config)
     groups = _candidates(config) if networks_work else [*config.groups.values()]
     groups = [group for group in groups if group.id not in busy and _planned(config, group)]
-    # Place unowned groups first, because their placement limits where others can fail over to. Among the instances of a
-    # parallel group, those that can return to their last owner come first.
-    released = [group for group in groups if group.released]
-    released.sort(key=lambda each: each.instance_of is not None and not _may_return(draft, each))
-    for group in takewhile(lambda _: len(draft.updates) != max_decisions, released):
-        _assign(draft, group)
-    for group in takewhile(lambda _: len(draft.updates) != max_decisions, groups):
-        if not group.released and group.failover is not None and group.move is None:
-            _answer_failover(draft, group)
-        elif group.move is None and maintenance_reason(config, group):
-            continue
-        elif not group.released and group.halted and group.move is None:
-            _retry_halted(draft, group)
-        elif (
-            group.move is not None
-            and group.move.to is None
-            and migrating_resources(config, group, draft.resources[group.id])
-        ):
-            _choose_migration_target(draft, group, group.move)
-        elif _moves_for_promotion(draft, group):
-            continue
-        elif not group.released and (networks_work or not _moves_for_network(draft, group)):
-            _consider_failback(draft, group)
+    # Place the groups that do not run first, because their placement limits where others can fail over to. Among the
+    # instances of a parallel group, those that can return to their last owner come first.
+    idle = [each for each in groups if each.released or (each.waiting and not each.move and is_wanted(config, each))]
+    idle.sort(key=lambda each: each.instance_of is not None and not _may_return(draft, each))
+    idle.sort(key=draft.outlook.precedence.key)
+    for group in takewhile(lambda _: not draft.full, idle):
+        if group.released:
+            _assign(draft, group)
+        elif group.id not in draft.moved:
+            starts.review_owner(draft, group)
+    for group in takewhile(lambda _: not draft.full, groups):
+        if not group.released and group.id not in draft.moved:
+            _review_owned(draft, group, networks_work=networks_work)
+    soft_moves.restore_anti_affinity(draft, groups)
+    starts.allow_starts(draft, max_decisions)
     for due in due_maintenance_updates(config, holds_elapsed, now_ms):
         if isinstance(due, SetMaintenanceMode):
             draft.updates.append(due)
         else:
             draft.wake_at(due)
-    return Plan(updates=tuple(draft.updates), blocked=tuple(draft.blocked), next_ms=draft.next_ms)
+    return Plan(
+        updates=tuple(draft.updates), blocked=tuple(draft.blocked), waiting=draft.waiting, next_ms=draft.next_ms
+    )
+
+
+def _review_owned(draft: Draft, group: Group, *, networks_work: bool) -> None:
+    if group.move is not None:
+        if group.move.to is None and migrating_resources(draft.config, group, draft.resources[group.id]):
+            _choose_migration_target(draft, group, group.move)
+    elif group.failover is not None:
+        _answer_failover(draft, group)
+    elif maintenance_reason(draft.config, group):
+        return
+    elif group.halted:
+        _retry_halted(draft, group)
+    elif not (
+        _moves_for_promotion(draft, group)
+        or (not networks_work and _moves_for_network(draft, group))
+        or soft_moves.follow_soft_provider(draft, group)
+    ):
+        _consider_failback(draft, group)
 
 
 def _candidates(config: Config) -> list[Group]:
@@ -168,12 +151,16 @@ def _candidates(config: Config) -> list[Group]:
         if is_leadership(config, config.resources[example]) or ((info := find_type(config, name)) and info.travels)
     }
     promote_or_migrate = {each.group for each in config.resources.values() if each.type in special} if special else ()
+    parallel = {each.name for each in config.parallel_groups}
     return [
         group
         for group in config.groups.values()
         if group.released
         or group.failover is not None
         or group.halted
+        or group.wait is not StartWait.NONE
+        or group.separation_pending
+        or not parallel.isdisjoint(group.soft_local_dependencies)
         or (group.auto_failback and group.homecoming)
         or group.id in promote_or_migrate
     ]
@@ -186,7 +173,7 @@ def _planned(config: Config, group: Group) -> bool:
     return not group.parallel and not (group.released and config.instances_of(group.id))
 
 
-def _assign(draft: _Draft, group: Group) -> None:
+def _assign(draft: Draft, group: Group) -> None:
     choice = (
         _requested_target(draft, group)
         or _previous_owner(draft, group)
@@ -195,8 +182,11 @@ def _assign(draft: _Draft, group: Group) -> None:
         or _by_placement_rules(draft, group)
     )
     if choice.node is None:
-        draft.blocked.append(Blocked(group=group.id, because=choice.because, rejected=choice.rejected))
+        starts.block(draft, group, choice)
+        if not remaining_delay_ms(draft.config, group, draft.down_ms):
+            starts.stop_dependents(draft, group)
         return
+    starts.displace(draft, group, choice)
     because = choice.because
     if describe_wait(draft.config, group):
         because += f"; it has waited {describe_delay(group)} for {draft.config.node_name(group.owner)} (FailoverDelay)"
@@ -213,20 +203,31 @@ def _assign(draft: _Draft, group: Group) -> None:
             counts_as_failover=False,
         )
     )
+    if (
+        needs_permission(draft.config, group)
+        and is_wanted(draft.config, group)
+        and requested_start_node(group) != choice.node
+    ):
+        starts.await_start(draft, group)
 
 
-def _choose_migration_target(draft: _Draft, group: Group, move: Move) -> None:
+def _choose_migration_target(draft: Draft, group: Group, move: Move) -> None:
     """Choose the move target early, because a live migration must know it before the group is released."""
     assert group.owner is not None
     resources, away = draft.resources[group.id], frozenset((group.owner,))
     choice = choose_target(draft.config, group, move.cause, resources=resources, hosting=draft.hosting, exclude=away)
     if choice.node is not None:
-        _move(draft, group, choice.node, move.cause, f"{move.because}; {choice.because}")
+        draft.move(group, choice.node, move.cause, f"{move.because}; {choice.because}")
 
 
-def _requested_target(draft: _Draft, group: Group) -> Choice | None:
+def _requested_target(draft: Draft, group: Group) -> Choice | None:
     """Return the move's target, if it can still take the group and the networks that the group needs work there."""
-    move = group.move
+    move, pinned = group.move, requested_start_node(group) if needs_permission(draft.config, group) else None
+    if pinned is not None and not ownership_obstacle(
+        draft.config, group, pinned, draft.resources[group.id], draft.hosting
+    ):
+        # Its constraints are checked while it waits there.
+        return Choice(node=pinned, because=group.placed_because if move is None else move.because)
     if move is None or move.to is None or _obstacle(draft, group, move.to) is not None:
         return None
     if move.to in failed_network_nodes(draft.config, draft.resources[group.id]):
@@ -234,10 +235,10 @@ def _requested_target(draft: _Draft, group: Group) -> Choice | None:
     return Choice(node=move.to, because=move.because)
 
 
-def _previous_owner(draft: _Draft, group: Group) -> Choice | None:
+def _previous_owner(draft: Draft, group: Group) -> Choice | None:
     """Return the last owner if the group was released only because that node was unavailable. This minimizes moves."""
-    sent_away = group.move is not None and group.move.cause not in (MoveCause.NODE_STOPPING, MoveCause.FAILBACK)
-    if sent_away or not _may_return(draft, group):
+    sent_away = group.move is not None and group.move.cause not in _RETURNING
+    if sent_away or not _may_return(draft, group) or _provider_is_better_elsewhere(draft, group):
         return None
     assert group.owner is not None
     if group.owner in failed_network_nodes(draft.config, draft.resources[group.id]):
@@ -250,7 +251,17 @@ def _previous_owner(draft: _Draft, group: Group) -> Choice | None:
     return Choice(node=group.owner, because=because)
 
 
-def _blocked_by_maintenance(draft: _Draft, group: Group) -> Choice | None:
+def _provider_is_better_elsewhere(draft: Draft, group: Group) -> bool:
+    """Return whether a group that was stopped for a firm local provider could start sooner on another node."""
+    if group.move is None or not group.firm_local_dependencies:
+        return False
+    local = (draft.outlook.offers(each) for each in named(draft.config, group.firm_local_dependencies))
+    return any(
+        each.get(group.owner) is not Availability.ONLINE and Availability.ONLINE in each.values() for each in local
+    )
+
+
+def _blocked_by_maintenance(draft: Draft, group: Group) -> Choice | None:
     """Keep a group in maintenance mode unassigned until its last owner is back, unless the group was moved or that node
     was stopped.
     """
@@ -259,7 +270,7 @@ def _blocked_by_maintenance(draft: _Draft, group: Group) -> Choice | None:
     return Choice(node=None, because=f"the {reason}") if reason else None
 
 
-def _blocked_by_delay(draft: _Draft, group: Group) -> Choice | None:
+def _blocked_by_delay(draft: Draft, group: Group) -> Choice | None:
     """Keep a group unassigned while it waits for its silent owner."""
     remaining_ms = remaining_delay_ms(draft.config, group, draft.down_ms)
     if not remaining_ms:
@@ -268,7 +279,7 @@ def _blocked_by_delay(draft: _Draft, group: Group) -> Choice | None:
     return Choice(node=None, because=describe_wait(draft.config, group))
 
 
-def _may_return(draft: _Draft, group: Group) -> bool:
+def _may_return(draft: Draft, group: Group) -> bool:
     """Return whether the last owner can take the group again. A paused node can, because it keeps its groups."""
     owner = group.owner
     if waits_for_resume(draft.config, group, draft.resources[group.id]):
@@ -276,7 +287,7 @@ def _may_return(draft: _Draft, group: Group) -> bool:
     return owner is not None and _obstacle(draft, group, owner, allow_paused=True) is None
 
 
-def _obstacle(draft: _Draft, group: Group, node: NodeId, *, allow_paused: bool = False) -> str | None:
+def _obstacle(draft: Draft, group: Group, node: NodeId, *, allow_paused: bool = False) -> str | None:
     return obstacle(
         draft.config,
         group,
@@ -287,31 +298,32 @@ def _obstacle(draft: _Draft, group: Group, node: NodeId, *, allow_paused: bool =
     )
 
 
-def _by_placement_rules(draft: _Draft, group: Group) -> Choice:
+def _by_placement_rules(draft: Draft, group: Group) -> Choice:
     """Choose by the placement rules. A group that was moved away avoids its last owner if another node can take it."""
-    sent = group.move is not None and group.owner is not None
+    sent = group.move is not None and group.owner is not None and group.move.cause not in CONSTRAINT_CAUSES
     reason = _unowned_reason(draft, group)
     draft.hosting.remove(group)
-    choice = choose_target(
-        draft.config,
+    choice = draft.choose(
         group,
         group.move.cause if group.move is not None else group.released_cause,
-        resources=draft.resources[group.id],
-        hosting=draft.hosting,
         exclude=frozenset((group.owner,)) if sent and group.owner is not None else frozenset(),
     )
     away = failed_network_nodes(draft.config, draft.resources[group.id])
     worse = sent and choice.node in away and group.owner not in away
+    # Only a failure justifies displacing another group while the last owner has room.
+    worse = worse or (bool(choice.displaced) and group.released_cause not in _FAILURES)
     if choice.node is not None and not (worse and _may_return(draft, group)):
         return replace(choice, because=f"{reason}; {choice.because}")
     if _may_return(draft, group):
         # The last owner is better than no owner, or than a node that clients cannot reach.
+        others = "no other node has room" if choice.displaced else choice.because
         name = draft.config.node_name(group.owner)
-        return replace(choice, node=group.owner, because=f"{reason}; {choice.because}; it returns to {name}")
-    return choice
+        return replace(choice, node=group.owner, displaced=(), because=f"{reason}; {others}; it returns to {name}")
+    # The last owner may still have room that a group of lower priority has taken meanwhile.
+    return draft.choose(group, group.released_cause) if sent and needs_permission(draft.config, group) else choice
 
 
-def _unowned_reason(draft: _Draft, group: Group) -> str:
+def _unowned_reason(draft: Draft, group: Group) -> str:
     """Describe why the group needs an owner. Events that are reported elsewhere, such as node failures, are
     only named.
     """
@@ -327,14 +339,14 @@ def _unowned_reason(draft: _Draft, group: Group) -> str:
     return group.released_because or group.released_cause.value
 
 
-def _lost_target(draft: _Draft, group: Group, move: Move) -> str:
+def _lost_target(draft: Draft, group: Group, move: Move) -> str:
     assert move.to is not None
     resources = draft.resources[group.id]
     reason = _obstacle(draft, group, move.to) or failed_network_nodes(draft.config, resources).get(move.to)
     return f"{move.because}, but {reason}" if reason else move.because
 
 
-def _answer_failover(draft: _Draft, group: Group) -> None:
+def _answer_failover(draft: Draft, group: Group) -> None:
     request = group.failover
     assert request is not None
     failed = draft.config.resources.get(request.resource)
@@ -361,10 +373,10 @@ def _answer_failover(draft: _Draft, group: Group) -> None:
     elif allowance.due_ms is not None and not allowance.allows(draft.now_ms):
         draft.wake_at(allowance.due_ms)
     else:
-        _move(draft, group, choice.node, MoveCause.RESOURCE_FAILURE, f"{request.because}; {choice.because}")
+        draft.move(group, choice.node, MoveCause.RESOURCE_FAILURE, f"{request.because}; {choice.because}")
 
 
-def _is_idle(draft: _Draft, group: Group, failed: Resource) -> bool:
+def _is_idle(draft: Draft, group: Group, failed: Resource) -> bool:
     """Return whether only the failed resource's providers are running, so that a failover would interrupt no
     service.
     """
@@ -373,11 +385,11 @@ def _is_idle(draft: _Draft, group: Group, failed: Resource) -> bool:
     return all(each.id in below for each in resources if each.state is ResourceState.ONLINE)
 
 
-def _deny(draft: _Draft, group: Group, because: str) -> None:
+def _deny(draft: Draft, group: Group, because: str) -> None:
     draft.updates.append(DenyFailover(group=group.id, epoch=group.epoch, because=because, halt=False))
 
 
-def _retry_halted(draft: _Draft, group: Group) -> None:
+def _retry_halted(draft: Draft, group: Group) -> None:
     """Bring a halted group online again once a failover would be allowed again."""
     due_ms = failover_allowance(group, draft.now_ms).due_ms or draft.now_ms
     wanted = [resource for resource in draft.resources[group.id] if resource.persistent_state]
@@ -392,14 +404,7 @@ def _retry_halted(draft: _Draft, group: Group) -> None:
             draft.updates.append(update)
 
 
-def _move(draft: _Draft, group: Group, to: NodeId, cause: MoveCause, because: str) -> None:
-    draft.hosting.put(group, to)
-    draft.updates.append(
-        MoveGroup(group=group.id, to=to, cause=cause, because=because, epoch=group.epoch, at_ms=draft.now_ms)
-    )
-
-
-def _moves_for_promotion(draft: _Draft, group: Group) -> bool:
+def _moves_for_promotion(draft: Draft, group: Group) -> bool:
     """Move a group whose Leadership resource can promote only on another node. This does not count as a failover."""
     if group.owned is None or group.move is not None:
         return False
@@ -410,11 +415,11 @@ def _moves_for_promotion(draft: _Draft, group: Group) -> bool:
     away = frozenset((group.owned,))
     choice = choose_target(draft.config, group, cause, resources=resources, hosting=draft.hosting, exclude=away)
     if choice.node is not None:
-        _move(draft, group, choice.node, cause, f"{reason}; {choice.because}")
+        draft.move(group, choice.node, cause, f"{reason}; {choice.because}")
     return choice.node is not None
 
 
-def _moves_for_network(draft: _Draft, group: Group) -> bool:
+def _moves_for_network(draft: Draft, group: Group) -> bool:
     """Move a group if a client network that it needs has failed on its owner. Return whether it moves, now or later.
 
     Only resources that are wanted online need their network. The group stays if that network has failed, or does not
@@ -438,13 +443,13 @@ def _moves_for_network(draft: _Draft, group: Group) -> bool:
     if choice.node is None:
         return False
     if allowance.allows(draft.now_ms):
-        _move(draft, group, choice.node, MoveCause.NETWORK_FAILURE, f"{lost[group.owner]}; {choice.because}")
+        draft.move(group, choice.node, MoveCause.NETWORK_FAILURE, f"{lost[group.owner]}; {choice.because}")
     else:
         draft.wake_at(allowance.due_ms)
     return True
 
 
-def _consider_failback(draft: _Draft, group: Group) -> None:
+def _consider_failback(draft: Draft, group: Group) -> None:
     found = failback(
         draft.config,
         group,
@@ -458,4 +463,4 @@ def _consider_failback(draft: _Draft, group: Group) -> None:
     if found.opens_ms is not None:
         draft.wake_at(found.opens_ms)
         return
-    _move(draft, group, found.node, MoveCause.FAILBACK, found.because)
+    draft.move(group, found.node, MoveCause.FAILBACK, found.because)

@@ -15,7 +15,8 @@ from collections.abc import Iterable, Mapping
 
 from clussvc.global_update.updates import MoveGroup
 from clussvc.groups.planning.failover_policy import failover_allowance
-from clussvc.groups.planning.placement import Hosting, choose_target
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import choose_target
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
@@ -63,7 +64,7 @@ def _is_unstarted(group: Group, resources: Iterable[Resource]) -> bool:
     if group.owned is None or group.parallel or group.halted or group.move is not None or group.failover is not None:
         return False
     held = {resource.id: resource for resource in resources}
-    if any(resource.state is not ResourceState.OFFLINE for resource in held.values()):
+    if group.waiting or any(resource.state is not ResourceState.OFFLINE for resource in held.values()):
         return False
     # Resources without dependencies start first.
     return any(resource.persistent_state and not resource.depends_on for resource in held.values())

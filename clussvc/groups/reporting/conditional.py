@@ -10,6 +10,7 @@ _VERBS: Final = (
     (" moved from ", " would move from "),
     (" is now on ", " would be placed on "),
     (" stays on ", " would stay on "),
+    (" is stopping on ", " would stop on "),
     (" went down", " would go down"),
     (" is paused: it keeps its groups and accepts ", " would be paused: it would keep its groups and accept "),
     (" was resumed and accepts ", " would be resumed and accept "),

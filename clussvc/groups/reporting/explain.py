@@ -14,9 +14,8 @@ from clussvc.groups.networks import failed_network_nodes
 from clussvc.groups.owner.suspension import suspension_limit_ms
 from clussvc.groups.planning.failover_delay import describe_delay
 from clussvc.groups.planning.failover_policy import FailoverAllowance, clock_text, failback, failover_allowance
+from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import (
-    Hosting,
-    anti_affinity_classes,
     choose_target,
     node_list,
     obstacle,
@@ -237,7 +236,7 @@ def _policies(
         if other.id != group.id
         and not other.parallel
         and (other.instance_of is None or other.instance_of not in (group.id, group.instance_of))
-        and not anti_affinity_classes(group).isdisjoint(anti_affinity_classes(other))
+        and not group.anti_affinity_classes.isdisjoint(other.anti_affinity_classes)
     ]
     if apart:
         yield f"Anti-affinity: avoids the nodes of {', '.join(apart)} if possible."

@@ -13,26 +13,32 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import assert_never
 
+from clussvc.constraints.dependencies import CHAIN_LENGTH_MAX, dependents
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.instances import resource_instances
 from clussvc.global_update.result import with_resources
 from clussvc.global_update.updates import (
-    GroupReleased,
+    AllowStart,
     MoveGroup,
     NodeDown,
     NodeUp,
     PauseNode,
     Proposal,
+    ReportStates,
     RequestFailover,
+    ResourceFailure,
+    ResourceStatus,
     ResumeNode,
     Update,
 )
 from clussvc.groups.planning.failover_delay import describe_delay, failover_delay_ms
 from clussvc.groups.planning.failover_policy import failback
-from clussvc.groups.planning.placement import NO_CANDIDATE, Hosting
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import NO_CANDIDATE
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.conditional import conditional
+from clussvc.groups.reporting.ideal_owners import owner_updates
 from clussvc.membership.regroup import next_eviction
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
@@ -41,13 +47,15 @@ from clussvc.model.states import MoveCause, ResourceState
 from clussvc.quorum.majority import is_majority, votes_needed
 from clussvc.resources.restart_policy import RestartVerdict, decide
 
-ROUNDS_MAX = 16
-"""Maximum number of rounds of planner and owners. A move takes two. Exceeding the limit is reported as a loop."""
+ROUNDS_MAX = 16 + 4 * CHAIN_LENGTH_MAX
+"""Maximum number of rounds of planner and owners, enough to stop and start the longest chain of dependencies. Exceeding
+the limit is reported as a loop.
+"""
 
 _SHOWN_EVENTS = frozenset(
     (
         *("node.down", "node.up", "node.paused", "node.resumed", "cluster.quorum", "cluster.witness"),
-        *("group.moved", "group.placed", "group.failover_denied"),
+        *("group.moved", "group.placed", "group.failover_denied", "group.stopping"),
     )
 )
 """The events of ``apply`` that are shown as steps. The others are intermediate."""
@@ -161,6 +169,8 @@ class Projection:
     config: Config
     blocked: Mapping[GroupId, str] = field(default_factory=dict)
     """The groups that no node could take, each with the reason."""
+    started: tuple[GroupId, ...] = ()
+    """The constrained groups that would start or restart, in order."""
 
 
 @dataclass(slots=True)
@@ -170,6 +180,7 @@ class _Simulation:
     config: Config
     now_ms: int
     steps: list[str] = field(default_factory=list)
+    started: list[GroupId] = field(default_factory=list)
     count: int = 0
 
     def do(self, update: Update) -> Report | None:
@@ -185,6 +196,13 @@ class _Simulation:
             for record in applied.records
             if record.name in _SHOWN_EVENTS or record.name.endswith(".hold")
         ]
+        if isinstance(update, AllowStart) and applied.refusal is None:
+            group = self.config.groups[update.group]
+            self.started.append(group.id)
+            if after := ", ".join(group.firm_dependencies + group.firm_local_dependencies):
+                self.steps.append(
+                    f"Group {group.name} would start on {self.config.node_name(group.owned)} after {after}."
+                )
         return applied.refusal
 
 
@@ -223,6 +241,7 @@ def project(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> Projectio
             holds=False,
         )
         return Projection(what_if=outage, config=simulation.config)
+    restarting = [each.id for each in simulation.config.resources.values() if each.restarting]
     _settle(simulation)
     changes = tuple(_changes(config, simulation.config))
     final = plan(simulation.config, now_ms=now_ms)
@@ -240,8 +259,13 @@ def project(config: Config, hypothesis: Hypothesis, *, now_ms: int) -> Projectio
         doubts=tuple(readiness_warnings(config, simulation.config)),
         failed_before=tuple(failure_warnings(config, simulation.config, now_ms).values()),
     )
+    # The impact assessment recognises requested restarts by these marks.
+    marked = (replace(each, restarting=True) for each in map(simulation.config.resources.get, restarting) if each)
     return Projection(
-        what_if=what_if, config=simulation.config, blocked={one.group: one.because for one in final.blocked}
+        what_if=what_if,
+        config=with_resources(simulation.config, marked),
+        blocked={one.group: one.because for one in final.blocked},
+        started=tuple(simulation.started),
     )
 
 
@@ -329,6 +353,8 @@ def _change(simulation: _Simulation, change: Changed) -> str | None:
             failed = replace(resource, state=ResourceState.FAILED)
             simulation.config = with_resources(simulation.config, [failed])
             _fail(simulation, failed)
+        elif told:
+            _interrupt_dependents(simulation, resource, ResourceState.ONLINE_PENDING)
     while (eviction := next_eviction(simulation.config)) is not None and simulation.do(eviction) is None:
         pass
     after = simulation.config
@@ -403,6 +429,7 @@ def _fail(simulation: _Simulation, resource: Resource) -> str | None:
         now_ms=simulation.now_ms,
     )
     simulation.steps.append(f"Resource {resource.name} would fail on {owner}: {decision.because}.")
+    _interrupt_dependents(simulation, resource, ResourceState.FAILED)
     if decision.verdict is not RestartVerdict.FAIL_OVER:
         return None
     return _refused(
@@ -416,6 +443,20 @@ def _fail(simulation: _Simulation, resource: Resource) -> str | None:
             )
         )
     )
+
+
+def _interrupt_dependents(simulation: _Simulation, resource: Resource, state: ResourceState) -> None:
+    """Report the failure of a resource as its owner would, if other groups depend on its group."""
+    group = simulation.config.groups[resource.group]
+    if group.owned is not None and dependents(simulation.config, group):
+        simulation.do(
+            ReportStates(
+                node=group.owned,
+                incarnation=simulation.config.nodes[group.owned].incarnation,
+                lines=(ResourceStatus(resource=resource.id, state=state),),
+                failures=(ResourceFailure(resource=resource.id, detail="a simulated failure", because=""),),
+            )
+        )
 
 
 def _refused(report: Report | None) -> str | None:
@@ -457,7 +498,7 @@ def _settle(simulation: _Simulation) -> None:
     """Alternate planner and owners until nothing is left to decide. Time advances only for a delayed failover."""
     for _ in range(ROUNDS_MAX):
         planned = plan(simulation.config, now_ms=simulation.now_ms)
-        updates: list[Update] = [*_releases(simulation.config), *planned.updates]
+        updates: list[Update] = [*planned.updates] or [*owner_updates(simulation.config)]
         waits = any(group.failover is not None and group.move is None for group in simulation.config.groups.values())
         if not updates and waits and planned.next_ms is not None:
             simulation.steps.append(
@@ -469,13 +510,6 @@ def _settle(simulation: _Simulation) -> None:
         for update in updates:
             simulation.do(update)
     simulation.steps.append(f"The groups would still be moving after {ROUNDS_MAX} rounds of planning.")
-
-
-def _releases(config: Config) -> Iterator[GroupReleased]:
-    """Yield the releases that the owners of moving groups would propose."""
-    for group in config.groups.values():
-        if group.owned is not None and group.move is not None:
-            yield GroupReleased(group=group.id, epoch=group.epoch, node=group.owned, because=group.move.because)
 
 
 def _count(config: Config, *, ownerless: bool = False) -> int:

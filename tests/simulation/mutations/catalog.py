@@ -54,7 +54,7 @@ from clussvc.global_update.updates import AssignGroup, GroupReleased, NodeDown, 
 from clussvc.groups.owner import sequencer as machine_module
 from clussvc.groups.owner.sequencer import Sequencer, Step, _ProviderStatus
 from clussvc.groups.planning import failover_policy
-from clussvc.groups.planning.placement import Hosting
+from clussvc.groups.planning.hosting import Hosting
 from clussvc.membership import fencing as fencing_rules
 from clussvc.membership import regroup
 from clussvc.membership.failure_quorum import FailureQuorum
@@ -245,8 +245,9 @@ def _release_at_once(
     now_ms: int,
     *,
     ready: Callable[[ResourceId], bool],
+    keep_online: bool,
 ) -> Step:
-    step = _step(machine, group, resources, now_ms, ready=ready)
+    step = _step(machine, group, resources, now_ms, ready=ready, keep_online=keep_online)
     step.released = step.released or group.move is not None
     return step
 

@@ -128,6 +128,16 @@ def test_group_listing_matches_mscs() -> None:
         ("D", "FailbackDelay", 10),
         ("S", "FailoverDelay", "0"),
         ("D", "SuspendTimeout", 60),
+        ("S", "FailoverOrder", "next"),
+        ("S", "FailoverFollows", ""),
+        ("D", "Priority", 2000),
+        ("M", "Uses", ()),
+        ("M", "StrictAntiAffinity", ()),
+        ("M", "FirmDependencies", ()),
+        ("M", "FirmLocalDependencies", ()),
+        ("M", "SoftDependencies", ()),
+        ("M", "SoftLocalDependencies", ()),
+        ("M", "NodeConditions", ()),
         ("M", "SecretProperties", ()),
     ] == [(known.letters, known.name, value) for known, value in common_values(GROUP)]
 

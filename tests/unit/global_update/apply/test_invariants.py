@@ -21,6 +21,7 @@ from clussvc.global_update.updates import (
     AddJoinToken,
     AddPossibleOwner,
     AdmitNode,
+    AllowStart,
     AssignGroup,
     Batch,
     ClearFailures,
@@ -351,6 +352,7 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
         duration_ms=SMALL,
         whole_cluster=st.booleans(),
     ),
+    st.builds(AllowStart, group=GROUPS, epoch=SMALL),
     st.builds(ReportStartTime, group=GROUPS, start_ms=SMALL),
     st.builds(
         ReportSuspensions,

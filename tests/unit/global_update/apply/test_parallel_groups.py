@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
 from clussvc.global_update.secret_values import shown_private
 from clussvc.global_update.updates import (
     AddDependency,
@@ -415,6 +416,7 @@ def test_instances_inherit_every_other_common_property(kind: str, own: set[str])
     common |= {each.name: 5 for each in inherited if each.minimum == -1 or each.form == "delay"}
 
     if kind == "group":
+        common |= dict.fromkeys(REFERENCE_PROPERTIES, "SQL") | {"FailoverOrder": "best", "Uses": "slots=1"}
         world.do(SetGroupProperties(group=WEB, common=common))
     else:
         world.do(SetResourceProperties(resource=SITE, common=common))

@@ -21,7 +21,8 @@ from clussvc.global_update.updates import (
     SetResourceProperties,
     SetTypeProperties,
 )
-from clussvc.groups.planning.placement import Hosting, choose_target
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import choose_target
 from clussvc.model.resources.resource_type import ExclusiveClaim, PropertyInfo, TypeDeclaration
 from clussvc.model.states import MoveCause
 from clussvc.resources.known_types import find_type
@@ -148,7 +149,7 @@ def test_group_is_placed_only_where_its_types_are_installed(lacks):
         config.groups[SQL],
         MoveCause.ADMIN,
         resources=resources,
-        hosting=Hosting(),
+        hosting=Hosting.of(config),
         exclude=frozenset({N1}),
     )
 

@@ -20,7 +20,8 @@ from clussvc.global_update.updates import (
     SetGroupProperties,
     SetSyncSet,
 )
-from clussvc.groups.planning.placement import Hosting, choose_target
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import choose_target
 from clussvc.model.ids import RequestId
 from clussvc.model.monitor_messages import ReplicaStatusReported, SyncSetAnswered, SyncSetRequested
 from clussvc.model.resources.replicas import ReplicaStatus
@@ -112,7 +113,7 @@ def test_only_an_in_sync_node_gets_the_group(world):
     config = world.config
     resources = list(config.resources_of(SQL))
     choice = choose_target(
-        config, config.groups[SQL], MoveCause.NODE_DOWN, resources=resources, hosting=Hosting(), exclude={N1}
+        config, config.groups[SQL], MoveCause.NODE_DOWN, resources=resources, hosting=Hosting.of(config), exclude={N1}
     )
     assert choice.node == N2
     assert "the replica on NODE3 is out of sync and may lack commits" == dict(choice.rejected)[N3]

@@ -12,7 +12,7 @@ from clussvc.groups.planning.failover_policy import (
     local_hour,
     next_opening_ms,
 )
-from clussvc.groups.planning.placement import Hosting
+from clussvc.groups.planning.hosting import Hosting
 from clussvc.model.config import Config, Move, failback_window_open, failovers_in_period
 from clussvc.model.states import MoveCause
 from tests.unit.groups.samples import N1, N2, NOW_MS, SQL, cluster, group, node, resource

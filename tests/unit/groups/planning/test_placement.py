@@ -6,7 +6,8 @@ from collections import Counter
 
 import pytest
 
-from clussvc.groups.planning.placement import Choice, Hosting, choose_target, node_list, rejection
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import Choice, choose_target, node_list, rejection
 from clussvc.model.config import Config, Move
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.resources.failures import NodeFailure

@@ -26,7 +26,8 @@ from clussvc.global_update.updates import (
     Update,
 )
 from clussvc.groups.networks import doubtful_network_nodes, failed_network_nodes
-from clussvc.groups.planning.placement import Hosting, rejection
+from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.placement import rejection
 from clussvc.groups.planning.planner import PlannedUpdate, plan
 from clussvc.model.config import Config, FailoverRequest, Group, Interface, Move, Node, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId

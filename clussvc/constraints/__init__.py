@@ -1,0 +1,1 @@
+"""Constraints between groups: dependencies, capacity and conditions on node attributes."""

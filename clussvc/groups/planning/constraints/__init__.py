@@ -1,0 +1,1 @@
+"""The planner's rules for group dependencies, capacity and anti-affinity."""

@@ -1,0 +1,100 @@
+"""Moves of running groups for soft constraints: following a parallel provider, and restoring anti-affinity."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from clussvc.constraints.availability import Availability
+from clussvc.constraints.dependencies import is_wanted, named
+from clussvc.groups.networks import failed_network_nodes
+from clussvc.groups.planning.constraints.outlook import is_tentative
+from clussvc.groups.planning.constraints.preferences import avoided_nodes
+from clussvc.groups.planning.draft import Draft
+from clussvc.groups.planning.failover_policy import scheduled_failback
+from clussvc.groups.readiness import unready_nodes, unresolved_failures
+from clussvc.model.config import Group
+from clussvc.model.ids import NodeId
+from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.states import MoveCause
+
+
+def is_movable(draft: Draft, group: Group) -> bool:
+    """Return whether the group should be online, and nothing else is moving it or holding it."""
+    if is_tentative(group) or group.failover is not None or group.id in draft.moved:
+        return False
+    return not maintenance_reason(draft.config, group) and is_wanted(draft.config, group)
+
+
+def voluntary_target(draft: Draft, group: Group, nodes: Iterable[NodeId]) -> NodeId | None:
+    """Return the best of these nodes for a move that is not necessary, and must therefore harm nothing."""
+    config, resources, owner = draft.config, draft.resources[group.id], group.owned
+    assert owner is not None
+    doubtful = {owner, *failed_network_nodes(config, resources), *unready_nodes(config, resources)}
+    doubtful.update(unresolved_failures(config, resources, draft.now_ms))
+    good = [
+        each
+        for each in nodes
+        if each not in doubtful and each not in avoided_nodes(draft.outlook, group, (owner, each))
+    ]
+    if not good:
+        return None
+    choice = draft.choose(group, MoveCause.FAILBACK, exclude=frozenset(config.nodes.keys() - good))
+    return None if choice.displaced else choice.node
+
+
+def follow_soft_provider(draft: Draft, group: Group) -> bool:
+    """Move a group whose soft local provider is down on its node and online on another. Return whether it moves."""
+    owner = group.owned
+    for provider in named(draft.config, group.soft_local_dependencies):
+        if owner is None or not provider.parallel:
+            continue
+        offers = draft.outlook.offers(provider)
+        if offers.get(owner, Availability.OFFLINE) >= Availability.STARTING:
+            continue
+        if group.moved_by_hand or not is_movable(draft, group):
+            return False
+        online = (node for node, state in offers.items() if node is not None and state is Availability.ONLINE)
+        if (target := voluntary_target(draft, group, online)) is not None:
+            there, here = draft.config.node_name(target), draft.config.node_name(owner)
+            draft.move(group, target, MoveCause.DEPENDENCY, f"{provider.name} is online on {there}, but not on {here}")
+            return True
+    return False
+
+
+def restore_anti_affinity(draft: Draft, groups: Iterable[Group]) -> None:
+    """Separate marked groups that share a node. The lower priority moves, or else the one that came last."""
+    marked = (each for each in groups if each.separation_pending and not each.moved_by_hand)
+    for group in sorted(marked, key=lambda each: (each.priority, -each.tenure)):
+        if group.owned is None or draft.full:
+            continue
+        rivals = (draft.config.groups[each] for each in draft.hosting.anti_affinity_conflicts(group, group.owned))
+        other = next((each for each in rivals if _yields_to(draft, group, each)), None)
+        if other is None or not is_movable(draft, group):
+            continue
+        if (target := voluntary_target(draft, group, conflict_free_nodes(draft, group))) is None:
+            continue
+        because = f"it has anti-affinity with {other.name}, and {draft.config.node_name(target)} is free"
+        due = scheduled_failback(draft.config, group, target, because, draft.now_ms, draft.uptimes.get(target))
+        if due.opens_ms is None:
+            draft.move(group, target, MoveCause.FAILBACK, because)
+        else:
+            draft.wake_at(due.opens_ms)
+
+
+def conflict_free_nodes(draft: Draft, group: Group) -> list[NodeId]:
+    """Return the nodes that run no other group of this group's soft anti-affinity classes."""
+    conflict = draft.hosting.anti_affinity_conflict
+    return [node for node in draft.config.nodes if conflict(group, node, started_only=True) is None]
+
+
+def _yields_to(draft: Draft, group: Group, other: Group) -> bool:
+    if not other.separation_pending or other.owned != group.owned or group.failover_follows == other.name:
+        return False
+    busy = (Availability.MOVING, Availability.STARTING, Availability.UNSETTLED)
+    if not is_wanted(draft.config, other) or any(draft.outlook.state_of(each) in busy for each in (group, other)):
+        return False
+    if other.failover_follows == group.name:
+        return draft.outlook.state_of(other) is Availability.ONLINE
+    if other.moved_by_hand:
+        return other.tenure < group.tenure
+    return (group.priority, other.tenure) <= (other.priority, group.tenure)

@@ -1,0 +1,89 @@
+"""``cluster rebalance``: moves of running groups that improve their placement, and that nothing makes automatically.
+
+A group moves at most once, displaces nothing, and takes its firm local dependents along.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+from clussvc.constraints.dependencies import colocated_dependents, named
+from clussvc.global_update.updates import MoveGroup
+from clussvc.groups.planning.constraints.soft_moves import conflict_free_nodes, is_movable, voluntary_target
+from clussvc.groups.planning.draft import Draft
+from clussvc.groups.planning.failover_policy import better_owners
+from clussvc.model.config import Config, Group
+from clussvc.model.ids import NodeId
+from clussvc.model.states import MoveCause, ResourceState
+
+REBALANCE_PREFIX = "rebalance: "
+"""The beginning of the reason for these moves."""
+
+Improvement = tuple[str, Iterable[NodeId]]
+"""Why a group should leave its owner, and the nodes that would be better."""
+
+
+def rebalance(config: Config, *, now_ms: int) -> list[MoveGroup]:
+    """Return the moves. Where one of several groups has to go, it is the lowest priority, then the latest arrival."""
+    draft = Draft.of(config, now_ms=now_ms)
+    groups = sorted(config.groups.values(), key=lambda each: (draft.outlook.precedence.priority(each), -each.tenure))
+    count = -1
+    while count < len(draft.updates):
+        count = len(draft.updates)
+        for rule in (_prefers_another_node, _exceeds_limit, _breaks_anti_affinity, _misses_provider, _is_crowded):
+            for group in groups:
+                _try_rule(draft, group, rule)
+    return [each for each in draft.updates if isinstance(each, MoveGroup)]
+
+
+def _try_rule(draft: Draft, group: Group, rule: Callable[[Draft, Group, NodeId], Improvement | None]) -> None:
+    if group.owned is None or not is_movable(draft, group):
+        return
+    if any(each.persistent_state and each.state is not ResourceState.ONLINE for each in draft.resources[group.id]):
+        return
+    if (found := rule(draft, group, group.owned)) is None:
+        return
+    followers = _followers(draft, group)
+    if all(is_movable(draft, each) for each in followers) and (target := voluntary_target(draft, group, found[1])):
+        draft.move(group, target, MoveCause.FAILBACK, REBALANCE_PREFIX + found[0])
+        for each in followers:
+            draft.move(each, target, MoveCause.FAILBACK, f"{REBALANCE_PREFIX}it must run together with {group.name}")
+
+
+def _followers(draft: Draft, group: Group) -> list[Group]:
+    bound = colocated_dependents(draft.config, group)
+    return [each for each in bound if each.owned == group.owned and each.persistent_state and not each.waiting]
+
+
+def _prefers_another_node(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:
+    better = set(better_owners(group)).intersection(conflict_free_nodes(draft, group))
+    return (f"it prefers that node to {draft.config.node_name(owner)}", better) if better else None
+
+
+def _exceeds_limit(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:
+    shortage = draft.outlook.reserved.shortage(group, owner)
+    return None if shortage is None else (shortage, draft.config.nodes)
+
+
+def _breaks_anti_affinity(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:
+    other = draft.hosting.anti_affinity_conflict(group, owner, started_only=True)
+    if other is None:
+        return None
+    return f"it has anti-affinity with {draft.config.groups[other].name}", conflict_free_nodes(draft, group)
+
+
+def _misses_provider(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:
+    for provider in named(draft.config, group.soft_local_dependencies):
+        offers = draft.outlook.offers(provider)
+        if provider.persistent_state and owner not in offers:
+            nodes = [each for each in conflict_free_nodes(draft, group) if each in offers]
+            return f"it prefers to run together with {provider.name}", nodes
+    return None
+
+
+def _is_crowded(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:
+    if owner in group.preferred_owners or group.instance_of is not None:
+        return None
+    load, size = draft.outlook.load, 1 + len(_followers(draft, group))
+    lighter = [each for each in conflict_free_nodes(draft, group) if load[each][0] + size < load[owner][0]]
+    return (f"that node runs fewer groups than {draft.config.node_name(owner)}", lighter) if lighter else None
