@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from clussvc.global_update.apply.ownership import requested_start_node
 from clussvc.global_update.instances import primary_resources_of, resource_instances
 from clussvc.groups.providers import providers_of
 from clussvc.model.config import Config, Resource
@@ -165,4 +166,6 @@ def _targets(config: Config, resource: Resource) -> set[NodeId | None]:
     if group.parallel and not group.max_instances:
         return set(probed_on(config, resource))
     groups = config.instances_of(group.id) if group.parallel else [group]
-    return {each.owned if each.move is None else each.move.to for each in groups}
+    # The planner may still send a waiting group elsewhere, unless the command has named its node.
+    certain = (each for each in groups if not each.waiting or requested_start_node(each) is not None)
+    return {each.owned if each.move is None else each.move.to for each in certain}

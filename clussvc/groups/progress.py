@@ -5,7 +5,7 @@ applied the change can therefore be queried, at any time and any number of times
 
 | operation | done when | failed when |
 |---|---|---|
-| group online, group move | all wanted resources are online on the intended node | a resource has failed |
+| group online, group move | all wanted resources are online on the intended node | it has failed or is blocked |
 | group offline | all resources are offline | |
 | resource online, resource offline | the resource is in that state | it has failed |
 | node pause | the node is paused | the node was resumed |
@@ -25,9 +25,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, unique
 
+from clussvc.constraints.availability import may_be_running, stopping_dependents
+from clussvc.constraints.dependencies import instances_or_self
 from clussvc.global_update.instances import resource_instances
 from clussvc.groups.planning.drain import waits_for_resume
 from clussvc.groups.reporting.status import GroupSummary, detail_of, group_summary, resource_summary
+from clussvc.groups.reporting.waits import is_blocked, wait_of
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.resources.failures import IGNORED_FAILURE, root_cause
 from clussvc.model.states import GroupState, ResourceState
@@ -82,6 +85,8 @@ class Progress:
 
 def of_group(config: Config, view: LiveView, group: Group, operation: Operation) -> Progress:
     """Return the progress of an operation on a group."""
+    if (held := _held_by_constraint(config, group, starting=operation is not Operation.GROUP_OFFLINE)) is not None:
+        return held
     status = group_summary(config, group)
     if operation is Operation.GROUP_OFFLINE:
         stage = Stage.DONE if status.state is GroupState.OFFLINE else Stage.PENDING
@@ -102,6 +107,24 @@ def of_group(config: Config, view: LiveView, group: Group, operation: Operation)
         doing = "stopping" if operation is Operation.GROUP_OFFLINE else "starting"
         reason = f"Group '{group.name}' on {status.node} has not finished {doing}."
     return Progress(stage=stage, why=reason, waits_for=_group_waits_for(status) if stage is Stage.PENDING else "")
+
+
+def _held_by_constraint(config: Config, group: Group, *, starting: bool) -> Progress | None:
+    """Return the progress of a group that waits for other groups or for room, or None if it does not."""
+    members = instances_or_self(config, group)
+    if not starting:
+        running = (each for each in members if may_be_running(config, each))
+        first = ", ".join(dict.fromkeys(one.name for each in running for one in stopping_dependents(config, each)))
+        why = f"Group '{group.name}' stops after its dependent groups: {first}."
+        return Progress(stage=Stage.PENDING, why=why, waits_for=f"{first} to stop") if first else None
+    waits = [wait for each in members if (wait := wait_of(config, each)) is not None]
+    if not waits or len(waits) < len(members):
+        return None
+    if all(each.blocked for each in waits):
+        why = f"Group '{group.name}' cannot start: {waits[0].because}. It starts by itself once that changes."
+        return Progress(stage=Stage.FAILED, why=why)
+    why = f"Group '{group.name}' is waiting: {waits[0].because}."
+    return Progress(stage=Stage.PENDING, why=why, waits_for=f"another group ({waits[0].because})")
 
 
 def _online_stage(status: GroupSummary) -> Stage:
@@ -142,6 +165,8 @@ def of_resource(config: Config, view: LiveView, resource: Resource, operation: O
         return Progress(stage=Stage.PENDING, why=f"Resource '{resource.name}' is restarting.", waits_for="it to stop")
     if state == wanted.value:
         return Progress(stage=Stage.DONE, why=reason)
+    if held := _held_by_constraint(config, config.groups[resource.group], starting=wanted is ResourceState.ONLINE):
+        return held
     if state == ResourceState.FAILED.value and not status.moving:
         return Progress(stage=Stage.FAILED, why=reason)
     group = config.groups[resource.group].name
@@ -183,7 +208,9 @@ def of_node(config: Config, name: str, node: Node | None, operation: Operation) 
 
 
 def _is_parked(config: Config, group: Group) -> bool:
-    return group.released and waits_for_resume(config, group, list(config.resources_of(group.id)))
+    if not group.released:
+        return False
+    return waits_for_resume(config, group, list(config.resources_of(group.id))) or is_blocked(config, group)
 
 
 def of_quorum(config: Config, view: LiveView) -> Progress:

@@ -14,6 +14,8 @@ from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures
 from clussvc.model.states import NodeState, ResourceState
 from clussvc.model.view import LiveView
 
+_IN_PROGRESS = ("group-starting", "group-moving", "group-waiting")
+
 
 class Assessment:
     """The health of everything, as one node sees it at one moment. Its cost is linear in the number of resources."""
@@ -90,7 +92,7 @@ class Assessment:
         if resource.state is ResourceState.FAILED:
             return Health.FAILED
         if resource.persistent_state and resource.state is not ResourceState.ONLINE:
-            waits = all(each.code in ("group-starting", "group-moving") for each in problems if each.kind == "group")
+            waits = all(each.code in _IN_PROGRESS for each in problems if each.kind == "group")
             broken = any(each.health is Health.FAILED or each.code == "resource-failed" for each in problems)
             return Health.UNKNOWN if waits and not broken else Health.FAILED
         named = any((each.kind, each.object) == ("resource", resource.name) for each in problems)

@@ -11,6 +11,7 @@ from clussvc.groups.planning.failover_delay import describe_wait
 from clussvc.groups.planning.placement import rejection
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.suspended import describe_suspension
+from clussvc.health.constraint_problems import waiting_problem
 from clussvc.health.model import RESTART_PENDING, Health, Problem, Situation, command
 from clussvc.health.observed import has_ignored_failure, is_current, silent_since_ms
 from clussvc.health.replication import stale_replicas
@@ -57,7 +58,7 @@ def availability_problems(situation: Situation) -> Iterator[Problem]:
         found = [problem for each in resources for problem in _failures(situation, group, each)]
         down = [each for each in resources if each.persistent_state and each.state is not ResourceState.ONLINE]
         failing = any(each.health is Health.FAILED for each in found)
-        if down and (not failing or (group.owned is None and group.move is None)):
+        if down and (not failing or group.waiting or (group.owned is None and group.move is None)):
             found.append(_not_running(situation, group, resources, down))
         siblings = config.instances_of(group.instance_of) if group.instance_of is not None else ()
         if any(is_serving(list(config.resources_of(each.id))) for each in siblings):
@@ -154,6 +155,8 @@ def _not_running(situation: Situation, group: Group, resources: list[Resource], 
     if group.owned is None and (blocked := _why_no_owner(situation, group, resources)) is not None:
         summary, (cause, step) = f"{name} has no node to run on", blocked
         return problem(code="no-owner", health=Health.FAILED, summary=summary, cause=cause, next_step=step)
+    if (waiting := waiting_problem(situation, group)) is not None:
+        return waiting
     if group.owned is None or group.move is not None:
         cause = group.move.because if group.move is not None else group.released_because
         unplanned = group.move.cause in _UNPLANNED if group.move else group.released_cause is MoveCause.NODE_DOWN

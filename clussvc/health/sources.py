@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from clussvc.health import client_networks, group_problems, load_balancing, node_problems, replication
+from clussvc.health import (
+    client_networks,
+    constraint_problems,
+    group_problems,
+    load_balancing,
+    node_problems,
+    replication,
+)
 from clussvc.health.model import Problem, Situation, Source
 
 SOURCES: Final[tuple[Source, ...]] = (
@@ -16,6 +23,7 @@ SOURCES: Final[tuple[Source, ...]] = (
     node_problems.network_problems,
     replication.replication_problems,
     load_balancing.farm_problems,
+    constraint_problems.constraint_problems,
     group_problems.warning_problems,
     group_problems.restart_problems,
     group_problems.readiness_problems,

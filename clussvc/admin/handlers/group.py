@@ -9,6 +9,7 @@ import time
 from dataclasses import replace
 from typing import Any
 
+from clussvc.admin.checks.constraints import move_refusal, online_on_node
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
 from clussvc.admin.checks.targets import recheck_unready
@@ -118,6 +119,8 @@ class GroupHandler(Handler):
         target = self.node(to).id if to else None
         if target is not None and (refusal := target_refusal(self.config, group, target)) is not None:
             raise Refused(refusal)
+        if (refusal := move_refusal(self.config, group, target)) is not None:
+            raise Refused(refusal)
         if target is not None and target == group.owned and group.move is None:
             self.notes.append(f"{group.name} is already on {self.config.node_name(target)}, so nothing was changed.")
             self.notes += failback_despite_request(self.config, group)
@@ -141,9 +144,11 @@ class GroupHandler(Handler):
             )
         if (refusal := target_refusal(self.config, group, node.id, online=True)) is not None:
             raise Refused(refusal)
+        if (refusal := move_refusal(self.config, group, node.id)) is not None:
+            raise Refused(refusal)
         if node.id == group.owned and group.move is None:
             self.notes += failback_despite_request(self.config, group)
-        return updates.OnlineGroup(group=group.id, to=node.id)
+        return online_on_node(self.config, group, node.id)
 
     @change(Role.OPERATOR)
     def offline(self, name: str) -> Update:

@@ -11,6 +11,9 @@ from collections.abc import Iterable, Iterator, Mapping, Set
 from dataclasses import dataclass
 from functools import partial
 
+from clussvc.constraints.capacity import Usage, needs_permission
+from clussvc.constraints.dependencies import is_wanted
+from clussvc.constraints.feasibility import infeasibility
 from clussvc.groups.impact import losses
 from clussvc.groups.impact.failback import failback_cautions
 from clussvc.groups.impact.forecast import Forecast, forecast, is_running
@@ -62,7 +65,8 @@ def assess(compared: Comparison, *, of_document: bool = False, more: Iterable[Ca
     ran = {each.id for each in before.resources.values() if is_running(each)}
     stopped = (ran & now.running) - then.running
     arrivals = compared.arrivals()
-    interrupted = _restarted(before, after) & ran & then.running
+    started_again = {each.id for group in compared.projection.started for each in after.resources_of(group)}
+    interrupted = (_restarted(before, after) | started_again) & ran & then.running
     restarted = {each for each in interrupted if after.resources[each].group not in arrivals}
     idle = then.running - ran
     started = {each for each in idle if each not in now.running or after.resources[each].group in arrivals}
@@ -70,6 +74,7 @@ def assess(compared: Comparison, *, of_document: bool = False, more: Iterable[Ca
     cautions = [
         *_outages(compared, stopped, of_document=of_document),
         *_deleted_while_running(deletes),
+        *_unmet_constraints(compared),
         *_unready_targets(compared, arrivals, ran),
         *(Caution(code="target-failed-before", text=each) for each in compared.projection.what_if.failed_before),
         *_requested_failures(before, after),
@@ -191,15 +196,33 @@ def _outages(compared: Comparison, stopped: Set[ResourceId], *, of_document: boo
         if group.id in then.deprived:
             text = f"Group {group.name} would fail, because it needs group {then.deprived[group.id]}."
             yield Caution(code="dependent-stops", text=text, risky=True)
-        elif wanted and group.id not in then.owners:
+        elif wanted and (group.id not in then.owners or group.waiting):
             if group.instance_of is None or group.instance_of not in serving:
                 reason = compared.projection.blocked.get(group.id, "it would have no owner")
-                yield Caution(code="cannot-move", text=f"Group {group.name} would stop, because {reason}.", risky=True)
+                code = "dependent-stops" if group.id in then.owners else "cannot-move"
+                yield Caution(code=code, text=f"Group {group.name} would stop, because {reason}.", risky=True)
         elif wanted or of_document:
             node = before.node_name(compared.now.owners.get(group.id, group.owned))
             names = losses.listed(each.name for each in members)
             text = f"Group {group.name} is running on {node}, and {names} would stop."
             yield Caution(code="stops-running", text=text, risky=of_document)
+
+
+def _unmet_constraints(compared: Comparison) -> Iterator[Caution]:
+    """Warn about constraints that the operation makes unsatisfiable, and about a start that would have to wait."""
+    before, after = compared.before, compared.after
+    empty_before, empty_after = Usage(before), Usage(after)
+    for group in after.groups.values():
+        former = before.groups.get(group.id)
+        if group.instance_of is not None or not needs_permission(after, group):
+            continue
+        reason = infeasibility(after, group, empty_after)
+        if reason and not (former and infeasibility(before, former, empty_before)):
+            text = f"Group {group.name} could not start on any node: {reason}."
+            yield Caution(code="constraints-unsatisfiable", text=text)
+        elif group.id in compared.projection.blocked and not (former and is_wanted(before, former)):
+            text = f"Group {group.name} would not start yet, because {compared.projection.blocked[group.id]}."
+            yield Caution(code="cannot-start", text=text)
 
 
 def _unready_targets(

@@ -37,7 +37,7 @@ def is_running(resource: Resource) -> bool:
 def forecast(config: Config, present: Mapping[ResourceId, Resource]) -> Forecast:
     """Return the forecast. A failed resource stays failed unless ``config`` retries it, compared with ``present``."""
     found = Forecast(owners={each.id: each.owned for each in config.groups.values() if each.owned is not None})
-    for group in found.owners:
+    for group in (each for each in found.owners if not config.groups[each].waiting):
         members = list(config.resources_of(group))
         idle = {each.id for each in members if not each.persistent_state or _stays_failed(each, present)}
         found.running |= {each.id for each in members} - idle - (blocked_by(idle, members) if idle else set())

@@ -23,6 +23,8 @@ from clussvc.groups.planning.placement import (
 )
 from clussvc.groups.planning.planner import plan
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
+from clussvc.groups.reporting.constraints import describe_constraints
+from clussvc.groups.reporting.waits import wait_of
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource, failovers_in_period
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
@@ -116,7 +118,12 @@ def _candidates(
             yield Candidate(node=name, able=True, words=f"{name} owns it{preference}{lost}")
             continue
         reason = obstacle(config, group, node, resources=resources, hosting=hosting)
+        if reason is not None and (victims := _displaced_on(hosting, group, resources, node)):
+            words = f"{name} can take it by displacing {victims}, if no other node has room{preference}"
+            yield Candidate(node=name, able=True, words=words)
+            continue
         if reason is not None:
+            reason = f"{name} cannot take it: {reason}" if reason.startswith("it ") else reason
             yield Candidate(node=name, able=False, words=f"{_capitalized(reason)}{preference}")
             continue
         other = hosting.anti_affinity_conflict(group, node)
@@ -133,6 +140,13 @@ def _candidates(
             yield Candidate(node=name, able=True, words=f"{name} can take it{preference}")
 
 
+def _displaced_on(hosting: Hosting, group: Group, resources: list[Resource], node: NodeId) -> str:
+    config = hosting.outlook.config
+    others = frozenset(config.nodes.keys() - {node})
+    choice = choose_target(config, group, MoveCause.NODE_DOWN, resources=resources, hosting=hosting, exclude=others)
+    return ", ".join(each.name for each in choice.displaced)
+
+
 def _capitalized(reason: str) -> str:
     """Start a reason with a capital, unless it starts with a name."""
     return f"The {reason.removeprefix('the ')}" if reason.startswith("the ") else reason
@@ -146,6 +160,8 @@ def _preference(group: Group, node: NodeId) -> str:
 
 def _next_owner_text(config: Config, group: Group, resources: list[Resource], hosting: Hosting, now_ms: int) -> str:
     """Describe where the planner puts an unowned group, or would put an owned one that has to fail over."""
+    if (wait := wait_of(config, group, now_ms)) is not None:
+        return f"It {'cannot start' if wait.blocked else 'is waiting'}: {wait.because}."
     if group.owned is None:
         planned = plan(config, now_ms=now_ms)
         for update in planned.updates:
@@ -154,7 +170,7 @@ def _next_owner_text(config: Config, group: Group, resources: list[Resource], ho
         for blocked in planned.blocked:
             if blocked.group == group.id:
                 return f"It is blocked, because {blocked.because}."
-        raise AssertionError(group.id)
+        return f"It is waiting: {planned.waiting[group.id]}."
     if reason := maintenance_reason(config, group):
         return f"If a resource fails, no action is taken: the {reason}."
     choice = choose_target(
@@ -197,6 +213,7 @@ def _policies(
     now_ms: int,
     uptimes: Mapping[NodeId, NodeUptime] | None,
 ) -> Iterator[str]:
+    yield from describe_constraints(hosting.outlook, group, now_ms)
     yield from _failover_order(config, group)
     allowance = failover_allowance(group, now_ms)
     due = allowance.allows(now_ms)
@@ -238,17 +255,21 @@ def _policies(
         and (other.instance_of is None or other.instance_of not in (group.id, group.instance_of))
         and not group.anti_affinity_classes.isdisjoint(other.anti_affinity_classes)
     ]
-    if apart:
+    if apart and not config.enforced_anti_affinity:
         yield f"Anti-affinity: avoids the nodes of {', '.join(apart)} if possible."
 
 
 def _failover_order(config: Config, group: Group) -> Iterator[str]:
     """Describe the order in which a failover tries the nodes, unless the owner is at the top of the list."""
     listed = list(node_list(config, group))
-    if group.owned is not None and group.owned in listed[1:]:
+    if group.failover_order == "best":
+        yield "Failover order: the most preferred node first (FailoverOrder is best)."
+    elif group.owned is not None and group.owned in listed[1:]:
         position = listed.index(group.owned)
         order = ", ".join(map(config.node_name, (*listed[position + 1 :], *listed[:position])))
         yield f"Failover order: {order}. A failover continues down the list from the owner, and then from the top."
+        if config.level >= 2 and len(set(listed) - {group.owned, *group.preferred_owners}) > 1:
+            yield "Among the nodes that are not preferred owners, the one with the fewest groups comes first."
 
 
 def _failovers_used_text(allowance: FailoverAllowance) -> str:
@@ -366,7 +387,10 @@ def _policies_of_instances(
     now_ms: int,
     uptimes: Mapping[NodeId, NodeUptime] | None,
 ) -> Iterator[str]:
+    yield from describe_constraints(hosting.outlook, group, now_ms)
     for each in instances:
+        if (wait := wait_of(config, each, now_ms)) is not None:
+            yield f"{each.name} {'cannot start' if wait.blocked else 'is waiting'}: {wait.because}."
         allowance = failover_allowance(each, now_ms)
         halted = f"; it is kept offline, and {_retry_text(config, allowance, now_ms)}" if each.halted else ""
         yield f"{each.name}: {allowance.because}{halted}."

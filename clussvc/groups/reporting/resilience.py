@@ -8,8 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
+from clussvc.constraints.availability import may_be_running
+from clussvc.constraints.capacity import needs_permission
+from clussvc.constraints.dependencies import is_wanted
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.networks import client_network_of
+from clussvc.groups.planning.placement import NO_CANDIDATE
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.groups.reporting.what_if import NodesDie, Projection, failure_warnings, project, readiness_warnings
 from clussvc.membership.connectivity import interface_states
@@ -184,10 +188,20 @@ def _placement_problems(config: Config, projection: Projection) -> Iterator[str]
         if group.name in ownerless and _serves(config, group):
             reason = next((each for each in outcome.blocked if each.startswith(f"{group.name}: ")), f"{group.name}.")
             yield f"no node could take {reason}"
+        elif group.id in projection.blocked and may_be_running(config, group) and _loses_service(projection, group):
+            yield f"{group.name} would stop: {projection.blocked[group.id].removeprefix(NO_CANDIDATE)}."
     for doubt in readiness_warnings(config, projection.config):
         moved = (each for each in config.groups.values() if doubt.startswith(f"{each.name}: "))
         if any(one.persistent_state for each in moved for one in config.resources_of(each.id)):
             yield f"a group would move to a node that is not ready for it: {doubt}"
+
+
+def _loses_service(projection: Projection, group: Group) -> bool:
+    """Return whether a constraint would stop a blocked group, and no other instance would run in its place."""
+    after = projection.config
+    siblings = after.instances_of(group.instance_of) if group.instance_of is not None else ()
+    constrained = needs_permission(after, group) and is_wanted(after, group)
+    return constrained and all(each.id in projection.blocked for each in siblings)
 
 
 def _serves(config: Config, group: Group) -> bool:

@@ -9,9 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from clussvc.constraints.availability import stopping_dependents
 from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.instances import resource_instances
 from clussvc.groups.planning.failover_delay import describe_wait
+from clussvc.groups.reporting.waits import is_blocked, wait_of
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId
 from clussvc.model.states import GroupState, ResourceState
@@ -91,7 +93,7 @@ def single_group_summary(config: Config, group: Group, resources: Iterable[Resou
     return GroupSummary(
         state=group_state(members),
         node=config.node_name(group.owned),
-        moving=_leaving(group),
+        moving=_leaving(group) and not is_blocked(config, group),
         halted=group.halted,
         because=_placement_reason(config, group, members),
         resources=members,
@@ -101,7 +103,8 @@ def single_group_summary(config: Config, group: Group, resources: Iterable[Resou
 def parallel_group_summary(config: Config, group: Group) -> GroupSummary:
     """Return the combined status of a group that runs in instances."""
     instances = config.instances_of(group.id)
-    members = tuple(each for one in instances if one.owned is not None for each in config.resources_of(one.id))
+    placed = (one for one in instances if one.owned is not None and not is_blocked(config, one))
+    members = tuple(each for one in placed for each in config.resources_of(one.id))
     return GroupSummary(
         state=group_state(members),
         node=PARALLEL,
@@ -144,10 +147,13 @@ def _moving(config: Config, instance: Group) -> bool:
     """Return whether an instance is moving. One that no node can take is waiting, not moving."""
     if instance.owned is not None:
         return instance.move is not None or instance.failover is not None
-    return any(check_can_own(config, instance, node) is None for node in config.nodes)
+    may_own = any(check_can_own(config, instance, node) is None for node in config.nodes)
+    return may_own and not is_blocked(config, instance)
 
 
 def _placement_reason(config: Config, group: Group, resources: Iterable[Resource]) -> str:
+    if (waiting := wait_of(config, group)) is not None:
+        return waiting.because
     if group.released:
         wait = describe_wait(config, group)
         if wait and any(check_can_own(config, group, node) is None for node in config.nodes):
@@ -158,4 +164,6 @@ def _placement_reason(config: Config, group: Group, resources: Iterable[Resource
     reason = group.move.because if group.move is not None else group.failover.because if group.failover else ""
     left = [resource.name for resource in resources if resource.state is not ResourceState.OFFLINE]
     waits = f"{config.node_name(group.owned)} has to take {', '.join(left)} offline first" if left else ""
+    if first := ", ".join(each.name for each in stopping_dependents(config, group)):
+        waits = f"its dependent groups have to stop first: {first}"
     return "; ".join(filter(None, (reason, waits)))

@@ -61,13 +61,19 @@ def test_a_released_level_accepts_what_its_release_did(level):
     assert sorted(pinned - today) == [], "A released tag, field, value or property cannot be renamed or removed."
     new = [
         line
-        for line in sorted(today - pinned)
+        for line in map(_with_origin, sorted(today - pinned))
         if not is_declared_newer(line, level) or (line.startswith("Config") and _is_inside(line, released_fields))
     ]
     assert new == [], (
         f"Nodes at level {level} would ignore or refuse this, and diverge. Give a property level={LEVEL_MAX}, and list"
         f" an update, a field or a value with format {FORMAT_OF_LEVEL[-1]} in clussvc/global_update/format_versions.py."
     )
+
+
+def _with_origin(line):
+    """A stored move cause is as new as the same cause in MoveGroup."""
+    path, _, kind = line.partition(": ")
+    return f"MoveGroup.cause: {kind}" if path.endswith((".move.cause", ".released_cause")) else line
 
 
 def _is_inside(line, released_fields):

@@ -81,7 +81,11 @@ def _better_node(draft: Draft, group: Group, owner: NodeId) -> Choice | None:
 
 
 def block(draft: Draft, group: Group, choice: Choice) -> None:
-    """Record that no node can take the group."""
+    """Record that no node can take the group. It only waits if a local provider has yet to get its next node."""
+    for provider in named(draft.config, group.firm_local_dependencies):
+        if draft.outlook.offers(provider) == {None: Availability.MOVING}:
+            draft.waiting[group.id] = describe_need(provider, Availability.MOVING)
+            return
     draft.blocked.append(Blocked(group=group.id, because=choice.because, rejected=choice.rejected))
     draft.outlook.stall(group, Availability.BLOCKED)
 

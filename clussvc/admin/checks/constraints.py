@@ -1,0 +1,39 @@
+"""Checks of commands against group dependencies and limits, before they are proposed."""
+
+from __future__ import annotations
+
+from clussvc.constraints.capacity import needs_permission
+from clussvc.constraints.dependencies import all_firm_providers, colocated_dependents, is_wanted, named
+from clussvc.global_update.checks.eligibility import check_can_own
+from clussvc.global_update.updates import Batch, OnlineGroup, Update
+from clussvc.groups.planning.constraints.outlook import Outlook
+from clussvc.groups.planning.placement import constraint_obstacle
+from clussvc.model.config import Config, Group
+from clussvc.model.ids import NodeId
+from clussvc.model.reports import Report
+
+
+def move_refusal(config: Config, group: Group, target: NodeId | None) -> Report | None:
+    """Refuse a move after which the group could not start on the target, or without a target on any other node."""
+    if group.parallel or not needs_permission(config, group) or not is_wanted(config, group):
+        return None
+    outlook = Outlook(config)
+    nodes = (each for each in (config.nodes if target is None else [target]) if each != group.owned)
+    reasons = [constraint_obstacle(outlook, group, each) for each in nodes if not check_can_own(config, group, each)]
+    if not reasons or not all(reasons):
+        return None
+    where = "another node" if target is None else config.node_name(target)
+    leader = next((each for each in named(config, group.firm_local_dependencies) if not each.parallel), None)
+    remedy = f"'cluster explain \"{group.name}\"' lists the nodes that can take it."
+    if leader is not None:
+        remedy = f"Move {leader.name} instead, and {group.name} follows."
+    message = f"Group {group.name!r} cannot move to {where}: {'; '.join(map(str, dict.fromkeys(reasons)))}. {remedy}"
+    return Report(code="constraint-not-met", status=5071, message=message)
+
+
+def online_on_node(config: Config, group: Group, node: NodeId) -> Update:
+    """Return the update that starts the group on the node, together with offline providers that must be there too."""
+    idle = (each for each in all_firm_providers(config, group) if not each.parallel and not is_wanted(config, each))
+    bound = [each for each in idle if group in colocated_dependents(config, each)]
+    updates = tuple(OnlineGroup(group=each.id, to=node) for each in (*reversed(bound), group))
+    return Batch(updates=updates, whole=True) if bound else updates[0]

@@ -1,0 +1,30 @@
+"""Constraints that no placement can satisfy, even with all nodes up and nothing else running."""
+
+from __future__ import annotations
+
+from clussvc.constraints.capacity import CLASS_PREFIX, Usage, demand
+from clussvc.constraints.dependencies import closure, named
+from clussvc.model.config import Config, Group
+
+
+def infeasibility(config: Config, group: Group, empty: Usage) -> str | None:
+    """Return why the group can never start, or None. ``empty`` is a usage without groups."""
+    if not group.uses and not group.firm_local_dependencies:
+        return None
+    together = [group, *closure(group, lambda each: named(config, each.firm_local_dependencies))]
+    limits = [one.possible_owners for each in together for one in config.resources_of(each.id)]
+    nodes = [node for node in config.nodes if all(each is None or node in each for each in limits)]
+    others = ", ".join(each.name for each in together[1:])
+    company = f"it must run together with {others}, but " if others else ""
+    if not nodes:
+        return f"{company}they have no possible owner in common" if others else None
+    if not all(empty.excess(node, *together) for node in nodes):
+        return None
+    shortages = []
+    for node in nodes[:4]:
+        name = next(iter(empty.excess(node, *together)))
+        if name.startswith(CLASS_PREFIX):
+            return f"{company}the strict anti-affinity {name} keeps them apart"
+        needed = sum(demand(config, each).get(name, 0) for each in together)
+        shortages.append(f"{config.node_name(node)} has {name}={empty.limits[node][name]} of the {needed} needed")
+    return f"{company}no possible owner is large enough ({', '.join(shortages)})"

@@ -1,0 +1,38 @@
+"""Descriptions of a group's dependencies, priority and capacity, for ``cluster explain``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from clussvc.constraints.capacity import CLASS_PREFIX, demand
+from clussvc.constraints.dependencies import dependents, providers
+from clussvc.groups.planning.constraints.damping import PERIOD_MS, recent_moves
+from clussvc.groups.planning.constraints.outlook import Outlook
+from clussvc.model.config import DEFAULT_PRIORITY, Group
+
+
+def describe_constraints(outlook: Outlook, group: Group, now_ms: int) -> Iterator[str]:
+    """Yield one sentence for each constraint that concerns the group."""
+    config = outlook.config
+    for provider, kind in providers(config, group):
+        yield f"It depends on {provider.name} ({kind.description}), which {outlook.best_offer(provider).phrase}."
+    users = [f"{each.name} ({kind.description})" for each, kind in dependents(config, group) if not each.instance_of]
+    if users:
+        yield f"Dependent groups: {', '.join(users)}."
+    if group.node_conditions:
+        yield f"It runs only on nodes where {' and '.join(group.node_conditions)}."
+    if (moves := recent_moves(group, now_ms)) > 1:
+        yield f"It has moved {moves} times in the last {PERIOD_MS // 60_000} minutes for a dependency or a condition."
+    if group.failover_follows:
+        yield f"In a failover it goes to the node of {group.failover_follows} if it can."
+    used, priority = demand(config, group), outlook.precedence.priority(group)
+    if priority != group.priority:
+        yield f"Priority: {priority}, inherited from a dependent group; its own is {group.priority}."
+    elif used or priority != DEFAULT_PRIORITY:
+        yield f"Priority: {priority}."
+    if group.uses:
+        yield f"It uses {', '.join(group.uses)} of its node's limits."
+    classes = {name for name in used if name.startswith(CLASS_PREFIX)}
+    others = (each for each in config.groups.values() if classes and each.id not in (group.id, group.instance_of))
+    if apart := [each.name for each in others if not each.instance_of and classes & demand(config, each).keys()]:
+        yield f"Strict anti-affinity: never starts on the same node as {', '.join(apart)}."

@@ -1,0 +1,52 @@
+"""Why a constrained group does not run yet, in the planner's own words."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from clussvc.constraints.capacity import needs_permission
+from clussvc.constraints.dependencies import is_wanted
+from clussvc.groups.planning.failover_delay import describe_wait
+from clussvc.groups.planning.placement import NO_CANDIDATE, rejection
+from clussvc.groups.planning.planner import plan
+from clussvc.model.config import Config, Group
+from clussvc.model.ids import GroupId
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Wait:
+    """What a group waits for."""
+
+    because: str
+    blocked: bool
+    """False if it only waits for another group that is starting, moving or stopping."""
+
+
+_last: tuple[Config, int, dict[GroupId, Wait]] | None = None
+"""The latest result, because callers ask about many groups of one configuration."""
+
+
+def wait_of(config: Config, group: Group, now_ms: int = 0) -> Wait | None:
+    """Return the constraint for which a group waits, if any. Without ``now_ms``, waits for a time are ignored."""
+    global _last
+    if not (group.released or group.waiting) or not needs_permission(config, group) or not is_wanted(config, group):
+        return None
+    resources = list(config.resources_of(group.id))
+    if group.released and (
+        describe_wait(config, group) or all(rejection(config, resources, each) for each in config.nodes)
+    ):
+        return None
+    known = _last
+    if known is None or known[0] is not config or known[1] != now_ms:
+        planned = plan(config, now_ms=now_ms)
+        found = {key: Wait(because=text, blocked=False) for key, text in planned.waiting.items()}
+        for each in planned.blocked:
+            found.setdefault(each.group, Wait(because=each.because.removeprefix(NO_CANDIDATE), blocked=True))
+        known = _last = config, now_ms, found
+    return known[2].get(group.id)
+
+
+def is_blocked(config: Config, group: Group) -> bool:
+    """Return whether a constraint keeps the group from starting until something is fixed."""
+    wait = wait_of(config, group)
+    return wait is not None and wait.blocked
