@@ -24,9 +24,9 @@ from typing import Final
 
 import structlog
 
-from clussvc.comms.ping import Pinger
 from clussvc.core.events import InterfacesChanged
 from clussvc.linux.net import rtnetlink
+from clussvc.linux.net.ping import Pinger
 from clussvc.linux.net.rtnetlink import Link, OwnAddress
 from clussvc.membership.connectivity import LinkStatus
 from clussvc.model.ids import NodeId

@@ -26,8 +26,9 @@ from dataclasses import dataclass, field
 
 from clussvc.model.config import Resource
 from clussvc.model.monitor_messages import ResourceReported
+from clussvc.model.resources.failures import root_cause
 from clussvc.model.states import ResourceState, StateChangeReason
-from clussvc.resources import restart_policy
+from clussvc.resources import check_policy, restart_policy
 from clussvc.resources.restart_policy import RestartBackoff, RestartVerdict
 
 TERMINATE_RETRY_MS = 5_000
@@ -107,6 +108,10 @@ class LocalResource:
     was_changed_running: bool = False
     joined_running: bool | None = None
     """Whether another resource of the group was online when this one was due to start; None if it was not due yet."""
+    check_failure: LocalFailure | None = None
+    """The reported failure of a health check that has not passed since (:mod:`clussvc.resources.check_policy`)."""
+    escalated_ms: int = 0
+    """When a health check last requested a failover."""
 
     @property
     def stopped(self) -> bool:
@@ -116,6 +121,8 @@ class LocalResource:
     @property
     def reported_state(self) -> tuple[ResourceState, str]:
         """The state and detail reported to the cluster. A resource that waits for its restart is ONLINE_PENDING."""
+        if self.check_failure and (self.start_at_ms is not None or self.state is ResourceState.ONLINE_PENDING):
+            return ResourceState.FAILED, self.check_failure.detail
         if self.state is ResourceState.OFFLINE and self.start_at_ms is not None:
             return ResourceState.ONLINE_PENDING, f"it failed and is about to be restarted: {self.last_failure}"
         return self.state, self.detail if self.state is ResourceState.FAILED else ""
@@ -123,6 +130,8 @@ class LocalResource:
     def begin_online(self, epoch: int) -> None:
         """Record that the monitor is told to bring the resource online."""
         assert self.state is ResourceState.OFFLINE, self.state
+        if self.start_at_ms is None:
+            self._end_check_failure()
         self.epoch, self.start_at_ms, self.outdated = epoch, None, False
         self.changed_running_ms = None
         self.state, self.detail = ResourceState.ONLINE_PENDING, ""
@@ -149,6 +158,7 @@ class LocalResource:
             case ResourceState.ONLINE if self.state is ResourceState.ONLINE_PENDING:
                 self.state, self.detail = ResourceState.ONLINE, report.detail
                 self.online_since_ms = now_ms
+                self._end_check_failure()
             case ResourceState.ONLINE_PENDING if self.state is ResourceState.ONLINE_PENDING:
                 self.detail = report.detail
             case ResourceState.OFFLINE:
@@ -183,6 +193,14 @@ class LocalResource:
         self.state, self.detail, self.last_failure = ResourceState.FAILED, detail, detail
         self.dirty = not terminated
         self.terminating = False
+        if check_policy.applies_to(resource):
+            self._retry_check(resource, now_ms, alone=alone)
+        else:
+            self._apply_restart_policy(detail, resource, now_ms, alone=alone)
+        if not self.dirty:
+            self._after_failure()
+
+    def _apply_restart_policy(self, detail: str, resource: Resource, now_ms: int, *, alone: bool) -> None:
         decision = restart_policy.decide(
             action=resource.restart_action,
             threshold=resource.restart_threshold,
@@ -210,8 +228,30 @@ class LocalResource:
                 self.wants_failover = f"{resource.name} failed and has no restarts left"
                 self.escalated = self.wants_failover
         self.untold.append(LocalFailure(detail=detail, because=because, at_ms=now_ms))
-        if not self.dirty:
-            self._after_failure()
+
+    def _retry_check(self, resource: Resource, now_ms: int, *, alone: bool) -> None:
+        """Schedule the next attempt of a health check. Only the first of consecutive failures is recorded."""
+        decision, known = check_policy.decide(resource, alone=alone), self.check_failure
+        detail, pause_ms = root_cause(self.detail), check_policy.interval_ms(resource)
+        if known is None:
+            self.restarts_ms = [*self.restarts_ms, now_ms][-check_policy.FLAPS :]
+            if check_policy.is_flapping(self.restarts_ms, now_ms):
+                detail, pause_ms = f"{detail}; the check is flapping", max(pause_ms, check_policy.FLAP_HOLD_MS)
+        failure = LocalFailure(detail=detail, because=decision.because, at_ms=now_ms)
+        if known is None:
+            self.check_failure = failure
+            self.untold.append(failure)
+        elif now_ms >= known.at_ms + check_policy.NEW_CAUSE_AFTER_MS:
+            self.check_failure = known if check_policy.is_same_cause(known.detail, detail) else failure
+        self.start_at_ms = now_ms + pause_ms
+        due = not self.escalated or now_ms >= self.escalated_ms + check_policy.FAILOVER_AGAIN_MS
+        if decision.verdict is RestartVerdict.FAIL_OVER and due:
+            self.wants_failover = self.escalated = f"the check {resource.name} does not pass"
+            self.escalated_ms = now_ms
+
+    def _end_check_failure(self) -> None:
+        if self.check_failure is not None:
+            self.check_failure, self.wants_failover, self.escalated = None, "", ""
 
     def restart_after_ignored_failure(self, detail: str) -> None:
         """Terminate and restart a resource that has failed in maintenance mode. This is not counted as a failure."""
@@ -228,6 +268,7 @@ class LocalResource:
             )
             self.untold.append(LocalFailure(detail=detail, because=because, at_ms=now_ms))
         self.state, self.detail, self.dirty = ResourceState.FAILED, detail, True
+        self.check_failure = None
         self.terminating, self.terminate_again_ms = False, now_ms + TERMINATE_RETRY_MS
 
     def reset_failures(self) -> None:
@@ -235,7 +276,7 @@ class LocalResource:
         longer wanted.
         """
         self.streak.failures = self.streak.retries = 0
-        self.start_at_ms = None
+        self.start_at_ms = self.check_failure = None
         self.allow_restart()
 
     def shorten_retry(self) -> None:
@@ -244,12 +285,14 @@ class LocalResource:
         This also applies if the attempt in progress fails like the previous ones.
         """
         self.outdated = True
+        if self.check_failure is not None:
+            self.reset_failures()
         if self.retry_at_ms is not None:
             self.retry_at_ms = min(self.retry_at_ms, self.streak.last_ms + self.streak.delay_ms)
 
     def request_failover_again(self) -> None:
         """Request the failover again, because another node may now be able to take the group."""
-        if self.stays_failed:
+        if self.stays_failed or (self.check_failure and self.reported_state[0] is ResourceState.FAILED):
             self.wants_failover = self.escalated
 
     def allow_restart(self) -> None:

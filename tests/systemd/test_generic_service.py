@@ -264,3 +264,15 @@ def test_units_on_which_systemd_would_act_are_not_suspended(machine: Machine, dr
 
     expected = {f"res {name}": f"{name}.service has the setting {name}" for name in settings}
     assert {**expected, "res forks": "forks.service has ExecStop but no main process"} == reply.not_suspended
+
+
+def test_a_health_check_follows_a_unit_without_controlling_it(machine: Machine, driver: Driver) -> None:
+    values = {"Kind": "unit", "Interval": 100, "Timeout": 30_000, "StartPeriod": 0}
+    assert "no unit absent.service" in driver.online(spec("absent", "Health Check", Target="absent", **values)).detail
+    unit, check = service("steady"), spec("check", "Health Check", Target="steady", **values)
+    assert driver.online(unit).state is ResourceState.ONLINE
+    pid = main_pid(machine, "steady")
+    assert driver.online(check).state is ResourceState.ONLINE
+    assert pid == main_pid(machine, "steady")
+    driver.send(TakeOffline(resource=unit.resource, epoch=1))
+    assert "steady.service is " in driver.wait_state(check, ResourceState.FAILED).detail

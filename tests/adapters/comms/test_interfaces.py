@@ -11,8 +11,8 @@ from collections.abc import Iterator
 import pytest
 
 from clussvc.comms.interfaces import InterfaceWatcher
-from clussvc.comms.ping import REOPEN_S, SILENCE_S, Pinger
 from clussvc.core.events import InterfacesChanged
+from clussvc.linux.net.ping import REOPEN_S, SILENCE_S, Pinger
 from clussvc.membership.connectivity import LinkStatus
 from clussvc.model.ids import NodeId
 from tests.waiting import wait_until

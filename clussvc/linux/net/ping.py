@@ -11,9 +11,11 @@ from __future__ import annotations
 
 import contextlib
 import os
+import select
 import socket
 import struct
-from collections.abc import Mapping
+import time
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -82,6 +84,10 @@ class Pinger:
         """Return the file descriptors on which replies arrive."""
         return [network.socket.fileno() for network in self._networks.values()]
 
+    def sources(self) -> dict[int, _Source]:
+        """Return the networks whose sockets are open."""
+        return {number: network.source for number, network in self._networks.items()}
+
     def step(self, wanted: Mapping[int, _Source], now_s: float) -> None:
         """Read replies and send the requests that are due.
 
@@ -108,6 +114,10 @@ class Pinger:
             for number, network in self._networks.items()
             if now_s - network.since_s >= SILENCE_S
         }
+
+    def replied_after(self, time_s: float) -> bool:
+        """Return whether a reply has arrived after this time, which must not precede the start of pinging."""
+        return any(network.since_s > time_s for network in self._networks.values())
 
     def close(self) -> None:
         """Close all sockets."""
@@ -174,6 +184,24 @@ class Pinger:
             known = socket.inet_pton(network.family.number, sender[0].partition("%")[0]) in network.targets
             found = found or (whole and known and data[_ICMP.size :].startswith(network.token))
         return found
+
+
+def any_replies(addresses: Sequence[str], timeout_s: float) -> bool | None:
+    """Ping numeric addresses until one replies. Return False on timeout, and None if none can be pinged."""
+    parts = (each.partition("%") for each in addresses)
+    sources = [("::" if ":" in host else "0.0.0.0", zone, (host,)) for host, _, zone in parts]  # noqa: S104 -- any source
+    started_s, poller = time.monotonic(), select.poll()
+    with contextlib.closing(Pinger()) as pinger:
+        pinger.step(dict(enumerate(sources)), started_s)
+        if not pinger.filenos():
+            return None
+        for number in pinger.filenos():
+            poller.register(number, select.POLLIN)
+        opened = pinger.sources()
+        while not pinger.replied_after(started_s) and (left_s := started_s + timeout_s - time.monotonic()) > 0:
+            poller.poll(1000 * min(left_s, INTERVAL_S))
+            pinger.step(opened, time.monotonic())
+        return pinger.replied_after(started_s)
 
 
 def _socket_addresses(family: _Family, interface: str, targets: tuple[str, ...]) -> dict[bytes, tuple[str | int, ...]]:

@@ -1,0 +1,1 @@
+"""The Health Check resource type and its kinds of check."""

@@ -1,0 +1,217 @@
+"""Health Check resource type: online while a periodic check passes. It starts and stops nothing.
+
+The attempts run in a thread of the resource, so their interval and timeout do not depend on the monitor's polls.
+:mod:`clussvc.resources.check_policy` decides what follows a failure. The type defines no ``service_runs``, because the
+checked daemon is meant to run on other nodes too.
+"""
+
+from __future__ import annotations
+
+import itertools
+import threading
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from typing import ClassVar, Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.states import StateChangeReason
+from clussvc.resources.check_policy import HEALTH_CHECK, INTERVAL_MS
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
+from clussvc.resources.types.base import Resource, ResourceType
+from clussvc.resources.types.health.check import Check, Values
+from clussvc.resources.types.health.local import CommandCheck, LinkCheck, ProcessCheck, UnitCheck
+from clussvc.resources.types.health.remote import HttpCheck, PingCheck, TcpCheck, is_host, parse_statuses
+from clussvc.resources.value_rules import check_absolute
+
+KINDS: Final[Mapping[str, type[Check]]] = {
+    "command": CommandCheck,
+    "tcp": TcpCheck,
+    "http": HttpCheck,
+    "ping": PingCheck,
+    "process": ProcessCheck,
+    "unit": UnitCheck,
+    "link": LinkCheck,
+}
+START_PERIOD_MS: Final = 30_000
+HOUR_MS: Final = 3_600_000
+PROGRESS_S: Final = 0.25
+RESUME_POLL_S: Final = 0.05
+
+
+def _number(name: str, default: int | None, minimum: int, maximum: int, doc: str) -> PropertyInfo:
+    return PropertyInfo(name=name, kind="D", default=default, minimum=minimum, maximum=maximum, doc=doc)
+
+
+def _text(name: str, default: str, doc: str) -> PropertyInfo:
+    return PropertyInfo(name=name, kind="S", default=default, doc=doc)
+
+
+class HealthCheck(ResourceType):
+    """A periodic check with rise and fall counts."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name=HEALTH_CHECK,
+        description="A periodic check that is online while it passes. It starts and stops nothing.",
+        private=(
+            PropertyInfo(name="Kind", kind="S", required=True, doc=f"One of: {', '.join(KINDS)}."),
+            PropertyInfo(
+                name="Target",
+                kind="S",
+                required=True,
+                doc="The command line, HOST:PORT, URL, IP addresses, process name, systemd unit or network interface.",
+            ),
+            _number("Interval", INTERVAL_MS, 100, HOUR_MS, "Milliseconds between the starts of two attempts."),
+            _number("Timeout", 2_000, 100, HOUR_MS, "Milliseconds after which an attempt is ended and has failed."),
+            _number("Fall", 2, 1, 1_000, "Consecutive failed attempts after which the check fails."),
+            _number("Rise", 2, 1, 1_000, "Consecutive successful attempts after which a failed check is online."),
+            _number(
+                "StartPeriod",
+                None,
+                0,
+                HOUR_MS,
+                "Milliseconds for which a start waits for the first success before failures count. "
+                f"If unset: 0 in a parallel group, otherwise {START_PERIOD_MS}.",
+            ),
+            _number("Invert", 0, 0, 1, "1: the check passes while its condition is false."),
+            _text("User", "", "For command: USER or USER:GROUP; empty: root."),
+            _number("MinProcesses", 1, 1, 100, "For process: how many must run."),
+            _text("ExpectStatus", "200-399", "For http: the statuses that pass, such as 200-299,401."),
+            _text("ExpectText", "", "For http: text that the first 64 KiB of the body must contain."),
+            _text("HostName", "", "For http: the name for the Host header and the certificate; empty: the URL's."),
+            _text("CaFile", "", "For http: a PEM file with the trusted certificates; empty: the system's."),
+            _number("VerifyCertificate", 1, 0, 1, "For http: 0 accepts any certificate."),
+        ),
+    )
+    processes_only = True
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._stopping = threading.Event()
+        """Ends the current thread. A reload replaces both."""
+        self._decided = threading.Event()
+        self._failure = ""
+        self._resumes = 0
+
+    @classmethod
+    def check(cls, values: Values) -> Sequence[str]:
+        """Check that the Target and the options suit the Kind."""
+        kind = KINDS.get(str(values["Kind"]).strip().lower())
+        if kind is None:
+            return [f"Kind is {values['Kind']!r}; it must be one of: {', '.join(KINDS)}"]
+        defaults = complete_private(cls.info, {})
+        problems = [
+            f"{option} applies only to Kind={name}; reset it to its default"
+            for name, other in KINDS.items()
+            for option in other.options
+            if other is not kind and values[option] != defaults[option]
+        ]
+        try:
+            kind(values)
+        except ValueError as error:
+            problems.append(f"Target does not suit Kind={values['Kind']}: {error}")
+        if not parse_statuses(str(values["ExpectStatus"])):
+            problems.append(f"ExpectStatus is {values['ExpectStatus']!r}; give HTTP statuses such as 200-299,401")
+        if values["HostName"] and not is_host(str(values["HostName"])):
+            problems.append(f"HostName is {values['HostName']!r}; give a name such as www.example.com")
+        return [*problems, *check_absolute(values, "CaFile")]
+
+    @classmethod
+    def ready(cls, values: Values) -> Sequence[str]:
+        """Check that this node can run the check, whatever its result would be."""
+        return _configured(values).missing()
+
+    def online(self) -> None:
+        """Start the attempts, and wait until they have passed or failed."""
+        self._start_thread()
+        for checkpoint in itertools.count():
+            if self._decided.wait(PROGRESS_S):
+                break
+            self.resource.report_progress(checkpoint)
+        self.is_alive()
+
+    def reload(self, changed: Sequence[str]) -> None:
+        """Continue with the new properties, and count from zero."""
+        self.check_again()
+        self._stopping.set()
+        self._stopping = threading.Event()
+        self._start_thread()
+
+    def terminate(self) -> None:
+        """End the attempts. The monitor kills a running command."""
+        self._stopping.set()
+        self._decided.set()
+
+    def close(self) -> None:
+        self.terminate()
+
+    def resume(self) -> None:
+        """Discard the attempt that the suspension has interrupted."""
+        self._resumes += 1
+
+    def is_alive(self) -> bool:
+        """Return True, or raise the cause of the failure."""
+        if failure := self._failure:
+            raise ClusterError("not-alive", failure)
+        return True
+
+    def looks_alive(self) -> bool:
+        return not self._failure
+
+    def _start_thread(self) -> None:
+        properties = self.resource.properties
+        check = _configured(complete_private(self.info, {name: properties[name] for name in properties}))
+        threading.Thread(target=self._count, args=(check, self._stopping), name="check", daemon=True).start()
+
+    def _count(self, check: Check, stopping: threading.Event) -> None:
+        """Apply Rise and Fall to the results. It continues after a failure, which maintenance mode may ignore."""
+        rise, fall = (int(str(check.values[name])) for name in ("Rise", "Fall"))
+        has_failed = self.resource.reason is StateChangeReason.RESTART
+        period_ms = int(str(check.values.get("StartPeriod", 0 if self.resource.instance else START_PERIOD_MS)))
+        counts_from_s = time.monotonic() + (0 if has_failed else period_ms / 1000)
+        passes = failures = 0
+        for failure in self._attempts(check, stopping):
+            started = self._decided.is_set()
+            if failure and not started and time.monotonic() < counts_from_s:
+                continue
+            passes, failures = (0, failures + 1) if failure else (passes + 1, 0)
+            # A retry ends at its first failure, so that the next one reads the current properties.
+            if failures == (1 if has_failed and not started else fall):
+                self._failure, has_failed = failure, True
+                if not started:
+                    self._decided.set()
+                    return
+                self.resource.failed(failure)
+            elif passes >= (rise if has_failed else 1):
+                self._failure = ""
+                self._decided.set()
+
+    def _attempts(self, check: Check, stopping: threading.Event) -> Iterator[str]:
+        """Yield the result of each attempt. None is made or counted without the lease."""
+        interval_s = int(str(check.values["Interval"])) / 1000
+        while not stopping.is_set():
+            if not self._may_check():
+                stopping.wait(RESUME_POLL_S)
+                continue
+            next_s, resumes = time.monotonic() + interval_s, self._resumes
+            failure = self._attempt(check)
+            if self._may_check() and resumes == self._resumes and not stopping.is_set():
+                yield failure
+                check.pause(stopping, next_s - time.monotonic())
+
+    def _may_check(self) -> bool:
+        return self.resource.may_serve and not self.resource.suspended
+
+    def _attempt(self, check: Check) -> str:
+        try:
+            failure = check.attempt(self.resource)
+        except ClusterError as error:
+            return error.message
+        except Exception as error:  # noqa: BLE001 -- a dead thread would leave the check online for ever
+            return f"the check could not run: {type(error).__name__}: {error}"
+        if check.values["Invert"]:
+            return "" if failure else "the check succeeded, and Invert is 1"
+        return failure
+
+
+def _configured(values: Values) -> Check:
+    return KINDS[str(values["Kind"]).strip().lower()](values)
