@@ -6,14 +6,25 @@ best replica.
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Collection, Iterable
 
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
+from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.instances import possible_nodes, primary_resource_of, replicas_of
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
-from clussvc.model.resources.ocf_agents import describe_score
+from clussvc.model.resources.failures import failed_operation
+from clussvc.model.resources.node_attributes import SCORE_PREFIX
+from clussvc.model.resources.ocf_agents import (
+    INFINITY,
+    INSTANCE,
+    OCF_TYPE,
+    RANKED_BY_POSITION,
+    describe_score,
+    parse_score,
+)
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState
 from clussvc.resources.replicas.exclusions import node_options
@@ -51,7 +62,7 @@ def not_a_candidate(config: Config, leadership: Resource, node: NodeId) -> str |
     here: the Leadership resource queries it before the promotion.
     """
     name = config.node_name(node)
-    score = next((each.fitness for each in leadership.standings if each.node == name), 0)
+    score = _score(config, leadership, node)
     if score >= 0 or not uses_scores(config, leadership):
         return None
     return (
@@ -62,8 +73,50 @@ def not_a_candidate(config: Config, leadership: Resource, node: NodeId) -> str |
 def owner_obstacle(config: Config, resources: Iterable[Resource], owner: NodeId) -> str | None:
     """Return why a Leadership resource that should be online, but is not, cannot promote on its current owner."""
     waiting = (each for each in resources if each.state is not ResourceState.ONLINE and each.persistent_state)
-    reasons = (promotion_obstacle(config, each, owner) for each in waiting if is_leadership(config, each))
+    reasons = (
+        promotion_obstacle(config, each, owner) or _lost_election(config, each, owner)
+        for each in waiting
+        if is_leadership(config, each)
+    )
     return next(filter(None, reasons), None)
+
+
+def _score(config: Config, leadership: Resource, node: NodeId) -> int:
+    """Return a replica's promotion score, or 0 if it has not reported one.
+
+    An OCF agent's node attribute is newer than the report, especially if another node has set it. An adopted primary
+    reports INFINITY, whatever its attribute is.
+    """
+    known = config.nodes[node]
+    reported = next((each.fitness for each in leadership.standings if each.node == known.name), 0)
+    replica = next(iter(replicas_of(config, leadership)), None)
+    if replica is None or replica.type != OCF_TYPE or reported == INFINITY:
+        return reported
+    name = f"{SCORE_PREFIX}{replica.private.get(INSTANCE, '')}"
+    text = known.transient_attributes.get(name) or known.attributes.get(name)
+    by_position = re.split("[:/]", str(replica.private.get("Agent")))[-1] == RANKED_BY_POSITION
+    return reported if text is None or by_position else parse_score(text)
+
+
+def _lost_election(config: Config, leadership: Resource, owner: NodeId) -> str | None:
+    """Return the reason if a promotion has just failed on the owner, and an eligible replica has a higher score.
+
+    This is how pgsqlms hands the promotion to a more advanced standby.
+    """
+    latest = max(leadership.failures, key=lambda each: each.last_ms, default=None)
+    if latest is None or latest.node != owner or latest.recovered or owner in leadership.in_step:
+        return None
+    if failed_operation(latest.detail) != "start" or not uses_scores(config, leadership):
+        return None
+    failed, group = {each.node for each in leadership.failures if not each.recovered}, config.groups[leadership.group]
+    for replica in replicas_of(config, leadership):
+        node = config.groups[replica.group].owned
+        if node is None or node in failed or replica.state is not ResourceState.ONLINE:
+            continue
+        is_better = _score(config, leadership, node) > _score(config, leadership, owner)
+        if is_better and check_can_own(config, group, node) is None:
+            return f"the promotion failed on {config.node_name(owner)}, and {config.node_name(node)} has a higher score"
+    return None
 
 
 def force_hint(config: Config, resources: Iterable[Resource]) -> str:
@@ -88,8 +141,7 @@ def worse_candidates(config: Config, resources: Iterable[Resource], able: Collec
         if not replicas:
             continue
         running = {config.groups[each.group].owned for each in replicas if each.state is ResourceState.ONLINE}
-        scores = {each.node: each.fitness for each in leadership.standings}
-        ranks = {node: (node in running, scores.get(config.node_name(node), 0)) for node in able if node not in reasons}
+        ranks = {node: (node in running, _score(config, leadership, node)) for node in able if node not in reasons}
         best = max(ranks.values())
         for node in sorted(node for node, rank in ranks.items() if rank < best):
             how = "has a lower promotion score than another" if node in running else "is not running"

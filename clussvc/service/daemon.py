@@ -89,6 +89,7 @@ from clussvc.resources.monitor.client.connection import MonitorClient
 from clussvc.resources.monitor.client.supervisor import MonitorSupervisor
 from clussvc.resources.monitor.failsafe.dirty_marker import dirty_monitors, mark_clean, mark_dirty, monitor_directory
 from clussvc.service.admin_backend import AdminBackend, Components
+from clussvc.service.agents.server import AgentServer
 from clussvc.service.hot_restart import Handover, HotRestart, hand_over
 from clussvc.service.log_storage import LogContext, LogStorage
 from clussvc.service.pki.certificates import CertificateManager
@@ -221,7 +222,8 @@ class ClusterService(Runtime):
 
     def _open_types(self) -> None:
         node = NodeId(self._node_config.node_id)
-        self._inspector, self._background_inspector = TypeInspector(), TypeInspector(background=True)
+        self._inspector = TypeInspector(node_name=self._node_config.node)
+        self._background_inspector = TypeInspector(node_name=self._node_config.node, background=True)
         self._types = TypeRegistrar(node, installed=self._inspector.installed, config=self.config, execute=self.execute)
         self._readiness = ReadinessChecker(
             node,
@@ -461,6 +463,7 @@ class ClusterService(Runtime):
             )
         file.socket.parent.mkdir(parents=True, exist_ok=True)
         self._admin = AdminServer(self._backend, file.socket, tls)
+        self._agents = AgentServer(self._backend, file.run)
         self._metrics = MetricsSwitch(self._backend, file.addresses[0])
         self._console, self._notifier = ConsoleManager(file), Notifier(self._report_problem)
         of_quorum = QuorumQueries(
@@ -528,6 +531,7 @@ class ClusterService(Runtime):
         self._data_dir_watch.start()
         self._sampler.start()
         self._admin.start()
+        self._agents.start()
         self._balancers.start()
         config = self._core.config
         if config is not None:
@@ -595,6 +599,7 @@ class ClusterService(Runtime):
         self._console.stop()
         self._balancers.stop()
         self._monitors.close()
+        self._agents.stop()
         self._fence_recorder.stop()
         self._fencing.stop(disarm=self._core.holds_nothing)
         self._logs.stop()

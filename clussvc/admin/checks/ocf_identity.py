@@ -10,7 +10,9 @@ from collections.abc import Mapping
 from clussvc.model.config import Config, Resource
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_property
-from clussvc.model.resources.ocf_agents import INSTANCE, OCF_TYPE, instance_name
+from clussvc.model.resources.ocf_agents import INSTANCE, META_ATTRIBUTES, OCF_TYPE, START_DELAY, TIMEOUTS, instance_name
+
+_SINCE_LEVEL_2 = frozenset(map(str.casefold, (INSTANCE, META_ATTRIBUTES, START_DELAY, *TIMEOUTS.values())))
 
 Changes = Mapping[str, PropertyValue | None]
 
@@ -29,14 +31,14 @@ def with_instance(config: Config, resource: Resource, private: Changes) -> Chang
 
 
 def instance_refusal(config: Config, resource: Resource, changes: Changes) -> Report | None:
-    """Refuse an identity that another resource has, or that older nodes would not understand."""
-    name = _identity_in(changes) if resource.type == OCF_TYPE else ""
-    if not name:
+    """Refuse an identity that another resource has, and properties that older nodes would not understand."""
+    if resource.type != OCF_TYPE:
         return None
-    owner = f"resource {resource.name!r}"
-    if config.level < 2:
-        return bad_property(owner, INSTANCE, "it needs functional level 2; upgrade all nodes, then 'cluster /upgrade'")
-    if (other := _resource_with_identity(config, resource, name)) is not None:
+    owner, name = f"resource {resource.name!r}", _identity_in(changes)
+    for key, value in changes.items():
+        if config.level < 2 and value not in (None, "") and key.casefold() in _SINCE_LEVEL_2:
+            return bad_property(owner, key, "it needs functional level 2; upgrade all nodes, then 'cluster /upgrade'")
+    if name and (other := _resource_with_identity(config, resource, name)) is not None:
         reason = (
             f"resource {other.name!r} uses {name!r} already, and the agents would share files; choose another value"
         )

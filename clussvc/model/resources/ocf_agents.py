@@ -11,33 +11,43 @@ INSTANCE: Final = "ResourceInstance"
 """The private property that holds OCF_RESOURCE_INSTANCE. It is not called "Instance" because property names ignore
 case, and the db2 agent has a parameter of that name."""
 
-_PEER_ATTRIBUTES: Final = "it reads the node attributes of its peers, which this cluster does not share between nodes"
+META_ATTRIBUTES: Final = "MetaAttributes"
+START_DELAY: Final = "MonitorStartDelay"
+TIMEOUTS: Final = {
+    each: f"{each.title()}Timeout" for each in ("monitor", "start", "stop", "promote", "demote", "notify")
+}
+"""The private property with the timeout of each action."""
+
+INFINITY: Final = 1_000_000
+"""The value of INFINITY in Pacemaker's scores."""
+NO_SCORE: Final = -1
+"""The score of an agent that has set none. It is negative, so the replica is not promoted."""
+RANKED_BY_POSITION: Final = "mariadb"
+"""The agent whose replicas are ranked by their GTID positions instead of their scores."""
+
+_READS_CIB: Final = "it reads Pacemaker's configuration database (CIB), which this cluster does not have"
 
 _PACEMAKER_ONLY: Final[Mapping[str, str]] = {
     "ClusterMon": "it shows the state of Pacemaker; use 'cluster group' for the state of this cluster",
-    "NodeUtilization": "it reports node capacity to Pacemaker, which this cluster does not use",
+    "NodeUtilization": "it reports node capacity to Pacemaker; set the node property Limits instead",
     "clvm": "it needs the lock manager of Corosync",
     "controld": "it is the lock manager of Corosync",
     "o2cb": "it needs the lock manager of Corosync",
-    "galera": "its nodes choose the bootstrap node from Pacemaker's node attributes",
-    "rabbitmq-cluster": "its nodes find each other through Pacemaker's node attributes",
-    "rabbitmq-server-ha": _PEER_ATTRIBUTES,
-    "pgsqlms": f"{_PEER_ATTRIBUTES}; use the template postgresql-ha",
-    **dict.fromkeys(("SAPHana", "SAPHanaController", "SAPHanaFilesystem", "SAPHanaTopology"), _PEER_ATTRIBUTES),
+    "rabbitmq-cluster": _READS_CIB,
+    "rabbitmq-server-ha": "it has not been tested without Pacemaker",
+    **dict.fromkeys(("SAPHana", "SAPHanaController", "SAPHanaFilesystem", "SAPHanaTopology"), _READS_CIB),
     "remote": "it is built into Pacemaker and has no program of its own",
 }
 """Agents that do not work without Pacemaker, with the reason."""
 
 RUN_UNPROMOTED: Final = frozenset({"SAPInstance", "db2", "mysql", "pgsql"})
-"""Promotable agents that this cluster starts but never promotes, because their replicas would query the node attributes
-of their peers.
-"""
+"""Promotable agents that this cluster starts but never promotes. Their replication is untested without Pacemaker."""
 
 
 def unsupported_reason(agent: str, parameters: Mapping[str, str]) -> str:
     """Return why the agent does not work without Pacemaker, or an empty string if it does."""
     if agent == "pgsql" and parameters.get("rep_mode", "none") not in ("", "none"):
-        return "with rep_mode it needs Pacemaker's node attributes; use the type PostgreSQL Replica"
+        return "with rep_mode it parses the text output of crm_mon; use the type PostgreSQL Replica, or pgsqlms"
     return _PACEMAKER_ONLY.get(agent, "")
 
 
@@ -46,8 +56,16 @@ def instance_name(text: str) -> str:
     return re.sub(r"^[.-]|[^A-Za-z0-9_.-]", "_", text)
 
 
+def parse_score(text: str | None) -> int:
+    """Convert the value of a score attribute. A missing or invalid one is NO_SCORE."""
+    try:
+        return int((text or "").upper().replace("INFINITY", str(INFINITY)))
+    except ValueError:
+        return NO_SCORE
+
+
 def describe_score(score: int) -> str:
     """Describe a negative promotion score. Nodes report a missing score as -1."""
-    if score == -1:
+    if score == NO_SCORE:
         return "no promotion score (or -1)"
-    return f"the promotion score {'-INFINITY' if score <= -1_000_000 else score}"
+    return f"the promotion score {'-INFINITY' if score <= -INFINITY else score}"

@@ -22,7 +22,7 @@ from clussvc.resources.monitor.calls.workers import Call, CallAborted, CallKind,
 from clussvc.resources.monitor.checkpoints import CheckpointManager
 from clussvc.resources.monitor.failsafe.undo_log import UndoLog
 from clussvc.resources.monitor.poll_schedule import PollKind
-from clussvc.resources.monitor.resource_slot import ResourceSlot, TypeInstance, TypeRegistry
+from clussvc.resources.monitor.resource_slot import ResourceSlot, SlowlyChecked, TypeInstance, TypeRegistry
 from clussvc.resources.sdk.property_bag import plain_text
 from clussvc.resources.types.base import ADOPTS, CANNOT_ASK, STILL_RUNNING, ResourceType, declares_suspension
 from clussvc.resources.types.signatures import OPTIONAL_METHODS, has_parameters
@@ -108,6 +108,7 @@ class EntryPoints:
             unexplained = "online succeeded, but is_alive returned false immediately afterwards"
             raise ClusterError("not-alive", slot.handle.describe_exit() or unexplained)
         self._checkpoints.watch(slot)
+        slot.poll_timeout_ms = _poll_timeout_ms(instance)
         slot.suspension_obstacle = _suspension_obstacle(slot)
 
     def _stop_unmanaged_service(self, slot: ResourceSlot, instance: TypeInstance) -> None:
@@ -188,6 +189,7 @@ class EntryPoints:
             changed = before.defer(spec.private, changed)
         handle.report_restart_pending(spec)
         if done:
+            slot.poll_timeout_ms = _poll_timeout_ms(instance)
             slot.suspension_obstacle = _suspension_obstacle(slot)
             handle.log_information(f"reloaded without going offline: {', '.join(changed)}")
         elif changed:
@@ -354,6 +356,10 @@ def retry_until_known(query: Callable[[], T], limit_ms: int) -> T:
             if error.code != CANNOT_ASK or monotonic_ms() + RETRY_INTERVAL_MS >= deadline_ms:
                 raise
         time.sleep(RETRY_INTERVAL_MS / 1000)
+
+
+def _poll_timeout_ms(instance: object) -> int:
+    return instance.health_check_timeout_ms() if isinstance(instance, SlowlyChecked) else 0
 
 
 def _suspension_obstacle(slot: ResourceSlot) -> str:

@@ -67,6 +67,14 @@ class Announcing(Protocol):
         """Repeat the announcement; see NetworkHealed. Must not block."""
 
 
+@runtime_checkable
+class SlowlyChecked(Protocol):
+    """Additional method of types whose health checks enforce their own timeouts."""
+
+    def health_check_timeout_ms(self) -> int:
+        """Return the longest time that one poll can take. Called after ``online`` and ``reload``."""
+
+
 class TypeRegistry(Protocol):
     """Looks up resource types by name."""
 
@@ -134,6 +142,8 @@ class ResourceSlot:
     """The latest failure that was ignored in maintenance mode."""
     suspension_obstacle: str = "it has not come online"
     """Why the type cannot suspend this run; empty if it can. Set by the worker that starts or reloads the resource."""
+    poll_timeout_ms: int = 0
+    """Extends the timeout of a poll; see SlowlyChecked. Set by the same worker."""
     suspension: Suspension | None = None
     """Set by a terminate-all, like the next two fields. The state of a suspended resource stays ONLINE."""
     suspend_call: Call | None = None

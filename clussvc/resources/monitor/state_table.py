@@ -366,7 +366,8 @@ class StateTable:
             kind = PollKind.IS_ALIVE  # Only the thorough check can show that the resource has recovered.
         if kind is PollKind.IS_ALIVE:
             slot.want_is_alive = False
-        self.calls.begin(slot, CallKind.POLL, lambda: self._entry.poll(slot, kind), short_timeout_ms(slot))
+        limit_ms = max(short_timeout_ms(slot), slot.poll_timeout_ms)
+        self.calls.begin(slot, CallKind.POLL, lambda: self._entry.poll(slot, kind), limit_ms)
 
     # --- Reports from resource types ----------------------------------------------------------------------------------
 

@@ -18,12 +18,15 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any, ClassVar, Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.ocf_agents import OCF_TYPE
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import STILL_RUNNING, LocalCopy, Resource, ResourceType, text_property
 from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.resources.types.ocf.actions import reporting_progress
 
 POLL_INTERVAL_MS: Final = 20
 CANDIDATE_POLL_MS: Final = 1_000
@@ -69,8 +72,13 @@ class Leadership(ResourceType):
             replica = self._wait_for(lambda: self._candidate(name), limit_s, CANDIDATE_POLL_MS)
         self._replica = replica
         self.resource.remember(replica.remains)
-        replica.promote()
+        with self._waiting_for(replica):
+            replica.promote()
         self.resource.remember(replica.remains)
+
+    def _waiting_for(self, replica: LocalCopy) -> AbstractContextManager[None]:
+        """Suspend the pending timeout for an OCF agent, whose actions have timeouts of their own."""
+        return reporting_progress(self.resource) if replica.remains.get("type") == OCF_TYPE else nullcontext()
 
     def _candidate(self, name: str) -> LocalCopy:
         """Return the local replica if it may be promoted. Raises ClusterError: ``no-copy``, ``not-a-candidate``."""
@@ -97,7 +105,8 @@ class Leadership(ResourceType):
     def offline(self) -> None:
         """Demote the replica."""
         if self._replica is not None:
-            self._replica.demote()
+            with self._waiting_for(self._replica):
+                self._replica.demote()
         self._replica = None
         self.resource.forget()
 

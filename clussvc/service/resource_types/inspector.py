@@ -7,6 +7,7 @@ process, which is started on demand, stopped when idle, and killed if it hangs.
 from __future__ import annotations
 
 import json
+import os
 import select
 import subprocess
 import sys
@@ -40,9 +41,10 @@ REPLY_BYTES_MAX: Final = 4 << 20
 class TypeInspector:
     """Client of the inspector process. Thread-safe; requests to the process are serialised."""
 
-    def __init__(self, *, background: bool = False) -> None:
+    def __init__(self, *, node_name: str = "", background: bool = False) -> None:
         """With ``background``, no caller is waiting for the replies, and the process runs at a lower priority."""
         self._background = background
+        self._node_name = node_name
         self._lock = threading.Lock()
         self._process: subprocess.Popen[bytes] | None = None
         self._idle_timer: threading.Timer | None = None
@@ -194,6 +196,7 @@ class TypeInspector:
                 ],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
+                env={**os.environ, "CLUSSVC_NODE": self._node_name},
                 start_new_session=True,
             )
         try:

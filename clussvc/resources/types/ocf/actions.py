@@ -11,22 +11,24 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
+from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.ocf_agents import INSTANCE, describe_score
-from clussvc.model.resources.replicas import Primary, ReplicaStatus
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.node_attributes import SCORE_PREFIX
+from clussvc.model.resources.ocf_agents import INSTANCE, META_ATTRIBUTES, RANKED_BY_POSITION, TIMEOUTS, parse_score
+from clussvc.resources.sdk.finished_command import FinishedCommand
 from clussvc.resources.sdk.run_command import CommandResult, run_command
 from clussvc.resources.types.base import CANNOT_ASK, Finished, Resource, text_property
-from clussvc.resources.types.ocf import clones
+from clussvc.resources.types.ocf import clones, paf
 from clussvc.resources.types.ocf import program as ocf
 from clussvc.resources.types.ocf.crm_shims import install_shims, take_unanswered
+from clussvc.resources.types.ocf.meta_attributes import parse_meta_attributes
+from clussvc.resources.types.ocf.service_link import DISCONNECTED, connect
 
 TIMEOUT_SHARE: Final = 0.9
 """The share of a timeout that an agent gets, which leaves time to report an error."""
 POLL_TIMEOUT_MS: Final = 27_000
-FOLLOW_TIMEOUT_MS: Final = 10_000
-"""Timeout for notifying a replica of a new primary. Some agents block until they have all data, and cannot be promoted
-meanwhile. A notification that times out is repeated.
-"""
+"""The default timeout of the monitor and notify actions."""
 MONITOR_INTERVAL_MS: Final = 10_000
 """The monitor interval passed to agents. They only test whether it is zero, which means a probe."""
 
@@ -42,133 +44,146 @@ class AgentActions:
         identifier = re.sub(r"[^A-Za-z0-9_-]", "-", resource.id)
         # A resource created below functional level 2 has no ResourceInstance, and keeps using its id as the instance
         # name.
-        instance = text_property(resource, INSTANCE) or identifier
-        self._shim_directory = resource.run_folder / f"ocf-{identifier}"
-        spelled = self.metadata.with_declared_names(parameters)
-        self._environment = agent.environment(instance, spelled, resource.node_name, self._shim_directory)
-        self._instance = instance
-        self._promoted: bool | None = None
-        """Whether the service is promoted; None if the agent is not promotable."""
-        self._reported_score: int | None = None
-        if resource.instance:
-            count = max(resource.instances, resource.copies, resource.instance)
-            self._environment |= clones.clone_environment(count, resource.instance, promotable=agent.needs_promotion)
-        if agent.needs_promotion:
-            self._promoted = False
-            install_shims(self._shim_directory)
-            clones.publish_primary(self._shim_directory, instance, None)
+        self.instance = text_property(resource, INSTANCE) or identifier
+        self.shims = resource.run_folder / f"ocf-{identifier}"
+        count = max(resource.instances, resource.copies, resource.instance)
+        self.meta = parse_meta_attributes(agent, resource.properties.get(META_ATTRIBUTES), count)
+        self.link = connect(resource.run_folder)
+        self.environment = {
+            **clones.meta_environment(self.meta, count, resource.instance),
+            **(self.link.environment if self.link is not None else {}),
+        }
+        self._common = self.environment
+        self.set_parameters(parameters)
+        self.found_crash = False
+        """Whether the latest probe found a crashed server of pgsqlms."""
+        self.urgent = False
+        """Set during a termination, which must not wait for the service or for quorum."""
+        self._turn = threading.RLock()
+        """Keeps notifications, which arrive in another thread, from overlapping with other actions."""
+        install_shims(self.shims, renew=True)
+
+    def set_parameters(self, parameters: Mapping[str, str]) -> None:
+        """Use these parameters from now on."""
+        spelled, node = self.metadata.with_declared_names(parameters), self._resource.node_name
+        self.environment = self._common | self.agent.environment(self.instance, spelled, node, self.shims)
 
     def record(self, *, started: bool) -> dict[str, Any]:
         """Return the undo record for ``stop_after_crash``."""
-        return {"agent": str(self.agent), "environment": self._environment, "started": started}
+        return {"agent": str(self.agent), "environment": self.environment | DISCONNECTED, "started": started}
 
-    def run_long_action(self, action: str) -> Finished:
-        """Run an action such as start or stop, with the timeout from the metadata or the pending timeout if that is
-        longer.
+    def timeout_ms(self, action: str, default_ms: int = 0) -> int:
+        """Return the timeout of an action: its property, else ``default_ms``, else the usual one."""
+        if chosen_ms := int(text_property(self._resource, TIMEOUTS[action]) or 0) or default_ms:
+            return chosen_ms
+        pending_ms = int(self._resource.pending_timeout_ms * TIMEOUT_SHARE)
+        if action == "monitor":
+            return min(POLL_TIMEOUT_MS, pending_ms)
+        return max(self.metadata.timeouts_ms.get(action, 0), POLL_TIMEOUT_MS if action == "notify" else pending_ms)
 
-        The action gets the whole timeout, however long the preceding queries took.
-        """
-        advised_ms = self.metadata.timeouts_ms.get(action, 0)
-        with _progress(self._resource):
-            return self.call(action, max(advised_ms, int(self._resource.pending_timeout_ms * TIMEOUT_SHARE)))
+    def run_long_action(self, action: str, more: Mapping[str, str] | None = None) -> Finished:
+        """Run an action such as start or stop. It gets its whole timeout, whatever the pending timeout is."""
+        with reporting_progress(self._resource), self._turn:
+            return self.call(action, self.timeout_ms(action), more=more)
 
-    def monitor(self, depth: int) -> None:
-        """Run the monitor action at this depth. Raises ClusterError(``not-alive``)."""
-        limit_ms = min(POLL_TIMEOUT_MS, int(self._resource.pending_timeout_ms * TIMEOUT_SHARE))
-        answer = self.call("monitor", limit_ms, depth=depth, every_ms=MONITOR_INTERVAL_MS)
-        self._report_score()
-        if answer.status not in ocf.ALIVE:
-            raise ClusterError("not-alive", f"monitor of the agent {self.agent} returned {self.describe(answer)}")
-        if self._promoted is not None and self._promoted != (answer.status in ocf.PROMOTED):
-            detail = "is not promoted, but should be" if self._promoted else "is promoted, but should not be"
-            raise ClusterError("not-alive", f"the agent {self.agent} reports that its service {detail}")
+    def require_success(self, action: str, more: Mapping[str, str]) -> None:
+        """Like ``run_long_action``. Raises ClusterError(``agent-failed``)."""
+        self._check(action, self.run_long_action(action, more))
 
-    def change_role(self, action: str) -> None:
-        """Run ``promote`` or ``demote`` between its two notifications, and confirm the new role with monitor."""
-        clones.publish_primary(self._shim_directory, self._instance, None)
-        if action == "promote":
-            self._notify("post", "demote", "another")  # Some agents then apply the data that they have received.
-        self._notify("pre", action, self._resource.node_name)
-        self._require_success(action, self.run_long_action(action))
-        self._notify("post", action, self._resource.node_name)
-        self._promoted = action == "promote"
-        self.monitor(self.metadata.depths[0])
+    def notify(self, variables: Mapping[str, str], default_ms: int = 0) -> None:
+        """Run the notify action. Raises ClusterError(``agent-failed``)."""
+        with self._turn:
+            self._check("notify", self.call("notify", self.timeout_ms("notify", default_ms), more=variables))
 
-    def follow(self, leader: Primary) -> None:
-        """Notify the agent that another replica was promoted."""
-        clones.publish_primary(self._shim_directory, self._instance, leader)
-        for when in ("pre", "post"):
-            self._notify(when, "promote", leader.node, FOLLOW_TIMEOUT_MS)
+    def reload(self) -> None:
+        """Run the reload-agent action. Raises ClusterError(``agent-failed``)."""
+        with self._turn:
+            self._check("reload", self.call("reload-agent", POLL_TIMEOUT_MS))
 
-    @property
-    def score(self) -> int:
-        """The agent's promotion score."""
-        if self.agent.type == "mariadb":
-            return clones.gtid_score(self._shim_directory, self._instance)
-        return clones.score(self._shim_directory)
-
-    def promotion_obstacle(self) -> str:
-        """Return why the agent refuses a promotion now, or "". Runs ``monitor``, which sets the score."""
-        self.monitor(self.metadata.depths[0])
-        if (score := self.score) >= 0:
-            return ""
-        return f"the agent {self.agent} has {describe_score(score)}{self._unanswered()}"
-
-    def _report_score(self) -> None:
-        """Report a changed score at once, so that the planner does not act on the one from before the last poll."""
-        if self._promoted is not None and (score := self.score) != self._reported_score:
-            self._reported_score = score
-            self._resource.tell_standings([ReplicaStatus(node=self._resource.node_name, fitness=score)])
-
-    def _notify(self, when: str, operation: str, node: str, limit_ms: int = POLL_TIMEOUT_MS) -> None:
-        if "notify" in self.metadata.timeouts_ms:
-            self._require_success(
-                "notify", self.call("notify", limit_ms, more=clones.notify_environment(when, operation, node))
-            )
-
-    def _require_success(self, action: str, answer: Finished) -> None:
+    def _check(self, action: str, answer: Finished) -> None:
         if answer.status != 0:
             raise ClusterError("agent-failed", f"{action} of the agent {self.agent} returned {self.describe(answer)}")
 
+    def monitor(self, depth: int | None, *, promoted: bool) -> Finished:
+        """Run the recurring monitor action, by default at its lowest depth."""
+        depth = self.metadata.depths[0] if depth is None else depth
+        role = {"OCF_RESKEY_CRM_meta_role": "Promoted" if promoted else "Unpromoted"} if self.meta.promotable else {}
+        with reporting_progress(self._resource), self._turn:
+            return self.call(
+                "monitor", self.timeout_ms("monitor"), depth=depth, every_ms=MONITOR_INTERVAL_MS, more=role
+            )
+
     def probe(self, limit_ms: int) -> Finished:
         """Run monitor as a probe of a service that may be stopped. Raises ClusterError(``cannot-ask``)."""
+        self.found_crash = paf.has_crashed(self.environment)
         try:
-            return self.call("monitor", limit_ms)
+            if not self.found_crash:
+                with reporting_progress(self._resource):
+                    answer = self.call("monitor", limit_ms)
+                self.found_crash = paf.reports_crash(self.environment, answer.output)
         except ClusterError as error:
             if error.code != "command-stuck":
                 raise
             raise ClusterError(CANNOT_ASK, error.message, retryable=True) from error
+        return FinishedCommand(status=ocf.NOT_RUNNING, output="") if self.found_crash else answer
+
+    def score(self) -> int:
+        """Return the promotion score of this node, which an agent on any node may have set."""
+        if self.agent.type == RANKED_BY_POSITION:
+            return clones.gtid_score(self.shims, self.instance)
+        if self.link is None:
+            return clones.score(self.shims, self.instance)
+        name = SCORE_PREFIX + self.instance
+        return parse_score(
+            self.link.request("get", "", "reboot", name) or self.link.request("get", "", "forever", name)
+        )
+
+    def pause(self, pause_ms: int) -> None:
+        """Wait, unless the resource is told to stop."""
+        until_ms = monotonic_ms() + pause_ms
+        self._resource.wait_until(lambda: monotonic_ms() >= until_ms, limit_ms=pause_ms + POLL_TIMEOUT_MS)
 
     def call(
         self, action: str, limit_ms: int, *, depth: int = 0, every_ms: int = 0, more: Mapping[str, str] | None = None
     ) -> Finished:
-        """Run any action. Raises the errors of ``Resource.run``."""
-        install_shims(self._shim_directory)
+        """Run any action, even while another one is running. Raises the errors of ``Resource.run``."""
+        install_shims(self.shims)
         _create_state_directory()
         detail = ocf.action_environment(action, limit_ms, depth=depth, every_ms=every_ms)
+        if self.urgent:
+            detail |= DISCONNECTED
         argv = [str(self.agent.path), action]
-        return self._resource.run(argv, limit_ms=limit_ms, environment={**self._environment, **detail, **(more or {})})
+        return self._resource.run(argv, limit_ms=limit_ms, environment={**self.environment, **detail, **(more or {})})
 
     def describe(self, answer: Finished) -> str:
         """Describe the result of an action for a message."""
-        return ocf.describe_exit(answer.status, answer.output) + self._unanswered()
+        return ocf.describe_exit(answer.status, answer.output) + self.unanswered()
 
-    def _unanswered(self) -> str:
-        unanswered = take_unanswered(self._shim_directory)
+    def unanswered(self) -> str:
+        """Return a clause about the last query that the shims could not answer, if any."""
+        unanswered = take_unanswered(self.shims)
         return f"; it sent a query that only Pacemaker can answer: {unanswered}" if unanswered else ""
 
 
 def query_agent(
-    agent: ocf.Agent, parameters: Mapping[str, str], action: str, limit_ms: int, instance: str = ""
+    agent: ocf.Agent,
+    parameters: Mapping[str, str],
+    action: str,
+    limit_ms: int,
+    values: Mapping[str, PropertyValue],
+    node: str = "",
 ) -> CommandResult:
-    """Run a read-only action without a resource. Many agents find their service by ``instance``."""
+    """Run a read-only action without a resource, whose private properties are ``values``. It shares no attributes."""
+    meta, spelled = (
+        parse_meta_attributes(agent, values.get(META_ATTRIBUTES)),
+        agent.metadata().with_declared_names(parameters),
+    )
     with tempfile.TemporaryDirectory(prefix="clussvc-ocf-") as directory:
         install_shims(Path(directory))
-        environment = agent.environment(
-            instance or "question", agent.metadata().with_declared_names(parameters), "", Path(directory)
+        environment = clones.meta_environment(
+            meta, max(2, meta.promoted_max), int(meta.promotable or bool(meta.notify))
         )
-        if agent.needs_promotion:
-            environment |= clones.clone_environment(2, 1, promotable=True)
+        environment |= agent.environment(str(values.get(INSTANCE) or "question"), spelled, node, Path(directory))
         return _run_standalone(agent, environment, action, limit_ms)
 
 
@@ -193,7 +208,11 @@ def describe_result(result: CommandResult) -> str:
 def _run_standalone(agent: ocf.Agent, environment: Mapping[str, str], action: str, limit_ms: int) -> CommandResult:
     _create_state_directory()
     detail = {**os.environ, **environment, **ocf.action_environment(action, limit_ms)}
-    return run_command([str(agent.path), action], detail, limit_ms)
+    if action == "validate-all" or not paf.has_crashed(environment):
+        result = run_command([str(agent.path), action], detail, limit_ms)
+        if not paf.reports_crash(environment, result.errors.decode(errors="replace")):
+            return result
+    return CommandResult(status=ocf.NOT_RUNNING, output=b"", errors=b"")
 
 
 def _create_state_directory() -> None:
@@ -203,15 +222,13 @@ def _create_state_directory() -> None:
 
 
 @contextlib.contextmanager
-def _progress(resource: Resource) -> Iterator[None]:
+def reporting_progress(resource: Resource) -> Iterator[None]:
     """Report progress while the block runs, so that the pending timeout does not expire."""
     finished = threading.Event()
 
     def report() -> None:
-        checkpoint = 0
         while not finished.wait(resource.pending_timeout_ms / 4000):
-            checkpoint += 1
-            resource.report_progress(checkpoint)
+            resource.report_progress(monotonic_ms())
 
     thread = threading.Thread(target=report, name="ocf-progress", daemon=True)
     thread.start()

@@ -8,31 +8,58 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
-from typing import Final
 
+from clussvc.linux.files import replace_file
+from clussvc.model.resources.clone_state import CloneState, Notification
+from clussvc.model.resources.node_attributes import SCORE_PREFIX
+from clussvc.model.resources.ocf_agents import NO_SCORE, parse_score
 from clussvc.model.resources.replicas import Primary
-
-INFINITY: Final = 1_000_000
-"""The value of INFINITY in Pacemaker's scores."""
-NO_SCORE: Final = -1
-"""The score of an agent that has set none. It is negative, so the replica is not promoted."""
+from clussvc.resources.types.ocf.meta_attributes import MetaAttributes
 
 
-def clone_environment(instances: int, number: int, *, promotable: bool) -> dict[str, str]:
-    """Return the clone variables of instance ``number`` in a parallel group.
+def meta_environment(meta: MetaAttributes, instances: int, number: int) -> dict[str, str]:
+    """Return the variables for the meta attributes. ``number`` is the instance in a parallel group, or else 0.
 
-    Agents rely on them for their own safety checks: Filesystem refuses to mount ext4 as a clone.
+    Agents rely on the clone variables for their own safety checks: Filesystem refuses to mount ext4 as a clone.
     """
-    clone = _meta(clone=str(number - 1), clone_max=str(instances), clone_node_max="1", globally_unique="false")
-    if not promotable:
-        return clone | _meta(notify="false")
+    given = _meta(**meta.values)
+    if not number:
+        return given
+    notify = str(meta.promotable if meta.notify is None else meta.notify).lower()
+    clone = given | _meta(
+        clone=str(number - 1), clone_max=str(instances), clone_node_max="1", globally_unique="false", notify=notify
+    )
+    if not meta.promotable:
+        return clone
     # Older agents know only the "master" names.
-    ones = dict.fromkeys(("master_max", "master_node_max", "promoted_max", "promoted_node_max"), "1")
-    return clone | _meta(**ones, notify="true", promotable="true") | {"SHELL": "/bin/bash"}
+    most = str(meta.promoted_max)
+    roles = _meta(master_max=most, promoted_max=most, master_node_max="1", promoted_node_max="1", promotable="true")
+    return clone | roles | {"SHELL": "/bin/bash"}
+
+
+def notify_lists(
+    instance: str, instances: int, state: CloneState, sender: int, notification: Notification
+) -> dict[str, str]:
+    """Return the variables that list the instances by role and by action. As in Pacemaker, an empty list is a space."""
+    active, promoted = notification.active, notification.promoted
+    unpromoted = tuple(node for node in active if node not in promoted)
+    lists = {
+        "active": active, "promoted": promoted, "master": promoted, "unpromoted": unpromoted, "slave": unpromoted,
+        "start": (), "stop": (), "promote": (), "demote": notification.demoted, notification.operation: (sender,),
+    }
+    numbers = {node: member.number for node, member in state.members.items()}
+    inactive = sorted({*range(instances)} - {numbers.get(node) for node in active})
+    variables = dict.fromkeys(("all_uname", "available_uname"), " ".join(state.names.values()))
+    variables["inactive_resource"] = " ".join(f"{instance}:{number}" for number in inactive)
+    for name, nodes in lists.items():
+        present = [node for node in nodes if node in numbers]
+        variables[f"{name}_uname"] = " ".join(state.names[node] for node in present)
+        variables[f"{name}_resource"] = " ".join(f"{instance}:{numbers[node]}" for node in present)
+    return _meta(**{f"notify_{name}": value or " " for name, value in variables.items()})
 
 
 def notify_environment(when: str, operation: str, node: str) -> dict[str, str]:
-    """Return the variables of ``notify``, before (``pre``) or after (``post``) that node is promoted or demoted."""
+    """Return the variables of ``notify``, before (``pre``) or after (``post``) an action on that node."""
     return _meta(notify_type=when, notify_operation=operation, **{f"notify_{operation}_uname": node})
 
 
@@ -42,16 +69,16 @@ def publish_primary(shims: Path, instance: str, leader: Primary | None) -> None:
     if leader is None:
         attribute.unlink(missing_ok=True)
     else:
-        attribute.write_text(f"{leader.address}\n")
+        replace_file(attribute, f"{leader.address}\n".encode())
     role = "Unpromoted" if leader is None else "Promoted"
     line = f'<resource id="{instance}" role="{role}" active="true" orphaned="false" failed="false"/>'
-    (shims / "status").write_text(f"{line}\n")
+    replace_file(shims / "status", f"{line}\n".encode())
 
 
-def score(shims: Path) -> int:
-    """Return the promotion score that the agent has set on this node."""
+def score(shims: Path, instance: str) -> int:
+    """Return the promotion score that the agent has set, if attributes are not shared."""
     try:
-        return int((shims / "attributes" / "promotion").read_text().upper().replace("INFINITY", str(INFINITY)))
+        return parse_score((shims / "attributes" / f"{SCORE_PREFIX}{instance}").read_text())
     except (OSError, ValueError):
         return NO_SCORE
 
@@ -59,8 +86,8 @@ def score(shims: Path) -> int:
 def gtid_score(shims: Path, instance: str) -> int:
     """Return the promotion score of the mariadb agent: the sum of the sequence numbers in its GTID position.
 
-    That agent publishes its position and gives a score only to the node with the highest one. It cannot read the
-    positions of its peers here, so the cluster compares them instead. A new database has no position and scores 0.
+    That agent publishes its position and gives a score only to the node with the highest one. That can leave no
+    candidate after a failure, so the cluster compares the positions. A new database has no position and scores 0.
     """
     try:
         position = (shims / "attributes" / f"{instance}-gtid").read_text()

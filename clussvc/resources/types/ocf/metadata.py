@@ -94,7 +94,9 @@ def parse_metadata(agent: str, text: str) -> Metadata:
     actions = [each.attrib for each in root.iterfind("actions/action") if each.get("name")]
     timeouts: dict[str, int] = {}
     for action in actions:
-        timeouts[action["name"]] = max(timeouts.get(action["name"], 0), _time_ms(action.get("timeout", "")))
+        timeouts[action["name"]] = max(
+            timeouts.get(action["name"], 0), duration_ms(action.get("timeout", "")) or TIMEOUT_MS
+        )
     depths = {int(each["depth"]) for each in actions if each["name"] == "monitor" and _is_depth(each.get("depth", ""))}
     return Metadata(
         parameters={each.name.casefold(): each for each in parameters},
@@ -121,8 +123,9 @@ def _is_depth(text: str) -> bool:
     return text.isascii() and text.isdecimal() and len(text) < 4
 
 
-def _time_ms(text: str) -> int:
+def duration_ms(text: str) -> int:
+    """Parse a duration such as ``5s``. Returns 0 if it is invalid."""
     found = re.fullmatch(r"(\d{1,9}) *([a-z]*)", text.strip().casefold())
-    if found is None or found[2] not in _UNITS or int(found[1]) == 0:
-        return TIMEOUT_MS
+    if found is None or found[2] not in _UNITS:
+        return 0
     return min(int(found[1]) * _UNITS[found[2]], TIMEOUT_MS_MAX)

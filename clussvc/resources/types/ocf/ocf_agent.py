@@ -15,25 +15,28 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
+from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
-from clussvc.model.resources.ocf_agents import INSTANCE, instance_name
+from clussvc.model.resources.ocf_agents import INSTANCE, META_ATTRIBUTES, START_DELAY, TIMEOUTS, instance_name
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
-from clussvc.resources.types.base import STILL_RUNNING, Finished, Resource, ResourceType, text_property
+from clussvc.resources.types.base import ADOPTS, STILL_RUNNING, Finished, Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.needs import may_come_with_a_disk
+from clussvc.resources.types.ocf import paf
 from clussvc.resources.types.ocf import program as ocf
 from clussvc.resources.types.ocf.actions import (
-    POLL_TIMEOUT_MS,
     AgentActions,
     describe_result,
     query_agent,
     stop_after_crash,
 )
 from clussvc.resources.types.ocf.filesystem import mounted_by, release_disk
+from clussvc.resources.types.ocf.lifecycle import Lifecycle
+from clussvc.resources.types.ocf.meta_attributes import parse_meta_attributes
 from clussvc.resources.types.ocf.metadata import Metadata, as_text
 
 VALIDATE_TIMEOUT_MS: Final = 7_000
@@ -42,7 +45,7 @@ GRACE_S: Final = 1.0
 """Grace period for the remaining users of a file system after its agent has stopped."""
 PROBE_TIMEOUT_MS: Final = 7_500
 MONITOR_TIMEOUT_MS: Final = 9_000
-"""Timeout for the monitor action when there is no hurry."""
+"""Timeout for a probe before a start or after a stop, unless MonitorTimeout is set."""
 URGENT_STOP_TIMEOUT_MS: Final = 2_500
 """Timeout for the first stop of a termination."""
 RETRY_STOP_TIMEOUT_MS: Final = 1_000
@@ -50,9 +53,7 @@ RETRY_STOP_TIMEOUT_MS: Final = 1_000
 
 
 class OcfAgent(ResourceType):
-    """An OCF agent. Private properties: Agent, CheckLevel, AdoptRunning, ResourceInstance, and the agent's
-    parameters.
-    """
+    """An OCF agent. Its parameters are private properties, beside the declared ones."""
 
     info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
         name="OCF Agent",
@@ -82,6 +83,16 @@ class OcfAgent(ResourceType):
                 kind="S",
                 doc="OCF_RESOURCE_INSTANCE. Set to the name at creation; without it the agent gets the resource's id.",
             ),
+            PropertyInfo(
+                name=META_ATTRIBUTES,
+                kind="M",
+                doc="Pacemaker's meta attributes as name=value, such as notify=true or promoted-max=3.",
+            ),
+            PropertyInfo(name=START_DELAY, kind="D", doc="Milliseconds after a start in which monitor is not run."),
+            *(
+                PropertyInfo(name=name, kind="D", doc=f"Milliseconds that the agent's {action} action may take.")
+                for action, name in TIMEOUTS.items()
+            ),
         ),
         extensible=True,
         version=2,
@@ -92,6 +103,14 @@ class OcfAgent(ResourceType):
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
         self._calls: AgentActions | None = None
+        self._lifecycle: Lifecycle | None = None
+        self._probed = ocf.NOT_RUNNING
+        """The status of the latest probe."""
+        self._adopted = False
+        """Whether the service was adopted, so that killing the resource's processes does not stop it."""
+        self._monitor_from_ms = 0
+        self._timed_out: ClusterError | None = None
+        """The timeout of ``looks_alive``, for which ``is_alive`` does not wait a second time."""
         self._started = False
         self._disk: Mapping[str, Any] = {}
         """The disk that the Filesystem agent has mounted; see :mod:`.filesystem`."""
@@ -110,10 +129,11 @@ class OcfAgent(ResourceType):
             return (f"{INSTANCE} is {instance!r}; use ASCII letters, digits, '_', and after the first also '.' or '-'",)
         if not agent.is_installed():
             return ()
+        parse_meta_attributes(agent, values.get(META_ATTRIBUTES))
         problems = _problems(agent, parameters)
         if problems or "validate-all" not in agent.metadata().timeouts_ms or _waits_for_a_disk(parameters):
             return problems
-        result = query_agent(agent, parameters, "validate-all", VALIDATE_TIMEOUT_MS, instance)
+        result = query_agent(agent, parameters, "validate-all", VALIDATE_TIMEOUT_MS, values)
         # The other statuses concern this node, which may not be a possible owner.
         if result.status not in (ocf.BAD_ARGUMENTS, ocf.NOT_CONFIGURED):
             return ()
@@ -137,7 +157,7 @@ class OcfAgent(ResourceType):
             or (_waits_for_a_disk(parameters) and not trial.online)
         ):
             return problems
-        result = query_agent(agent, parameters, "validate-all", VALIDATE_TIMEOUT_MS, _instance(values))
+        result = query_agent(agent, parameters, "validate-all", VALIDATE_TIMEOUT_MS, values)
         if result.status not in (ocf.CANNOT_RUN if trial.online else (ocf.BAD_ARGUMENTS, ocf.NOT_CONFIGURED)):
             return ()
         return (f"validate-all of the agent {agent} rejects these values: {describe_result(result)}",)
@@ -148,7 +168,12 @@ class OcfAgent(ResourceType):
         agent, parameters = ocf.find_agent(str(values.get("Agent") or "")), _agent_parameters(values)
         if (problems := _problems(agent, parameters)) or _waits_for_a_disk(parameters):
             return problems
-        result = query_agent(agent, parameters, "monitor", READY_TIMEOUT_MS, _instance(values))
+        try:
+            result = query_agent(agent, parameters, "monitor", READY_TIMEOUT_MS, values)
+        except ClusterError as error:
+            if error.code == "command-stuck" and int(str(values.get(TIMEOUTS["monitor"]) or 0)) > READY_TIMEOUT_MS:
+                return ()
+            raise
         if result.status not in ocf.CANNOT_RUN:
             return ()
         return (f"the agent {agent} cannot run its service on this node: it returned {describe_result(result)}",)
@@ -157,27 +182,45 @@ class OcfAgent(ResourceType):
         """Check only against the metadata. The agent's start validates the rest."""
         if problems := _problems(self._agent(), self._parameters()):
             raise ClusterError("bad-property", "; ".join(problems))
-        if self._agent().needs_promotion and not self.resource.copies:
+        resource = self.resource
+        meta = parse_meta_attributes(self._agent(), resource.properties.get(META_ATTRIBUTES), resource.instances)
+        if meta.promotes_all and (resource.copies or not 0 < resource.instances <= meta.promoted_max):
+            remedy = f"put it in a parallel group of at most {meta.promoted_max} instances, without a Leadership"
+            raise ClusterError("bad-property", f"with promoted-max above 1 every instance is promoted: {remedy}")
+        if meta.promotable and not meta.promotes_all and not resource.copies:
             remedy = "put it in a parallel group, and promote it with a resource of type Leadership"
             raise ClusterError("bad-property", f"the agent {self._agent()} works only when it is promoted: {remedy}")
 
     def online(self) -> None:
-        """Start the service."""
+        """Start the service, or adopt it. If all instances are promoted, also promote it."""
         calls = self._actions()
-        self._started = self._known_stopped = False
+        adopts = text_property(self.resource, ADOPTS) == "1" and not self._known_stopped
+        self._adopted = adopts and self._probed in ocf.ALIVE
+        self._started = self._known_stopped = calls.urgent = False
         self._terminations, self._depths = 0, {}
-        self.resource.remember(calls.record(started=False))
-        answer = calls.run_long_action("start")
-        if answer.status != 0:
-            raise ClusterError("agent-failed", f"start of the agent {calls.agent} returned {calls.describe(answer)}")
+        self._lifecycle = lifecycle = Lifecycle(self.resource, calls)
+        self._remember()
+        if self._adopted:
+            lifecycle.adopt(promoted=self._probed in ocf.PROMOTED)
+        else:
+            lifecycle.start()
+            self._monitor_from_ms = monotonic_ms() + int(text_property(self.resource, START_DELAY) or 0)
         self._started = True
         self._disk = mounted_by(calls.agent.type, self._parameters())
-        self.resource.remember({**calls.record(started=True), "disk": self._disk})
+        self._remember()
+        if calls.meta.promotes_all:
+            lifecycle.promote_when_ready()
+
+    def _remember(self) -> None:
+        record = self._actions().record(started=self._started)
+        self.resource.remember({**record, "disk": self._disk, "adopted": self._adopted})
 
     def offline(self) -> None:
         """Stop the service cleanly."""
         if self._may_run():
-            self._confirm_stopped(self._actions().run_long_action("stop"), MONITOR_TIMEOUT_MS)
+            calls = self._actions()
+            stopped = calls.run_long_action("stop") if self._lifecycle is None else self._lifecycle.stop()
+            self._confirm_stopped(stopped, calls.timeout_ms("monitor", MONITOR_TIMEOUT_MS))
         self._release(GRACE_S)
 
     def terminate(self) -> None:
@@ -185,9 +228,18 @@ class OcfAgent(ResourceType):
         for them.
         """
         self._terminations += 1
+        self.close()
         if self._may_run():
-            self._confirm_stopped(self._actions().call("stop", URGENT_STOP_TIMEOUT_MS), RETRY_STOP_TIMEOUT_MS)
+            calls = self._actions()
+            calls.urgent = True
+            if not paf.has_crashed(calls.environment):
+                self._confirm_stopped(calls.call("stop", URGENT_STOP_TIMEOUT_MS), RETRY_STOP_TIMEOUT_MS)
         self._release(0)
+
+    def close(self) -> None:
+        """Stop receiving notifications."""
+        if self._lifecycle is not None:
+            self._lifecycle.leave()
 
     def _release(self, grace_s: float) -> None:
         release_disk(self._disk, grace_s, self.resource.log_warning)
@@ -196,46 +248,49 @@ class OcfAgent(ResourceType):
 
     def promote(self) -> None:
         """Run the agent's promote action."""
-        if not self._agent().needs_promotion:
-            raise ClusterError("cannot-lead", f"the agent {self._agent()} cannot be promoted in this cluster")
-        self._actions().change_role("promote")
+        if not self._actions().meta.promotable or self._actions().meta.promotes_all:
+            raise ClusterError("cannot-lead", f"the agent {self._agent()} cannot be promoted by a Leadership")
+        self._run().promote()
 
     def promotion_obstacle(self) -> str:
         """Report a negative or missing promotion score, by which an agent indicates that its data is stale."""
-        return self._actions().promotion_obstacle() if self._agent().needs_promotion else ""
+        return self._run().promotion_obstacle() if self._actions().meta.promotable else ""
 
     def demote(self) -> None:
         """Run the agent's demote action."""
-        self._actions().change_role("demote")
+        self._run().demote()
 
     def follow(self, leader: Primary) -> None:
         """Notify the agent of a new primary."""
-        self._actions().follow(leader)
+        self._run().follow(leader)
 
     def fitness(self) -> int | None:
         """Return the promotion score that the agent has set."""
-        return self._actions().score if self._agent().needs_promotion else None
+        return self._run().score if self._actions().meta.promotable else None
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """Run ``reload-agent`` if all changed parameters are reloadable. Replicas are not reloaded, since the new
-        AgentActions would not know whether they are promoted.
-        """
-        if self.resource.copies:
-            return False
-        calls = AgentActions(self.resource, self._agent(), self._parameters())
+        """Apply changed timeouts, and run ``reload-agent`` if all other changes are to reloadable parameters."""
+        calls = self._actions()
         if not _can_reload(calls.metadata, changed):
             return False
-        answer = calls.call("reload-agent", POLL_TIMEOUT_MS)
-        if answer.status != 0:
-            raise ClusterError("agent-failed", f"reload of the agent {calls.agent} returned {calls.describe(answer)}")
-        self.resource.remember({**calls.record(started=True), "disk": self._disk})
-        self._calls = calls
+        if _without_times(changed):
+            calls.set_parameters(self._parameters())
+            calls.reload()
+            self._remember()
         return True
+
+    def health_check_timeout_ms(self) -> int:
+        """Allow for every action of one health check, and for the notifications that may run between them."""
+        calls = self._actions()
+        notifications_ms = 2 * self.resource.instances * calls.timeout_ms("notify")
+        return (len(calls.metadata.depths) + 2) * calls.timeout_ms("monitor") + notifications_ms
 
     def service_runs(self) -> bool:
         """Run the agent's monitor action, unless the service is known to be stopped."""
         if not self._known_stopped:
-            status = self._actions().probe(MONITOR_TIMEOUT_MS).status
+            calls = self._actions()
+            limit_ms = MONITOR_TIMEOUT_MS if calls.urgent else calls.timeout_ms("monitor", MONITOR_TIMEOUT_MS)
+            status = self._probed = calls.probe(limit_ms).status
             self._known_stopped = status == ocf.NOT_RUNNING or (status in ocf.CANNOT_RUN and not self._started)
         return not self._known_stopped
 
@@ -246,18 +301,24 @@ class OcfAgent(ResourceType):
             return ""
         # Without the property, the instance name is the id of the resource; see AgentActions.
         instance = text_property(self.resource, INSTANCE) or instance_name(self.resource.id)
-        result = query_agent(agent, parameters, "monitor", PROBE_TIMEOUT_MS, instance)
+        values = {INSTANCE: instance, META_ATTRIBUTES: self.resource.properties.get(META_ATTRIBUTES) or ()}
+        result = query_agent(agent, parameters, "monitor", PROBE_TIMEOUT_MS, values, self.resource.node_name)
         if result.status in ocf.ALIVE:
             state = "promoted" if result.status in ocf.PROMOTED else "running"
-            return f"the agent {agent} reports that its service is {state}"
+            text = f"the agent {agent} reports that its service is {state}"
+            return Activity(text=text, replaceable=True, promoted=result.status in ocf.PROMOTED)
         if result.status in (ocf.NOT_RUNNING, *ocf.CANNOT_RUN) or _waits_for_a_disk(parameters):
             return ""
         return Activity(text=f"the agent {agent} returned {describe_result(result)}", evidence=Evidence.UNKNOWN)
 
     def looks_alive(self) -> bool:
         """Run the agent's monitor action at its lowest depth."""
-        calls = self._actions()
-        calls.monitor(calls.metadata.depths[0])
+        try:
+            if monotonic_ms() >= self._monitor_from_ms:
+                self._run().monitor()
+        except ClusterError as error:
+            self._timed_out = error if error.code == "command-stuck" else None
+            raise
         return True
 
     def is_alive(self) -> bool:
@@ -265,12 +326,17 @@ class OcfAgent(ResourceType):
 
         Many agents need extra configuration for deeper checks, so such a check counts only once it has succeeded.
         """
+        timed_out, self._timed_out = self._timed_out, None
+        if timed_out is not None:
+            raise timed_out
+        if monotonic_ms() < self._monitor_from_ms:
+            return True
         calls, level = self._actions(), self.resource.properties.get("CheckLevel")
         cheapest, *deeper = calls.metadata.depths
-        calls.monitor(cheapest if level is None else int(str(level)))
+        self._run().monitor(cheapest if level is None else int(str(level)))
         for depth in deeper if level is None else ():
             if self._depths.get(depth, True):
-                self._monitor_deeper(calls, depth)
+                self._monitor_deeper(depth)
         return True
 
     @classmethod
@@ -286,7 +352,7 @@ class OcfAgent(ResourceType):
                 raise ClusterError(STILL_RUNNING, f"the agent {record['agent']} {reason}")
             return
         agent, stopped, monitored = answers
-        if not _proves_stopped(stopped.status, monitored.status, killed=True):
+        if not _proves_stopped(stopped.status, monitored.status, killed=not record.get("adopted")):
             raise ClusterError(STILL_RUNNING, f"after its stop the agent {agent} returned {describe_result(monitored)}")
         release_disk(record.get("disk", {}), 0, lambda text: None)
 
@@ -302,9 +368,13 @@ class OcfAgent(ResourceType):
             self._calls = AgentActions(self.resource, self._agent(), self._parameters())
         return self._calls
 
-    def _monitor_deeper(self, calls: AgentActions, depth: int) -> None:
+    def _run(self) -> Lifecycle:
+        assert self._lifecycle is not None, "the resource has not been started"
+        return self._lifecycle
+
+    def _monitor_deeper(self, depth: int) -> None:
         try:
-            calls.monitor(depth)
+            self._run().monitor(depth)
             self._depths[depth] = True
         except ClusterError as error:
             if self._depths.get(depth):
@@ -321,7 +391,8 @@ class OcfAgent(ResourceType):
         """Confirm a stop. Raises ClusterError(``still-running``) unless the agent reports that nothing runs."""
         calls = self._actions()
         monitored = calls.probe(limit_ms)
-        if not _proves_stopped(stopped.status, monitored.status, killed=self._terminations > 1 or not self._started):
+        killed = (self._terminations > 1 or not self._started) and not self._adopted
+        if not _proves_stopped(stopped.status, monitored.status, killed=killed):
             raise ClusterError(
                 STILL_RUNNING,
                 f"stop of the agent {calls.agent} returned {calls.describe(stopped)}, and then monitor returned "
@@ -348,8 +419,13 @@ def _problems(agent: ocf.Agent, parameters: Mapping[str, str]) -> tuple[str, ...
 
 
 def _can_reload(metadata: Metadata, changed: Sequence[str]) -> bool:
-    known = [metadata.parameters.get(name.casefold()) for name in changed]
-    return "reload-agent" in metadata.timeouts_ms and all(each and each.reloadable for each in known)
+    known = [metadata.parameters.get(name) for name in _without_times(changed)]
+    return all("reload-agent" in metadata.timeouts_ms and each and each.reloadable for each in known)
+
+
+def _without_times(names: Sequence[str]) -> set[str]:
+    """Return the names in lower case, other than those of the timeouts and the start delay."""
+    return {*map(str.casefold, names)} - {*map(str.casefold, (START_DELAY, *TIMEOUTS.values()))}
 
 
 def _waits_for_a_disk(parameters: Mapping[str, str]) -> bool:

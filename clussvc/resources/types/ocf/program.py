@@ -102,7 +102,7 @@ class Agent:
             "OCF_RESOURCE_TYPE": self.type,
             "OCF_EXIT_REASON_PREFIX": _REASON,
             "OCF_RESKEY_crm_feature_set": "3.16.2",
-            "OCF_RESKEY_CRM_meta_on_node": node or os.uname().nodename,
+            "OCF_RESKEY_CRM_meta_on_node": node or os.environ.get("CLUSSVC_NODE") or os.uname().nodename,
             **{f"OCF_RESKEY_{name}": value for name, value in parameters.items()},
         }
 

@@ -116,10 +116,10 @@ def test_filesystem_refuses_ext4_in_a_parallel_group(modprobe, driver, tmp_path)
     assert FAILED is report.state and "NOT cluster-aware" in report.detail, report.detail
 
 
-def test_crm_shims_do_not_answer_for_other_nodes(tmp_path):
+def test_crm_shims_without_a_service_do_not_answer_for_other_nodes(tmp_path):
     crm_shims.install_shims(tmp_path)
     own = {"OCF_RESKEY_CRM_meta_on_node": "NODE1", "OCF_RESOURCE_INSTANCE": "db", "PATH": f"{tmp_path}:/usr/bin:/bin"}
-    environment = own | clones.clone_environment(3, 1, promotable=True)
+    environment = own | {"OCF_RESKEY_CRM_meta_clone_max": "3"}
 
     def ask(line):
         done = subprocess.run(line, shell=True, env=environment, capture_output=True, text=True, check=False)
@@ -134,7 +134,7 @@ def test_crm_shims_do_not_answer_for_other_nodes(tmp_path):
     ):
         assert (1, "") == ask(line), line
         assert line == crm_shims.take_unanswered(tmp_path)
-    assert (5, (0, "77")) == (clones.score(tmp_path), ask("crm_attribute -n lsn -G -q"))
+    assert (5, (0, "77")) == (clones.score(tmp_path, "db"), ask("crm_attribute -n lsn -G -q"))
     assert (0, "3") == ask("crm_resource --resource db --meta --get-parameter clone-max")
 
 

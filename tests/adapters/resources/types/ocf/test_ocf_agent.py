@@ -160,7 +160,7 @@ def test_ipaddr2_adds_and_removes_an_address(tmp_path) -> None:
         ({"Agent": "Delay", "startdelay": "soon"}, "requires a number"),
         ({"Agent": "IPaddr2", "ip": "192.0.2.1", "lvs_support": "perhaps"}, "requires true or false"),
         ({"Agent": "../../../bin/true"}, "name an agent as ocf:heartbeat:IPaddr2"),
-        ({"Agent": "galera", "wsrep_cluster_address": "gcomm://a"}, "Pacemaker's node attributes"),
+        ({"Agent": "rabbitmq-cluster"}, "configuration database (CIB)"),
         ({"Agent": "pgsql", "rep_mode": "sync"}, "use the type PostgreSQL Replica"),
         ({"Agent": "Dummy", "state": "/proc/nosuch/state"}, "rejects these values"),
     ],

@@ -1,0 +1,79 @@
+"""The state that the instances of an OCF clone share through node attributes: roles and notifications."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum, unique
+
+from clussvc.model.resources.node_attributes import INTERNAL_PREFIX
+
+
+@unique
+class Role(StrEnum):
+    """The role of an active instance."""
+
+    UNPROMOTED = "unpromoted"
+    PROMOTING = "promoting"
+    PROMOTED = "promoted"
+    DEMOTED = "demoted"
+    """Unpromoted, with the data of a former primary."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Notification:
+    """Announcement of an action of the sender. The lists hold node ids, and describe the state before the action."""
+
+    id: str
+    when: str
+    """``pre`` or ``post``."""
+    operation: str
+    active: tuple[int, ...]
+    promoted: tuple[int, ...]
+    demoted: tuple[int, ...] = ()
+    """For a promotion: the node whose demotion belongs to the same switchover."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Member:
+    """What one instance publishes in a transient attribute of its node."""
+
+    run: str
+    """Distinguishes this start of the instance from earlier ones."""
+    number: int
+    """The clone number, from 0."""
+    role: Role | None = None
+    """None while the instance is not active."""
+    sent: Notification | None = None
+    handled: tuple[str, ...] = ()
+    """The ids of the current notifications that this instance has dealt with."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CloneState:
+    """The state of a clone as one node has applied it. The keys are node ids."""
+
+    node: int
+    names: dict[int, str]
+    addresses: dict[int, str]
+    members: dict[int, Member]
+    promotions: dict[int, int]
+    """The sequence number of each node's latest promotion. It survives the loss of the node."""
+
+    def having(self, *roles: Role) -> tuple[int, ...]:
+        """Return the nodes whose instance has one of the roles."""
+        return tuple(node for node, member in self.members.items() if member.role in roles)
+
+    @property
+    def last_promoted(self) -> int | None:
+        """The node on which the latest promotion began."""
+        return max(self.promotions, key=self.promotions.__getitem__, default=None)
+
+
+def member_attribute(resource: str) -> str:
+    """Return the name of the attribute that holds a Member. ``resource`` is the id that all instances share."""
+    return f"{INTERNAL_PREFIX}{resource}"
+
+
+def promotion_attribute(resource: str) -> str:
+    """Return the name of the permanent attribute for ``CloneState.promotions``."""
+    return f"{INTERNAL_PREFIX}promotion-{resource}"

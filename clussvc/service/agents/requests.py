@@ -1,0 +1,124 @@
+"""Answers the requests of OCF agents' shims and of clone instances.
+
+  ======================================  =====================================================================
+  request                                 reply
+  ======================================  =====================================================================
+  shared                                  success if the functional level has node attributes
+  quorum                                  1 or 0
+  get NODE LIFETIME NAME                  the value; an empty NODE is this node
+  set NODE LIFETIME NAME VALUE DELAY      nothing, after the commit
+  delete NODE LIFETIME NAME               nothing, after the commit
+  all NAME                                the transient attribute on all nodes, as from ``attrd_updater``
+  id, name ID, partition, nodes           as from ``crm_node``
+  locate RESOURCE QUIET, status           as from ``crm_resource --locate`` and ``crm_mon --output-as=xml``
+  clone RESOURCE KNOWN WAIT_MS            the CloneState as JSON, once it differs from KNOWN or after the wait
+  ======================================  =====================================================================
+
+A node without quorum refuses all but the first two at once, so that no agent waits for it or acts on stale values.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import msgspec
+
+from clussvc.linux.syscalls import monotonic_ms
+from clussvc.model.config import Config, Node
+from clussvc.model.ids import ResourceId
+from clussvc.model.resources.node_attributes import ATTRIBUTES_LEVEL, attributes_of
+from clussvc.model.states import NodePhase
+from clussvc.ports import ClusterAccess
+from clussvc.resources.types.ocf.metadata import duration_ms
+from clussvc.resources.types.ocf.service_client import INVALID, NOT_CONNECTED, NOT_FOUND
+from clussvc.service.agents.attribute_writer import UNDECIDED, AttributeWriter
+from clussvc.service.agents.status import active_resources, clone_state, status_xml
+
+Reply = tuple[int, str]
+
+
+class AgentRequests:
+    """The requests on one node. Thread-safe."""
+
+    def __init__(self, access: ClusterAccess, writer: AttributeWriter) -> None:
+        self._access, self._writer = access, writer
+
+    def catch_up(self) -> bool:
+        """Commit the writes that are due if this node is a member with quorum, and return whether it is."""
+        view = self._access.view()
+        if view.holds_quorum and view.phase is NodePhase.MEMBER:
+            self._writer.flush()
+            return True
+        return False
+
+    def answer(self, request: Sequence[str]) -> Reply:
+        """Return the exit status and the text for a request."""
+        quorate, config = self.catch_up(), self._access.config()
+        match request:
+            case ["shared"]:
+                return 0 if config.level >= ATTRIBUTES_LEVEL else NOT_FOUND, ""
+            case ["quorum"]:
+                return 0, str(int(quorate))
+            case _ if not quorate:
+                return NOT_CONNECTED, "this node has no quorum"
+            case ["id"]:
+                return 0, str(self._access.node_id())
+            case ["get" | "set" | "delete" as verb, name, "reboot" | "forever" as lifetime, *rest]:
+                node = config.node_named(name) if name else config.nodes[self._access.node_id()]
+                if node is None:
+                    return NOT_FOUND, f"there is no node {name!r}"
+                return self._attribute(node, [verb, *rest], transient=lifetime == "reboot")
+            case ["clone", resource, known, wait_ms] if wait_ms.isdecimal():
+                return 0, self._await_change(ResourceId(resource), known, monotonic_ms() + int(wait_ms))
+        return _query(config, request)
+
+    def _attribute(self, node: Node, request: Sequence[str], *, transient: bool) -> Reply:
+        match request:
+            case ["get", name]:
+                value = attributes_of(node, transient=transient).get(name)
+                return (NOT_FOUND, "") if value is None else (0, value)
+            case ["set", name, value, delay]:
+                refusal = self._writer.write(node.id, name, value, transient=transient, delay_ms=duration_ms(delay))
+            case ["delete", name]:
+                refusal = self._writer.write(node.id, name, None, transient=transient)
+            case _:
+                return INVALID, "the request is malformed"
+        return (
+            (0, "") if refusal is None else (NOT_CONNECTED if refusal.code in UNDECIDED else INVALID, refusal.message)
+        )
+
+    def _await_change(self, resource: ResourceId, known: str, until_ms: int) -> str:
+        index = self._access.view().index
+        while True:
+            state = msgspec.json.encode(clone_state(self._access.config(), self._access.node_id(), resource)).decode()
+            left_ms = until_ms - monotonic_ms()
+            if state != known or left_ms <= 0 or not self._access.wait_for_index(index + 1, left_ms):
+                return state
+            index = max(index + 1, self._access.view().index)
+
+
+def _query(config: Config, request: Sequence[str]) -> Reply:
+    nodes = config.nodes.values()
+    match request:
+        case ["all", name]:
+            values = ((each.name, attributes_of(each, transient=True).get(name)) for each in nodes)
+            lines = [f'name="{name}" host="{node}" value="{value}"' for node, value in values if value is not None]
+        case ["name", number]:
+            lines = [each.name for each in nodes if str(each.id) == number]
+        case ["partition"]:
+            lines = [" ".join(each.name for each in nodes if each.up)]
+        case ["nodes"]:
+            lines = [f"{each.id} {each.name} {'member' if each.up else 'lost'}" for each in nodes]
+        case ["status"]:
+            lines = [status_xml(config)]
+        case ["locate", wanted, quiet]:
+            lines = [
+                node.name
+                if quiet
+                else f"resource {name} is running on: {node.name}{' Promoted' if role == 'Promoted' else ''}"
+                for name, node, role in active_resources(config)
+                if name == wanted
+            ]
+        case _:
+            return INVALID, "the request is malformed"
+    return 0 if lines else NOT_FOUND, "\n".join(lines)

@@ -1,0 +1,158 @@
+"""The agent pgsqlms of PostgreSQL Automatic Failover, with real PostgreSQL on three nodes."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+
+import pytest
+
+from cluster_cli.lab.lab import VIP
+from tests.migration.agent_lab import agent_cluster, attribute, needs_agent, restart, shell
+from tests.waiting import wait_until
+
+pytestmark = needs_agent("pgsqlms")
+
+BIN = max(Path("/usr/lib/postgresql").glob("*/bin"), default=None)
+DATA = "/srv/paf/data"
+
+
+def as_postgres(node, script):
+    shell(node, f"cd /; runuser -u postgres -- sh -ec {shlex.quote(f'PATH={BIN}:$PATH; {script}')}")
+
+
+def sql(node, query):
+    return node.run(f"{BIN}/psql", "-h", "/srv/paf", "-U", "postgres", "-XAtc", query).stdout.strip()
+
+
+def configure(node):
+    line = f"primary_conninfo = 'host={VIP} application_name={node.name} connect_timeout=2'"
+    rules = f"local all all trust\nhost replication all {VIP}/32 reject\nhost replication all samenet trust"
+    as_postgres(node, f'cd {DATA}; echo "{line}" >postgresql.auto.conf; echo "{rules}" >pg_hba.conf')
+
+
+def clone(node, source):
+    as_postgres(node, f"rm -rf {DATA}; pg_basebackup -h {source.address} -D {DATA} -c fast -N")
+    as_postgres(node, f"touch {DATA}/standby.signal")
+    configure(node)
+
+
+def prepare(first, *others):
+    for node in (first, *others):
+        shell(node, "install -d -o postgres /srv/paf")
+    settings = """listen_addresses = '*'
+        unix_socket_directories = '/srv/paf'
+        dynamic_shared_memory_type = mmap
+        wal_keep_size = 256MB
+        wal_receiver_timeout = 5s
+        wal_retrieve_retry_interval = 500ms"""
+    as_postgres(first, f'initdb -N {DATA}; echo "{settings}" >>{DATA}/postgresql.conf')
+    configure(first)
+    as_postgres(first, f"pg_ctl start -D {DATA} -l /srv/paf/log")
+    sql(first, "create table numbers (n int)")
+    for node in others:
+        clone(node, first)
+    as_postgres(first, f"pg_ctl stop -D {DATA}")
+
+
+@pytest.fixture
+def cluster():
+    with agent_cluster() as cluster:
+        prepare(*cluster.lab.nodes)
+        for line in (
+            "group PGSQL /create",
+            "group PGSQL /prop GroupType=parallel",
+            f"res pgsqld /create /group:PGSQL '/type:OCF Agent' /priv Agent=pgsqlms bindir={BIN} pgdata={DATA}"
+            " pghost=/srv/paf PromoteTimeout=30000",
+            "group PRIMARY /create",
+            "res Primary /create /group:PRIMARY /type:Leadership /priv Of=pgsqld",
+            f"res IP /create /group:PRIMARY '/type:IP Address' /priv Address={VIP} SubnetMask=255.255.255.0",
+            "res IP /adddep:Primary",
+            "group PGSQL /online /wait:90",
+            "group PRIMARY /online /wait:90",
+        ):
+            cluster.command(*shlex.split(line))
+        yield cluster
+
+
+def write(cluster, number, primary, *standbys):
+    """Add the next number on the expected primary, and wait until it and the standbys have all numbers."""
+
+    def leads():
+        group = cluster.group("PRIMARY", on=primary)
+        online = group and (group.node, group.state) == (primary.name, "Online")
+        return online and "f" == sql(primary, "select pg_is_in_recovery()")
+
+    wait_until(leads, f"{primary.name} is the primary", limit_s=120)
+    assert "INSERT 0 1" == sql(primary, f"insert into numbers values ({number})")
+    expected = [str(each + 1) for each in range(number)]
+    for node in (primary, *standbys):
+        wait_until(lambda node=node: sql(node, "table numbers order by n").split() == expected, f"{node.name} has all")
+    for node in standbys:
+        wait_until(lambda node=node: 900 < score(cluster, node) <= 1000, f"{node.name} is a candidate")
+
+
+def score(cluster, node):
+    return int(attribute(cluster, node, "master-pgsqld") or -1)
+
+
+def test_switchover_and_crash_recovery(cluster):
+    first, second, third = cluster.lab.nodes
+    write(cluster, 1, first, second, third)
+
+    cluster.command("group", "PRIMARY", f"/moveto:{second.name}", "/wait:90")
+    write(cluster, 2, second, first, third)
+
+    third.crash()
+    write(cluster, 3, second, first)
+    restart(cluster, third)
+    write(cluster, 4, second, first, third)
+
+    shell(second, f"kill -KILL $(head -1 {DATA}/postmaster.pid)")
+    write(cluster, 5, second, first, third)
+
+
+def test_the_most_advanced_standby_wins_against_the_highest_score(cluster):
+    first, behind, ahead = cluster.lab.nodes
+    write(cluster, 1, first, behind, ahead)
+    shell(first, f"sed -i '1i host replication all {behind.address}/32 reject' {DATA}/pg_hba.conf")
+    sql(first, "select pg_reload_conf()")
+    disconnect = f"select pg_terminate_backend(pid) from pg_stat_replication where application_name = '{behind.name}'"
+    wait_until(lambda: not sql(first, disconnect) and score(cluster, behind) < 0, "the standby is disconnected")
+    write(cluster, 2, first, ahead)
+    # Scores are as old as the primary's last monitor action. These say that the standby which is behind is the best.
+    cluster.command("res", "pgsqld", "/prop", "LooksAlivePollInterval=3600000", "IsAlivePollInterval=3600000")
+    wait_until(lambda: "pgsqlms" not in first.run("ps", "-e").stdout, "the last monitor action has ended")
+    cluster.command("node", behind.name, "/setattribute:master-pgsqld=1000")
+    cluster.command("node", ahead.name, "/setattribute:master-pgsqld=990")
+
+    first.crash()
+
+    wait_until(lambda: f"{ahead.name} is the best candidate" in cluster.command("events", on=ahead), "the election")
+    cluster.command("res", "pgsqld", "/prop", "LooksAlivePollInterval=5000", on=ahead)
+    write(cluster, 3, ahead, behind)
+
+    restart(cluster, first)
+    wait_until(lambda: "Rebuild it as a standby" in cluster.command("explain", "PGSQL"), "the old primary is refused")
+    assert "" == sql(first, "select 1")
+    cluster.command("res", "pgsqld", f"/removeowner:{first.name}")
+    clone(first, ahead)
+    cluster.command("res", "pgsqld", f"/addowner:{first.name}")
+    write(cluster, 4, ahead, behind, first)
+
+
+def test_a_primary_without_quorum_stops_and_is_replaced(cluster):
+    first, *others = cluster.lab.nodes
+    write(cluster, 1, first, *others)
+
+    first.mute()
+
+    def primaries():
+        return [node for node in others if "f" == sql(node, "select pg_is_in_recovery()")]
+
+    wait_until(primaries, "a standby is promoted", limit_s=120)
+    assert "" == sql(first, "select 1")
+    (primary,) = primaries()
+    write(cluster, 2, primary, *(node for node in others if node is not primary))
+    first.heal()
+    cluster.wait_all_up()
