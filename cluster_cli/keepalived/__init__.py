@@ -1,0 +1,69 @@
+"""Import of keepalived.conf (docs/getting-started/from-keepalived.md).
+
+The translation marks each statement that it reads. Any other is reported, unless :mod:`.keywords` lists it as
+irrelevant, so an unknown keyword never changes the meaning silently.
+"""
+
+from __future__ import annotations
+
+import re
+import socket
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from cluster_cli.keepalived.instances import translate_instances
+from cluster_cli.keepalived.keywords import report_unread
+from cluster_cli.keepalived.plan import Plan
+from cluster_cli.keepalived.preference import rank_by_priority, rank_by_state
+from cluster_cli.keepalived.syntax import Reader, refusal, short_name
+from cluster_cli.keepalived.virtual_servers import report_virtual_servers
+from cluster_cli.session import CommandFailed
+
+_SIGNATURE = re.compile(
+    r"^[^\S\n]*(@\S+\s+)?(global_defs|vrrp_(instance|script|sync_group|track_process)|virtual_server(_group)?"
+    r"|static_ipaddress|include[rmwba]?)[\s{]",
+    re.MULTILINE,
+)
+
+
+def is_keepalived(text: str) -> bool:
+    """Return whether the text looks like a keepalived.conf."""
+    return not text.lstrip().startswith("<") and bool(_SIGNATURE.search("\n".join(text.splitlines())))
+
+
+def translate(text: str, path: Path | None = None, cluster_nodes: Sequence[str] = (), node: str | None = None) -> Plan:
+    """Translate the file of one node. ``path`` is None for standard input. Raises CommandFailed."""
+    if node and cluster_nodes and not _named(node, cluster_nodes):
+        raise CommandFailed(87, f"There is no node {node}; the nodes are: {', '.join(cluster_nodes)}.", "bad-argument")
+    survey = Reader("")
+    router = survey.survey(text, path)
+    guesses = (_named(each, cluster_nodes) for each in (node or router, socket.gethostname()))
+    own = next(filter(None, guesses), node or "")
+    if survey.conditions and not own:
+        where = next(iter(survey.conditions.values()))
+        raise refusal(where, "the @ conditions depend on the node; name one with /node:NAME")
+    plan = _translate_for(own, text, path)
+    conditional = [each for each in cluster_nodes if _named(each, survey.conditions)]
+    for name, where in survey.conditions.items():
+        if not _named(name, [own, *cluster_nodes]):
+            plan.report(where, f"@{name} names no node of this cluster; write the node's name instead")
+    if conditional:
+        rank_by_priority(plan, own, {each: _translate_for(each, text, path) for each in cluster_nodes})
+    else:
+        rank_by_state(plan, own, cluster_nodes)
+    if plan.groups and len(cluster_nodes) == 2:
+        plan.note("Unlike VRRP, two nodes need a witness or a quorum disk. Without one, losing either stops both.")
+    return plan
+
+
+def _translate_for(node: str, text: str, path: Path | None) -> Plan:
+    root, plan = Reader(node).read(text, path), Plan()
+    translate_instances(root, plan)
+    report_virtual_servers(root, plan)
+    report_unread(root, plan)
+    return plan
+
+
+def _named(name: str, names: Iterable[str]) -> str:
+    """Find a host name, ignoring its case and domain."""
+    return next((each for each in names if short_name(each) == short_name(name)), "")

@@ -1,0 +1,130 @@
+"""The result of translating keepalived.conf, as changes for the cluster and as text for the user."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from clussvc.model.security.secrets import masked_text
+
+Properties = Mapping[str, str | list[str]]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PlannedResource:
+    """A resource to create."""
+
+    name: str
+    type: str
+    private: Mapping[str, str]
+    needs: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Election:
+    """What one node's file says about the choice of the VRRP master."""
+
+    priority: int
+    is_master: bool
+    preempts: bool
+    delay_s: int
+
+
+@dataclass(slots=True, kw_only=True)
+class PlannedGroup:
+    """A group of addresses, or the parallel group of one check."""
+
+    name: str
+    where: str
+    resources: list[PlannedResource] = field(default_factory=list)
+    common: dict[str, str | list[str]] = field(default_factory=dict)
+    preferred: list[str] = field(default_factory=list)
+    election: Election | None = None
+
+
+@dataclass(slots=True)
+class Plan:
+    """The groups, with each check before the groups that depend on it, and the messages."""
+
+    groups: list[PlannedGroup] = field(default_factory=list)
+    untranslated: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+    _names: set[str] = field(default_factory=set)
+
+    def report(self, where: str, problem: str) -> None:
+        """Record something that is lost or changes its meaning."""
+        if (line := f"{where}: {problem}") not in self.untranslated:
+            self.untranslated.append(line)
+
+    def note(self, text: str) -> None:
+        """Record a difference that the administrator should know of."""
+        if text not in self.notes:
+            self.notes.append(text)
+
+    def new_name(self, wanted: str) -> str:
+        """Reserve a name. Unlike those of keepalived, names are case-insensitive and shared by all kinds of block."""
+        name, number = wanted, 1
+        while name.casefold() in self._names:
+            name = f"{wanted}-{(number := number + 1)}"
+        self._names.add(name.casefold())
+        return name
+
+    def changes(self) -> Iterator[Sequence[Any]]:
+        """Yield the changes that create everything, offline."""
+        for group in self.groups:
+            yield "Group", "create", group.name, None
+            if group.common:
+                yield "Group", "set_properties", group.name, _assigned(group.common), []
+            for each in group.resources:
+                yield "Resource", "create", each.name, each.type, group.name, False, [], _assigned(each.private)
+                yield from (("Resource", "add_dependency", each.name, needed) for needed in each.needs)
+            if group.preferred:
+                yield "Group", "set_owners", group.name, group.preferred
+
+    def lines(self) -> Iterator[str]:
+        """Yield a description of what would be created, and of what would not."""
+        for group in self.groups:
+            owners = f"preferably on {' '.join(group.preferred)}" if group.preferred else ""
+            yield ", ".join(filter(None, (f"Group {group.name}", owners, _shown(group.common))))
+            yield from (f"  {each.name}: {each.type} {_shown(each.private)}" for each in group.resources)
+        for title, messages in (("Notes:", self.notes), ("Not translated:", self.untranslated)):
+            if messages:
+                yield from ("", title, *(f"  {each}" for each in messages))
+
+    def data(self) -> dict[str, Any]:
+        """Return the plan for JSON output."""
+        groups = [
+            {
+                "name": group.name,
+                "common": _masked(group.common),
+                "preferred_owners": group.preferred,
+                "resources": [
+                    {"name": each.name, "type": each.type, "private": _masked(each.private), "needs": [*each.needs]}
+                    for each in group.resources
+                ],
+            }
+            for group in self.groups
+        ]
+        return {"groups": groups, "notes": self.notes, "not_translated": self.untranslated}
+
+
+def _parts(value: str | list[str]) -> list[str]:
+    return [value] if isinstance(value, str) else value
+
+
+def _masked(values: Properties) -> dict[str, str]:
+    return {name: masked_text(",".join(_parts(value)), is_value=True) for name, value in values.items()}
+
+
+def _shown(values: Properties) -> str:
+    return " ".join(f"{name}={shlex.quote(text)}" for name, text in _masked(values).items())
+
+
+def _assigned(values: Properties) -> list[dict[str, Any]]:
+    """Convert properties to the wire format of the API."""
+    return [
+        {"name": name, "text": ",".join(_parts(value)), "parts": _parts(value), "format": None}
+        for name, value in values.items()
+    ]
