@@ -9,9 +9,10 @@ from typing import Final
 
 from clussvc.admin.views.dto import Plain
 from clussvc.global_update.updates import Batch, NodeFenced, RecordFencing, Update
-from clussvc.membership.fencing import fence_levels, level_name
+from clussvc.membership.fencing import level_name
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
+from clussvc.model.fence_levels import disabled_devices, fence_levels
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_property
@@ -40,6 +41,8 @@ def device_of(config: Config, device: FenceDevice) -> Plain:
         "timeout_ms": device.timeout_ms,
         "verify": device.verify,
         "description": device.description,
+        "enabled": device.enabled,
+        "usable": any(device in level for level in fence_levels(config, device.node)),
     }
 
 
@@ -198,6 +201,7 @@ def fence_manually(access: ClusterAccess, config: Config, node: Node, author: Au
         because = f"fence device {name} powered it off at an administrator's request"
         down = NodeFenced(node=node.id, incarnation=node.incarnation, because=because)
         return Fenced(node=node.name, level=name, update=down if node.up else Batch(updates=()))
+    failures += [f"{each.name}: it is disabled (Enabled=0)" for each in disabled_devices(config, node.id)]
     message = (
         f"Node {node.name} could not be fenced: {'; '.join(failures)}. Power it off yourself and confirm that with "
         f"'cluster node {node.name} /confirmdown'."
@@ -229,7 +233,7 @@ def _becomes_unreachable(access: ClusterAccess, config: Config, node: Node) -> b
 
 
 def node_notes(config: Config, node: Node, wall_ms: int) -> list[str]:
-    """Return notes about the node's quarantine and fencing failure, as sentences without the full stop."""
+    """Return notes about the node's quarantine and fencing, as sentences without the full stop."""
     notes: list[str] = []
     if node.quarantined_until_ms > wall_ms:
         left_s = (node.quarantined_until_ms - wall_ms) // 1_000 + 1
@@ -242,4 +246,7 @@ def node_notes(config: Config, node: Node, wall_ms: int) -> list[str]:
             f"Node {node.name} could not be fenced: {node.fence_failure}; if it is powered off, confirm that with "
             f"'cluster node {node.name} /confirmdown'"
         )
+    elif (disabled := disabled_devices(config, node.id)) and not fence_levels(config, node.id):
+        names = ", ".join(each.name for each in disabled)
+        notes.append(f"Node {node.name} cannot be fenced, because of its disabled fence devices: {names}")
     return notes

@@ -25,6 +25,7 @@ from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down
 from clussvc.membership.rate_limit import RateLimiter
 from clussvc.membership.stall_grace import StallGrace
 from clussvc.model.config import Config
+from clussvc.model.fence_levels import is_fenced_when_lost
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.states import NodePhase
 from clussvc.quorum.virtual_voter import is_virtual_voter
@@ -144,7 +145,7 @@ class CoordinatorRole:
     def _delays_fencing(self, config: Config, node: NodeId) -> bool:
         """Return whether a silent node has fence devices, and all of its groups are still waiting for it."""
         silent_ms, timing = self._context.table.silent_ms(node, self._context.now_ms), self._context.timing
-        if silent_ms is None or not config.fence_devices_of(node):
+        if silent_ms is None or not is_fenced_when_lost(config, node):
             return False
         delay_ms = fencing_delay_ms(config, node)
         return delay_ms > 0 and silent_ms < timing.down_after_ms() + delay_ms

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
@@ -9,6 +10,7 @@ from typing import Any, Final
 from clussvc.groups.reporting.resilience import sites, tolerates_failure
 from clussvc.membership.connectivity import interface_states
 from clussvc.model.config import Config
+from clussvc.model.fence_levels import disabled_devices, fence_levels
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.failures import naming_node
 from clussvc.model.service_log.lines import format_duration, stamp
@@ -114,6 +116,7 @@ def node_findings(config: Config, answers: Answers) -> Iterator[Finding]:
         for device, reason in facts["mute_devices"].items():
             yield Finding(FAIL, "fencing", f"{node} cannot use {device}: {reason}", f"cluster fence {device} /priv")
     yield from reservation_findings(reachable)
+    yield from disabled_device_findings(config)
     fenced = {config.node_name(each.node) for each in config.fence_devices.values()}
     if unfenced := [node for node, facts in reachable.items() if not facts["self_fence"] and node not in fenced]:
         text = f"No fencing is configured for {', '.join(unfenced)}, so a resource that fails to stop cannot be fenced."
@@ -124,6 +127,18 @@ def node_findings(config: Config, answers: Answers) -> Iterator[Finding]:
         yield Finding(
             WARNING, "system", "A rolling upgrade is incomplete.", "Upgrade all nodes, then run: cluster /upgrade"
         )
+
+
+def disabled_device_findings(config: Config) -> Iterator[Finding]:
+    """Report disabled fence devices. They are a failure if they would block a failover."""
+    for node in config.nodes.values():
+        for device in disabled_devices(config, node.id):
+            level, text = WARNING, f"Fence device {device.name} is disabled, so {node.name} cannot be fenced"
+            if fence_levels(config, node.id):
+                text += f" by the devices with Order={device.order}"
+            elif config.fencing_required:
+                level, text = FAIL, f"{text}, and with FencingRequired=1 its groups cannot fail over"
+            yield Finding(level, "fencing", f"{text}.", f"cluster fence {shlex.quote(device.name)} /prop Enabled=1")
 
 
 def configuration_findings(

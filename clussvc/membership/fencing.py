@@ -10,6 +10,9 @@ By default fencing blocks nothing: the node can still be declared down for its s
 makes fencing required, the devices are retried indefinitely, until one succeeds or an administrator confirms that the
 node is down. Two coordinators may fence the same node at once, which is harmless.
 
+A level with a disabled device is skipped as a whole, because the other devices alone would leave the node powered.
+Disabling devices does not lift required fencing: a node without a usable level then waits for an administrator.
+
 If the coordinator itself is reachable but cannot stop its resources, the first other member fences it. A silent
 coordinator is left to the next coordinator.
 
@@ -25,7 +28,6 @@ cannot enter a fence race, and no fence delay is needed.
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
@@ -34,6 +36,7 @@ from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.membership.regroup import RESTART_GRACE_MS, observed_silence_ms, requests_readmission, waiting_ms
 from clussvc.model.config import Config, FenceDevice, Node
+from clussvc.model.fence_levels import disabled_devices, fence_levels, is_fenced_when_lost
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.states import NodePhase
 
@@ -65,11 +68,6 @@ class FenceOrder:
     ticket: int
     devices: tuple[FenceDevice, ...]
     reason: str
-
-
-def fence_levels(config: Config, node: NodeId) -> list[tuple[FenceDevice, ...]]:
-    """Return a node's devices grouped by Order, in the order in which the levels are tried."""
-    return [tuple(level) for _, level in itertools.groupby(config.fence_devices_of(node), lambda each: each.order)]
 
 
 def level_name(devices: Sequence[FenceDevice]) -> str:
@@ -148,7 +146,7 @@ class FenceCoordinator:
             attempt = self._attempts.get(member.id)
             if attempt is None:
                 reason = self._fence_reason(config, table, member, now_ms, silence=node == coordinator)
-                if not reason or not config.fence_devices_of(member.id):
+                if not reason or not is_fenced_when_lost(config, member.id):
                     continue
                 attempt = self._attempts[member.id] = _Attempt(incarnation=member.incarnation, reason=reason)
             order = self._next_order(config, table, member, attempt, now_ms)
@@ -264,7 +262,8 @@ class FenceCoordinator:
         levels = fence_levels(config, member.id)
         left = [level for level in levels if any(device.id not in attempt.tried for device in level)]
         if not left:
-            failures = "; ".join(attempt.failures) or "it no longer has a fence device"
+            disabled = (f"{each.name}: it is disabled" for each in disabled_devices(config, member.id))
+            failures = "; ".join([*attempt.failures, *disabled]) or "it no longer has a fence device"
             attempt.reported_failure = failures[:REASON_LENGTH_MAX]
             attempt.retry_ms = now_ms + RETRY_MS
             return None

@@ -13,6 +13,7 @@ from clussvc.global_update.updates import ClearQuarantine, NodeDown, NodeSettled
 from clussvc.membership.failure_quorum import FailureQuorum
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config, Node
+from clussvc.model.fence_levels import is_fenced_when_lost
 from clussvc.model.ids import NodeId
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import slowest_silence_ms
@@ -69,7 +70,11 @@ def _may_return(config: Config, table: HeartbeatTable, member: Node) -> bool:
 
     They do not if it is known to have stopped them, or if it is being fenced.
     """
-    if last_will_received(table, member) or withdrawal_received(table, member) or config.fence_devices_of(member.id):
+    if (
+        last_will_received(table, member)
+        or withdrawal_received(table, member)
+        or is_fenced_when_lost(config, member.id)
+    ):
         return False
     heartbeat = table.last(member.id)
     restarted = heartbeat is not None and heartbeat.boot > member.boot

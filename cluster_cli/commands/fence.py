@@ -77,6 +77,11 @@ def _table(session: Session, name: str | None, node: str | None = None, agent: s
         for one in session.call("Fence", "status", name)
         if node in (None, one["node"]) and agent in (None, one["agent"])
     ]
+    # Earlier releases report neither key.
+    if disabled := [one["name"] for one in devices if not one.get("enabled", True)]:
+        session.note(f"Disabled (Enabled=0): {', '.join(disabled)}.")
+    if skipped := [one["name"] for one in devices if one.get("enabled") and not one["usable"]]:
+        session.note(f"Not used, because a device with the same Order is disabled: {', '.join(skipped)}.")
     lines = render.FENCES.lines(
         (one["name"], one["node"], one["agent"], one["action"], one["order"]) for one in devices
     )

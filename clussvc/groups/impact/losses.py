@@ -13,6 +13,7 @@ from clussvc.groups.impact.values import Caution
 from clussvc.groups.planning.placement import constraining_resources, rejection
 from clussvc.groups.reporting.what_if import quorum_outlook
 from clussvc.model.config import Config, FenceDevice, Resource
+from clussvc.model.fence_levels import fence_levels
 from clussvc.model.ids import GroupId
 
 NAMES_MAX: Final = 10
@@ -60,9 +61,7 @@ def lost_redundancy(before: Config, after: Config, now: Forecast, then: Forecast
         if count < had[parent]:
             text = f"Group {after.groups[parent].name} would run on {count} instead of {had[parent]} nodes."
             yield Caution(code="redundancy-lost", text=text)
-    fenced = {each.node for each in before.fence_devices.values()} - {
-        each.node for each in after.fence_devices.values()
-    }
+    fenced = {node for node in before.nodes if fence_levels(before, node) and not fence_levels(after, node)}
     if unfenced := [each.name for each in after.nodes.values() if each.id in fenced]:
         yield Caution(code="redundancy-lost", text=f"No fence device would be left for {listed(unfenced)}.")
 

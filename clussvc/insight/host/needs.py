@@ -12,6 +12,7 @@ from clussvc.insight.host.facts import Needs, Port, ServerFile
 from clussvc.insight.host.server_files import CHECKED_SERVERS, server_files
 from clussvc.insight.host.servers import SERVERS
 from clussvc.model.config import Config, Node, Resource
+from clussvc.model.fence_levels import fence_levels
 from clussvc.model.resources.resource_type import claimed, complete_private
 from clussvc.resources.known_types import find_type
 
@@ -64,7 +65,7 @@ def node_needs(config: Config, node: Node, *, admin_port: int, watchdog: str, se
         servers=servers,
         files=tuple(dict.fromkeys(files)),
         watchdog=watchdog,
-        fenced=self_fence or any(each.node == node.id for each in config.fence_devices.values()),
+        fenced=self_fence or bool(fence_levels(config, node.id)),
     )
 
 

@@ -237,7 +237,7 @@ class NodeQueries:
         config, mute = self._access.config(), {}
         up = sorted({self._access.node_id(), *(each.id for each in config.nodes.values() if each.up)})
         for device in config.fence_devices.values():
-            if device.node == up[up.index(self._access.node_id()) - 1]:
+            if device.enabled and device.node == up[up.index(self._access.node_id()) - 1]:
                 try:
                     self._access.use_fence_device(device, "monitor", DEVICE_TIMEOUT_MS)
                 except ClusterError as error:

@@ -283,6 +283,28 @@ def test_silence_alone_counts_unless_fencing_is_required(required: bool) -> None
     assert [each.node for each in down] == ([] if required else [N3])
 
 
+def test_a_level_with_a_disabled_power_feed_is_skipped() -> None:
+    harness = running_cluster(device("a"), replace(device("b"), enabled=False), device("ipmi", order=200))
+    harness.run(2 * LAN.lease_ms)
+    harness.end(off=False)
+    harness.run(STEP_MS)
+    assert [["ipmi"]] == [[each.name for each in order.devices] for order in harness.orders]
+    assert ["ipmi: it said no; b: it is disabled"] == [each.because for each in harness.updates()]
+
+
+@pytest.mark.parametrize("required", [False, True])
+def test_disabling_a_device_does_not_lift_required_fencing(required: bool) -> None:
+    harness = running_cluster(replace(device("ipmi"), enabled=False), required=required)
+    assert [] == harness.run(2 * LAN.silence_ms())
+    voters = FailureQuorum(voters=harness.config.voters)
+    down = declare_down(harness.config, harness.coordinator, node=N1, failure_quorum=voters, now_ms=harness.now_ms)
+    assert ([] if required else [N3]) == [each.node for each in down]
+    assert (["ipmi: it is disabled"] if required else []) == [each.because for each in harness.updates()]
+
+    harness.config = configured(device("ipmi"), required=required)
+    assert 1 == len(harness.run(RETRY_MS))
+
+
 def test_required_fencing_needs_a_device() -> None:
     """Otherwise the cluster would wait forever for a node that cannot be fenced."""
     harness = running_cluster(device("ipmi", node=N2), required=True)

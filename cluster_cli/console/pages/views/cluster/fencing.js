@@ -8,6 +8,11 @@ import { addFenceDevice, editFenceParameters } from "./fence-forms.js";
 import { confirmDown, fenceNow } from "./node-actions.js";
 import { entry } from "./parts.js";
 
+// The name of a device, with the reason if it is not used.
+export function fenceDeviceName({ name, enabled, usable }) {
+  return h("span", h("bdi", name), !usable && h("span.muted", enabled ? " (level disabled)" : " (disabled)"));
+}
+
 function test(name) {
   showDialog(`Test of ${name}`, async () => {
     const { problem, from } = await query("Fence", "test", name);
@@ -24,11 +29,14 @@ function deviceActions(device, nodes, local) {
   const target = nodes.find((each) => each.name === device.node);
   const testing = { label: "Test", icon: "check", run: () => test(name) };
   if (!may("administrator")) return [testing];
+  const verb = device.enabled ? "Disable" : "Enable";
+  const canFence = device.usable && target?.runs && target.name !== local;
   return [
     testing,
     { label: "Edit", icon: "edit", run: () => editFenceParameters(device) },
     { label: "Action, order and timeout", icon: "edit", run: () => editProperties("fence", name) },
-    target?.runs && target.name !== local && { ...fenceNow(target.name), label: `Fence ${target.name}` },
+    entry(verb, "edit", `${verb} ${name}`, ["fence", named(name), "/prop", `Enabled=${Number(!device.enabled)}`]),
+    canFence && { ...fenceNow(target.name), label: `Fence ${target.name}` },
     entry("Delete", "trash", `Delete ${name}`, ["fence", named(name), "/delete"], { danger: true }),
   ];
 }
@@ -52,7 +60,7 @@ function waitingNode({ name }) {
 // `nodes` come from nodesOf(), and `local` is the node that serves the console.
 export function fencingCard(devices, nodes, local, isRequired) {
   const line = (device) => [
-    [h("bdi", device.name), h("div.muted", h("bdi", device.description))],
+    [fenceDeviceName(device), h("div.muted", h("bdi", device.description))],
     nodeLink(device.node),
     h("span.mono", device.agent),
     device.action === "off" ? "Power off" : "Reboot",

@@ -114,7 +114,7 @@ export function nodeActions(node, local, devices) {
     { label: "Site and private properties", icon: "edit", run: () => editSite(name) },
     runs && name !== local && entry("Restart service", "restart", `Restart ${name}`, words(name, "/restart"), RESTART),
     runs && stop(name, name === local),
-    runs && name !== local && devices.some((each) => each.node === name) && fenceNow(name),
+    runs && name !== local && devices.some((each) => each.node === name && each.usable) && fenceNow(name),
     node.unreachable && confirmDown(name),
     state === "Down" && evict(name),
   ];

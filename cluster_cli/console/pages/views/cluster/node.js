@@ -12,6 +12,7 @@ import { actionBar } from "../groups/actions.js";
 import { editableCard } from "../groups/details.js";
 import { addressesOf, none, replicationOf, stateBadge } from "../groups/status.js";
 import { chartsCard } from "./charts.js";
+import { fenceDeviceName } from "./fencing.js";
 import { nodeActions, nodesOf } from "./node-actions.js";
 import { attributesCard } from "./node-attributes.js";
 import { rolesOf } from "./nodes.js";
@@ -44,7 +45,7 @@ function figures(node, { status, devices }, isCurrent) {
     }),
     stat("Quorum vote", status.voter ? "Yes" : "No", { href: "#quorum" }),
     stat("Fencing", fenced.length ? plural(fenced.length, "device") : "No device", {
-      detail: fenced.length > 0 && joined(fenced.map((each) => h("bdi", each.name))),
+      detail: fenced.length > 0 && joined(fenced.map(fenceDeviceName)),
       href: "#quorum",
     }),
   );

@@ -6,6 +6,7 @@ import { actionBar } from "../groups/actions.js";
 import { none } from "../groups/status.js";
 import { addNodeButton } from "./add-node.js";
 import { chartsCard } from "./charts.js";
+import { fenceDeviceName } from "./fencing.js";
 import { nodeActions, nodesOf } from "./node-actions.js";
 import { addressList, problemsWhere, stateBadges } from "./parts.js";
 
@@ -19,7 +20,7 @@ export function rolesOf(name, { node, coordinator, holds_quorum: isCurrent }) {
 function nodeTable({ cluster, health }, statuses, devices) {
   const line = (node) => {
     const { name, state, addresses, groups } = node;
-    const fenced = devices?.filter((each) => each.node === name).map((each) => h("div", h("bdi", each.name)));
+    const fenced = devices?.filter((each) => each.node === name).map((each) => h("div", fenceDeviceName(each)));
     return [
       [nodeLink(name), h("div.muted", rolesOf(name, cluster))],
       stateBadges({ ...node, stopping: statuses.find((each) => each.name === name)?.stopping }),
