@@ -50,6 +50,7 @@ nav:
       - getting-started/installation.md
       - getting-started/lab.md
       - getting-started/from-pacemaker.md
+      - getting-started/pacemaker-takeover.md
       - getting-started/from-patroni.md
       - getting-started/from-windows.md
   - Concepts:

@@ -20,6 +20,7 @@ from clussvc.resources.known_types import find_type
 
 ProbeResults = Mapping[NodeId, Mapping[ResourceId, Activity]]
 """The probe results of each node that answered."""
+ADOPT_RUNNING = "AdoptRunning"
 _WEAK = (Evidence.REPORTED, Evidence.CLAIMED)
 
 
@@ -61,6 +62,11 @@ def _is_active(config: Config, resource: Resource) -> bool:
     return running and config.groups[resource.group].owned is not None
 
 
+def adopts(resource: Resource) -> bool:
+    """Return whether the resource takes over a running service instead of stopping it first."""
+    return any(key.casefold() == ADOPT_RUNNING.casefold() and one in (1, "1") for key, one in resource.private.items())
+
+
 def managed_on(config: Config, resource: Resource) -> set[NodeId | None]:
     """Return the nodes on which the cluster runs the resource, or is starting or stopping it."""
     everywhere = (resource, *resource_instances(config, resource))
@@ -72,13 +78,16 @@ def probed_on(config: Config, resource: Resource) -> list[NodeId]:
     return [node for node in config.nodes if resource.possible_owners is None or node in resource.possible_owners]
 
 
+def is_exclusive(config: Config, resource: Resource) -> bool:
+    """Return whether the resource, or its primary role, may be active on one node only."""
+    return not config.groups[resource.group].parallel or any(primary_resources_of(config, resource))
+
+
 def probe_for(config: Config, resource: Resource, node: NodeId) -> ResourceProbe | None:
-    """Build the probe request for a resource. Return None if it is incomplete or may run on any number of nodes."""
+    """Build the probe request for a resource. Return None if it is incomplete."""
     info, group = find_type(config, resource.type), config.groups[resource.group]
     values = resource.effective_private
     if info is None or missing_values(info, values):
-        return None
-    if group.parallel and not any(primary_resources_of(config, resource)):
         return None
     return ResourceProbe(
         resource=resource.id,
@@ -87,7 +96,7 @@ def probe_for(config: Config, resource: Resource, node: NodeId) -> ResourceProbe
         type=info.name,
         values=complete_private(info, values),
         providers=providers_of(config, resource, node),
-        copies=len(probed_on(config, resource)) if group.parallel else 0,
+        copies=len(probed_on(config, resource)) if group.parallel and is_exclusive(config, resource) else 0,
     )
 
 
@@ -149,9 +158,9 @@ def _conflict(config: Config, resource: Resource, node: NodeId, activity: Activi
         text = f"{resource.name!r} may already be active on {name}: {detail}."
         return Conflict(node=name, text=text, remedy="If that is the same service, stop it.", blocks=False)
     text = f"{resource.name!r} is already active on {name}, outside the cluster: {detail}."
-    adopts = any(key.casefold() == "adoptrunning" and value in (1, "1") for key, value in resource.private.items())
     if activity.replaceable and node in _targets(config, resource):
-        remedy = f"The cluster {'takes it over' if adopts else 'stops it first'} when the resource starts there."
+        action = "takes it over" if adopts(resource) else "stops it first"
+        remedy = f"The cluster {action} when the resource starts there."
         return Conflict(node=name, text=text, remedy=remedy, blocks=False, group=resource.group, replaceable=True)
     remedy = f"Stop it on {name} and make sure that it does not start at boot."
     group = config.groups[resource.group]

@@ -40,6 +40,10 @@ def run(invocation: Invocation, session: Session) -> Screen:
             from cluster_cli.commands.lifecycle import whole_cluster
 
             return getattr(whole_cluster, action.name)(invocation, session)  # type: ignore[no-any-return]
+        case "adopt":
+            from cluster_cli.commands import adoption
+
+            return adoption.adopt(invocation, session)
         case "create":
             return _create(invocation, session)
         case "join":

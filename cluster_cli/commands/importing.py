@@ -1,39 +1,161 @@
-"""``cluster import``: migrate a Pacemaker configuration."""
+"""``cluster import``: migrate a Pacemaker or keepalived configuration."""
 
 from __future__ import annotations
 
+import bz2
+import io
+import re
+import sys
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from pathlib import Path
+from typing import Any, Final, Protocol
 
+from clussvc.admin.client import CommandRefused
+from clussvc.model.errors import ClusterError
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.user_input.text import read_text
 from cluster_cli import pacemaker
 from cluster_cli.grammar.syntax import Invocation
+from cluster_cli.pacemaker import fencing, formats
+from cluster_cli.pacemaker.plan import ImportPlan
 from cluster_cli.render import Screen
-from cluster_cli.session import CommandFailed, Session
+from cluster_cli.session import CHANGES_AT_ONCE, CommandFailed, Session
 
-FILE_BYTES_MAX = 16 << 20
+FILE_BYTES_MAX: Final = 16 << 20
+"""The limit for the input, both before and after decompression."""
+
+
+class Plan(Protocol):
+    """A translated configuration."""
+
+    untranslated: list[str]
+    """What is left out. The import is complete if this is empty."""
+
+    def lines(self) -> Iterator[str]:
+        """Yield the preview, without secrets."""
+
+    def data(self) -> dict[str, Any]:
+        """Return the preview for JSON output."""
+
+    def changes(self) -> Iterator[Sequence[Any]]:
+        """Yield the changes for ``Session.change_many``."""
+
+
+@dataclass(slots=True, kw_only=True)
+class _Target:
+    """The cluster that receives the import. A preview also works without one."""
+
+    session: Session
+    nodes: Sequence[str] = ()
+    level: int = LEVEL_MAX
+    unchecked: str = ""
+    """Why it cannot check changes in advance."""
+
+    def refusal(self, changes: Sequence[Sequence[Any]]) -> CommandRefused | None:
+        """Run the checks of the real import, and change nothing."""
+        try:
+            if changes and not self.unchecked:
+                self.session.call("Configuration", "suppose", [[*each[:2], [*each[2:]], {}] for each in changes])
+        except CommandRefused as refused:
+            if refused.report.code != "access-denied":
+                return refused
+            self.unchecked = "that needs the role administrator"
+        return None
 
 
 def run(invocation: Invocation, session: Session) -> Screen:
-    """Show how a Pacemaker configuration translates. With /yes, create its groups and resources, offline."""
+    """Show how a configuration translates. With /yes, create its groups offline and its fence devices disabled."""
     if invocation.name is None:
-        raise CommandFailed(87, "Give a file: cluster import FILE.xml", "bad-argument")
-    try:
-        with Path(invocation.name).open("rb") as file:
-            text = file.read(FILE_BYTES_MAX + 1)
-    except OSError as error:
-        raise CommandFailed(2, f"{invocation.name} cannot be read: {error.strerror}.", "file-unreadable") from error
-    if len(text) > FILE_BYTES_MAX:
-        raise CommandFailed(87, f"{invocation.name} is larger than {FILE_BYTES_MAX >> 20} MiB.", "bad-argument")
-    try:
-        found = pacemaker.translate(read_text(text))
-    except ValueError as error:
-        raise CommandFailed(87, f"{invocation.name} cannot be used: {error}.", "bad-argument") from error
-    lines = [*found.lines(), *found.fencing_lines()]
-    if not found.groups:
+        raise CommandFailed(87, "Give a file, or - for standard input: cluster import FILE", "bad-argument")
+    text, creates = _read(invocation.name), invocation.has("yes") and not session.whatif
+    target = _target(session, required=creates or session.whatif)
+    plan = _translate(text, invocation, target)
+    lines, data, changes = [*plan.lines()], plan.data(), [*plan.changes()]
+    if isinstance(plan, ImportPlan):
+        lines += fencing.fencing_lines(plan)
+        data["fencing"]["devices"] = fencing.planned_devices(plan)
+    # One request is atomic. Several are checked first, so that a refusal does not leave half of the groups.
+    refused = target.refusal(changes) if not creates or len(changes) > CHANGES_AT_ONCE else None
+    if refused is not None and (creates or session.whatif):
+        raise refused
+    verdict = "incomplete: see 'Not translated' above" if plan.untranslated else "complete"
+    lines += ["", f"The translation is {verdict}."]
+    if not changes:
         lines.append("Nothing in it can be imported.")
-    elif invocation.has("yes"):
-        session.change_many([*found.changes()])
-        lines += ["", "The groups were created and are offline. Start one with: cluster group NAME /online"]
+    elif creates:
+        if plan.untranslated and session.on_risk == "refuse":
+            session.accept_risks(["The translation is incomplete; --dry-run lists what is missing."])
+        session.change_many(changes)
+        lines.append("The groups were created and are offline. Start one with: cluster group NAME /online")
+        if isinstance(plan, ImportPlan):
+            lines.append("To take over services that are still running, use instead: cluster /adopt")
+    elif refused is not None:
+        lines.append(f"Nothing was changed. The cluster would refuse the import: {_reason(refused)}")
     else:
-        lines += ["", "Nothing was changed. Repeat the command with /yes to create these groups, offline."]
-    return Screen(text="\n".join(lines), data=found.data())
+        lines += [f"It was not checked against a cluster, because {target.unchecked}."] if target.unchecked else []
+        advice = "" if session.whatif else " Repeat the command with /yes to create these groups, offline."
+        lines.append(f"Nothing was changed.{advice}")
+    data |= {"complete": not plan.untranslated, "changed": creates and bool(changes)}
+    data |= {"checked": creates or not target.unchecked, "refused": refused and _reason(refused)}
+    return Screen(text="\n".join(lines).lstrip("\n"), data=data)
+
+
+def _target(session: Session, *, required: bool) -> _Target:
+    try:
+        version = session.call("Cluster", "version")
+        nodes = [each["name"] for each in session.call("Node", "status")]
+    except ClusterError:
+        if session.target == "config":
+            session.note("'config' was read as the name of a cluster; did you mean 'cluster config import-from'?")
+        if required:
+            raise
+        return _Target(session=session, unchecked="none could be reached")
+    unchecked = "" if "level" in version else "the answering node runs an earlier release"
+    return _Target(session=session, nodes=nodes, level=version.get("level", 0), unchecked=unchecked)
+
+
+def _translate(text: str, invocation: Invocation, target: _Target) -> Plan:
+    converted = formats.to_cib(text)
+    if invocation.has("node"):
+        raise CommandFailed(87, "/node applies only to a keepalived.conf; leave it out.", "bad-argument")
+    plan = pacemaker.translate(converted.xml, target.nodes, target.level)
+    plan.untranslated[:0] = converted.problems
+    plan.notes[:0] = converted.notes
+    if plan.fence_changes and target.level < 2:
+        fencing.leave_devices_out(plan, "they cannot be disabled below functional level 2; run 'cluster /upgrade'")
+    elif refused := target.refusal(plan.fence_changes):
+        fencing.leave_devices_out(plan, _reason(refused))
+    return plan
+
+
+def _reason(refused: CommandRefused) -> str:
+    return re.sub(r" (This is change \d+ of .*|Nothing was changed\.)$", "", refused.report.message)
+
+
+def _read(name: str) -> str:
+    """Read a file or standard input, which may be compressed with bzip2."""
+    shown = "Standard input" if name == "-" else name
+    try:
+        if name == "-":
+            data = sys.stdin.buffer.read(FILE_BYTES_MAX + 1) if sys.stdin else b""
+        else:
+            with Path(name).open("rb") as file:
+                data = file.read(FILE_BYTES_MAX + 1)
+    except OSError as error:
+        raise CommandFailed(2, f"{shown} cannot be read: {error.strerror}.", "file-unreadable") from error
+    if data.startswith(b"BZh") and len(data) <= FILE_BYTES_MAX:
+        try:
+            with bz2.open(io.BytesIO(data)) as unpacked:
+                data = unpacked.read(FILE_BYTES_MAX + 1)
+        except (OSError, EOFError) as error:
+            raise CommandFailed(87, f"{shown} is a damaged bzip2 file; copy it again.", "bad-argument") from error
+    if len(data) > FILE_BYTES_MAX:
+        remedy = "Of a CIB, 'cibadmin --query --scope configuration' is enough."
+        raise CommandFailed(87, f"{shown} is larger than {FILE_BYTES_MAX >> 20} MiB. {remedy}", "bad-argument")
+    if data.startswith((b"\x1f\x8b", b"\xfd7zXZ", b"PK\x03\x04")) or data[257:263] in (b"ustar\0", b"ustar "):
+        raise CommandFailed(87, f"{shown} is an archive; unpack it, and import the cib.xml in it.", "bad-argument")
+    try:
+        return read_text(data)
+    except ValueError as error:
+        raise CommandFailed(87, f"{shown} cannot be used: {error}.", "bad-argument") from error

@@ -103,6 +103,8 @@ config set Description=again
 config undo LAST
 config rollback FIRST --force
 config unset Description
+config adopt
+config import-from old.crm --force
 log set --level debug --size 16MiB
 events list --since 2020-01-01 --until 1min30s -n 5
 availability show --since 7d
@@ -152,7 +154,8 @@ def run(access, tmp_path, monkeypatch):
         yield lambda line, **more: runner.invoke(main, shlex.split(line), catch_exceptions=False, **more)
 
 
-def test_every_command_works_and_a_dry_run_changes_nothing(run, access):
+def test_every_command_works_and_a_dry_run_changes_nothing(run, access, tmp_path):
+    (tmp_path / "old.crm").write_text("primitive imported systemd:nginx")
     cursors = []
     for typed in TOUR.strip().splitlines():
         if "config set" in typed or "LAST" in typed:

@@ -8,13 +8,15 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc import codec
+from clussvc.constraints.dependencies import instances_or_self, is_wanted
 from clussvc.global_update import updates
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.object_values import secret_texts
 from clussvc.groups import probing
+from clussvc.groups.adoption import Adoption, plan_adoption
 from clussvc.groups.probing import Conflict
 from clussvc.insight.findings import FAIL, PASS, WARNING, Finding
-from clussvc.model.config import Config, Resource
+from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.reports import Report
 from clussvc.model.resources.probes import PROBE_TOPIC, Activity, ResourceProbe
@@ -70,20 +72,56 @@ def with_probes(access: ClusterAccess, groups: Collection[GroupId], others: Sequ
     ]
 
 
+def find_adoption(access: ClusterAccess, named: Sequence[Group]) -> Adoption:
+    """Probe the offline groups among ``named``, or among all groups if it is empty, and plan their adoption."""
+    config = access.config()
+    chosen = dict.fromkeys(each.instance_of or each.id for each in named or config.groups.values())
+    groups = [
+        group
+        for key in chosen
+        if (group := config.groups.get(key))
+        and not any(is_wanted(config, each) for each in instances_or_self(config, group))
+    ]
+    unreachable: dict[str, str] = {}
+    merged: dict[NodeId, dict[ResourceId, Activity]] = {}
+    resources = [each for group in groups for each in config.resources_of(group.id)]
+    for _, answers in _results(access, config, resources, unreachable):
+        for node, found in answers.items():
+            merged.setdefault(node, {}).update(found)
+    if unreachable:
+        remedy = "Every possible owner must be up."
+        return Adoption(problems=[f"{name} was not probed: {reason}. {remedy}" for name, reason in unreachable.items()])
+    return plan_adoption(config, groups, merged)
+
+
 def _probe(
     access: ClusterAccess, config: Config, resources: Sequence[Resource]
 ) -> tuple[list[Conflict], list[Conflict]]:
     """Return the conflicts that the nodes found, and a warning for each node that did not answer."""
-    probes = [probe for each in resources if (probe := probing.probe_for(config, each, access.node_id()))]
-    found: list[Conflict] = []
     unreachable: dict[str, str] = {}
+    exclusive = [each for each in resources if probing.is_exclusive(config, each)]
+    results = _results(access, config, exclusive, unreachable)
+    found = [each for probed, answers in results for each in probing.conflicts(config, probed, answers)]
+    remedy = "Make sure that the services do not run there."
+    unprobed = [
+        Conflict(node=name, text=f"{name} was not probed for running services: {reason}.", remedy=remedy, blocks=False)
+        for name, reason in unreachable.items()
+    ]
+    return list(probing.with_alternatives(config, found)), unprobed
+
+
+def _results(
+    access: ClusterAccess, config: Config, resources: Sequence[Resource], unreachable: dict[str, str]
+) -> Iterator[tuple[list[Resource], probing.ProbeResults]]:
+    """Yield the resources and the answers of each request. Nodes that do not answer are added to ``unreachable``."""
+    probes = [probe for each in resources if (probe := probing.probe_for(config, each, access.node_id()))]
     deadline_s = time.monotonic() + TIMEOUT_S
     for some in _batches(probes):
         probed = [config.resources[each.resource] for each in some]
         owners = {each.id: probing.probed_on(config, each) for each in probed}
         names = {config.node_name(node): node for nodes in owners.values() for node in nodes}
         if time.monotonic() > deadline_s:
-            unreachable = {**dict.fromkeys(names, "the time ran out before all resources were probed"), **unreachable}
+            unreachable |= {**dict.fromkeys(names, "the time ran out before all resources were probed"), **unreachable}
             break
         request = {"topic": PROBE_TOPIC, "probes": codec.to_plain(some), "owners": owners}
         answers: dict[NodeId, dict[ResourceId, Activity]] = {}
@@ -92,13 +130,7 @@ def _probe(
                 unreachable[name] = _no_answer_reason(answer["silent"])
             else:
                 answers[names[name]] = _activities(config, answer.get("active", {}))
-        found += probing.conflicts(config, probed, answers)
-    remedy = "Make sure that the services do not run there."
-    unprobed = [
-        Conflict(node=name, text=f"{name} was not probed for running services: {reason}.", remedy=remedy, blocks=False)
-        for name, reason in unreachable.items()
-    ]
-    return list(probing.with_alternatives(config, found)), unprobed
+        yield probed, answers
 
 
 def _activities(config: Config, plain: object) -> dict[ResourceId, Activity]:

@@ -7,11 +7,11 @@ import difflib
 import secrets
 import time
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import asdict, replace
 from typing import Final
 
 from clussvc.admin.checks import quorum_checks
-from clussvc.admin.checks.probes import with_probes
+from clussvc.admin.checks.probes import find_adoption, with_probes
 from clussvc.admin.checks.targets import check_others, recheck_unready, with_answers, without_resolved
 from clussvc.admin.console_sessions import LINK
 from clussvc.admin.handlers.base import Handler, Refused, query
@@ -245,6 +245,13 @@ class InsightHandler(Handler):
         sentences = [f"{format_time(each.at_ms)}: {each.message}." for each in lines if each.event == "admin.refused"]
         found = sorted((each for each in sentences if name.casefold() in each.casefold()), reverse=True)
         return found[:SHOWN_MAX] or ["No change was refused in the preceding 24 hours."]
+
+    @query(Role.OPERATOR)
+    def adoption(self, groups: list[str] | None = None) -> Plain:
+        """Probe these offline groups, or all. Return the ``groups`` whose services already run, with their ``nodes``,
+        and the ``problems`` that prevent ``cluster /adopt``.
+        """
+        return asdict(find_adoption(self.access, [self.group(each) for each in groups or ()]))
 
     @query()
     def validate(self, groups: list[str] | None = None) -> list[Finding]:

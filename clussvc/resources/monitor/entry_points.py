@@ -168,6 +168,11 @@ class EntryPoints:
     def reload(self, slot: ResourceSlot, spec: ResourceSpec, changed: Sequence[str]) -> None:
         """Apply changed properties to an online resource, if its type can reload them."""
         instance, handle = slot.instance, slot.handle
+        if adoption := [name for name in changed if name.casefold() == ADOPTS.casefold()]:
+            # It matters only to the next start, so the running service needs neither a reload nor a restart.
+            handle.apply_properties(spec, adoption)
+            if not (changed := [name for name in changed if name not in adoption]):
+                return
         before, done = handle.properties, False
         if handle.suspended:
             return  # The call was queued when the lease expired, so the group is being terminated.

@@ -114,7 +114,8 @@ CLUSTER = ObjectSpec(
         ).of("backup", "restore", "recover"),
         action("shutdown", "", "Stop all groups cleanly, then the cluster service on all nodes."),
         action("startup", "", "Start the cluster service on this node and, over ssh, on the others."),
-        WAIT.of("shutdown", "startup"),
+        action("adopt", "[:GROUP,...]", "Bring offline groups online where their services run, without a restart."),
+        WAIT.of("shutdown", "startup", "adopt"),
         action("testnotification", "", "Send a test message by every configured mail, web hook and program setting."),
         action("outcome", ":REQUEST", "Show the outcome of a change whose answer was lost.")._replace(read_only=True),
         NODES._replace(help="The machines; they must be reachable as root over ssh.").of(

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -9,9 +11,9 @@ import click
 
 from cluster_cli.render import Screen
 from cluster_cli.session import CommandFailed
-from cluster_cli.verbs import properties
-from cluster_cli.verbs.call import Call
-from cluster_cli.verbs.parameters import FILE, Subject, Time, Word, argument, flag, option
+from cluster_cli.verbs import properties, spelling
+from cluster_cli.verbs.call import Call, joined
+from cluster_cli.verbs.parameters import FILE, GROUP, NODE, Subject, Time, Word, argument, flag, option
 
 config: Final = Subject("config", "Configure the cluster; export, apply, undo and back up.")
 
@@ -41,6 +43,31 @@ def apply(call: Call, file: str, prune: bool) -> Screen:
     """
     call.busy("Applying the configuration...")
     return call.run("cluster", apply=file, prune=prune, yes=True)
+
+
+@config.change("import-from")  # "cluster config import" already addresses a cluster called config.
+@argument("file", FILE)
+@option("--node", NODE, "For a keepalived.conf: the node that the file comes from.")
+def import_from(call: Call, file: str, node: str | None) -> Screen:
+    """Import a Pacemaker or keepalived configuration.
+
+    Groups are created offline, and fence devices disabled. The FILE - is standard input. --dry-run shows the
+    translation, and an incomplete one needs --force.
+    """
+    screen = call.run("import", file, node=node, yes=True)
+    return replace(screen, text=spelling.with_commands(screen.text))
+
+
+@config.change("adopt")
+@argument("groups", GROUP, required=False, many=True)
+def adopt(call: Call, groups: Sequence[str]) -> Screen:
+    """Take over running services without restarting them.
+
+    The offline GROUPS, by default all, come online on the nodes where their services run. This needs maintenance mode.
+    """
+    call.busy("Probing the nodes...")
+    screen = call.run("cluster", adopt=joined(groups) or True)
+    return replace(screen, text=spelling.with_commands(screen.text))
 
 
 @config.change("undo")

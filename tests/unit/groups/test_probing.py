@@ -9,7 +9,7 @@ import pytest
 from clussvc import codec
 from clussvc.admin.checks.probes import start_refusal
 from clussvc.global_update import updates
-from clussvc.groups.probing import conflicts, probe_for, with_alternatives
+from clussvc.groups.probing import conflicts, is_exclusive, probe_for, with_alternatives
 from clussvc.model.config import Config
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.states import ResourceState
@@ -143,4 +143,4 @@ def test_of_parallel_groups_only_promotable_resources_are_probed() -> None:
     config = World({"level": 2, "given": {"nodes": {"NODE1": "up", "NODE2": "up"}, "groups": groups}}).config
 
     assert probe_for(config, config.resources["DB"], 1).copies == 2
-    assert probe_for(config, config.resources["SITE"], 1) is None
+    assert [True, False] == [is_exclusive(config, config.resources[each]) for each in ("DB", "SITE")]

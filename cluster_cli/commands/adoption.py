@@ -1,0 +1,82 @@
+"""``cluster /adopt``: bring offline groups online on the nodes where their services already run."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from cluster_cli.grammar.syntax import Invocation, split_list
+from cluster_cli.render import Screen
+from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, CommandFailed, Session, wait_limit
+
+WAIT_S: Final = 300.0
+_STATUS_INVALID_STATE: Final = 5023
+_PROPERTY: Final = "AdoptRunning"
+
+
+def adopt(invocation: Invocation, session: Session) -> Screen:
+    """Probe all nodes, and take over the running services without restarting them."""
+    limit_s = wait_limit(invocation.argument("wait"), given=invocation.has("wait"), default_s=WAIT_S)
+    if limit_s == 0:
+        raise CommandFailed(87, "Adoption has several steps and must wait for them; allow it time.", "bad-argument")
+    if session.call("Cluster", "version").get("level", 0) < 2:
+        raise CommandFailed(50, "Adoption needs functional level 2; run 'cluster /upgrade'.", "not-supported")
+    found = session.call("Insight", "adoption", [*split_list(invocation.action.argument or "")])
+    if found["problems"]:
+        message = "\n".join([*found["problems"], "Nothing was changed."])
+        raise CommandFailed(_STATUS_INVALID_STATE, message, "cannot-adopt")
+    groups = found["groups"]
+    lines = [f"{each['name']} runs on {', '.join(each['nodes'])}." for each in groups]
+    lines += [f"{name} is not running, and stays offline." for name in found["stopped"]]
+    if not groups:
+        lines.append("No offline group has running services. Nothing was changed.")
+    elif session.whatif:
+        _check(session, groups)
+        lines.append("These services can be adopted. Nothing was changed.")
+    elif found["unprotected"]:
+        message = (
+            f"Group {found['unprotected'][0]!r} is not in maintenance mode, so it could move or restart during the "
+            "adoption. Run 'cluster /hold' first. Nothing was changed."
+        )
+        raise CommandFailed(_STATUS_INVALID_STATE, message, "cannot-adopt")
+    else:
+        _take_over(session, groups, limit_s)
+        lines.append("The running services were adopted. Check them, then end maintenance mode: cluster /hold:off")
+    data = {"groups": {each["name"]: each["nodes"] for each in groups}, "stopped": found["stopped"]}
+    return Screen(text="\n".join(lines), data=data | {"changed": bool(groups) and not session.whatif})
+
+
+def _starts(groups: Sequence[Mapping[str, Any]]) -> list[Sequence[Any]]:
+    adopting = [{"name": _PROPERTY, "text": "1", "parts": ["1"], "format": None}]
+    return [
+        *(("Resource", "set_private", name, adopting, []) for each in groups for name in each["resources"]),
+        *(("Group", "online", *start) for each in groups for start in each["starts"].items()),
+    ]
+
+
+def _check(session: Session, groups: Sequence[Mapping[str, Any]]) -> None:
+    """Run the checks of the starts. They cannot be judged while an instance has yet to move."""
+    if not any(each["moves"] for each in groups):
+        session.change_many(_starts(groups))
+        session.preview()
+
+
+def _take_over(session: Session, groups: Sequence[Mapping[str, Any]], limit_s: float | None) -> None:
+    if moves := {name: node for each in groups for name, node in each["moves"].items()}:
+        session.change_many([("Group", "move", *each) for each in moves.items()])
+        _wait(session, "group move", [*moves], limit_s, "Nothing was started; repeat the command.")
+    session.change_many(_starts(groups))
+    session.clear_notes()
+    # AdoptRunning must outlast every pending start, which would otherwise stop its service first.
+    remedy = f"Stay in maintenance mode until the groups are Online, then set {_PROPERTY}=0 on their resources."
+    _wait(session, "group online", [name for each in groups for name in each["starts"]], limit_s, remedy)
+    resources = [name for each in groups for name in each["resources"]]
+    session.change_many([("Resource", "set_private", name, [], [_PROPERTY]) for name in resources])
+    session.clear_notes()
+
+
+def _wait(session: Session, operation: str, names: Sequence[str], limit_s: float | None, remedy: str) -> None:
+    ended = session.client.wait_for(operation, *names, limit_s=limit_s)
+    if ended["progress"] != "done":
+        status = STATUS_RESOURCE_FAILED if ended["progress"] == "failed" else STATUS_PENDING
+        raise CommandFailed(status, f"The adoption did not finish: {ended['why'].rstrip('.')}. {remedy}", "not-adopted")

@@ -1,0 +1,98 @@
+"""``cluster import``: its sources, its checks, and the disabled fence devices that it creates."""
+
+import bz2
+import gzip
+import json
+
+import click.testing
+import pytest
+
+from clussvc.admin.server import AdminServer
+from clussvc.insight.findings import FAIL, WARNING, disabled_device_findings
+from cluster_cli.commands import importing
+from cluster_cli.lab.cluster import run_cli
+from cluster_cli.main import main
+from tests.cli.fake_access import FakeAccess
+
+WEB = b"node NODE1\nnode NODE2\nnode NODE3\nprimitive web systemd:nginx op monitor interval=10s\n"
+FEEDS = b"""
+primitive a stonith:fence_apc ip=192.0.2.8 username=u password=hunter2 pcmk_host_map=NODE2:1
+primitive b stonith:fence_apc ip=192.0.2.9 username=u password=hunter2 pcmk_host_map=NODE2:1
+fencing_topology NODE2: a,b
+"""
+
+
+@pytest.fixture
+def access():
+    return FakeAccess()
+
+
+@pytest.fixture
+def cluster(access, tmp_path):
+    places = {"CLUSSVC_SOCKET": str(tmp_path / "socket"), "CLUSSVC_CONFIG": str(tmp_path / "node.toml")}
+
+    def run(line, stdin=b""):
+        done = click.testing.CliRunner(env=places).invoke(main, line.split(), input=stdin, catch_exceptions=False)
+        assert "hunter2" not in done.stdout + done.stderr
+        return done
+
+    with AdminServer(access, str(tmp_path / "socket")):
+        yield run
+
+
+@pytest.mark.parametrize("line", ["import -", "import - /yes /whatif", "config import-from - --dry-run"])
+def test_a_preview_runs_the_checks_and_changes_nothing(cluster, access, line):
+    before = access.config()
+    assert "translation is complete" in cluster(line, WEB + FEEDS).stdout
+    assert before == access.config()
+
+    cluster("group web /create")
+    done = cluster(line, WEB)
+    assert "already exists" in done.stdout + done.stderr and (line == "import -") == (done.exit_code == 0)
+
+
+def test_a_preview_needs_no_cluster(tmp_path):
+    (tmp_path / "pe-input-1.bz2").write_bytes(bz2.compress(WEB.decode().encode("utf-16")))
+    data = json.loads(run_cli(tmp_path / "none", ["import", str(tmp_path / "pe-input-1.bz2")], as_data=True).stdout)
+    assert ("web", True, False) == (data["groups"][0]["name"], data["complete"], data["checked"])
+
+
+def test_an_incomplete_import_needs_force_in_the_linux_style(cluster, access):
+    assert "line 5" in cluster("import -", WEB + b"oops").stdout
+    assert "incomplete" in cluster("config import-from -", WEB + b"oops").stderr
+    assert not access.config().group_named("web")
+    cluster("config import-from - --force", WEB + b"oops")
+    assert access.config().group_named("web")
+
+
+@pytest.mark.parametrize(
+    ("data", "problem"),
+    [(bz2.compress(b" " * 2000), "larger than"), (bz2.compress(WEB)[:-9], "damaged"), (gzip.compress(WEB), "unpack")],
+    ids=["large", "cut", "gzip"],
+)
+def test_unusable_compressed_input(cluster, monkeypatch, data, problem):
+    monkeypatch.setattr(importing, "FILE_BYTES_MAX", 1000)
+    done = cluster("import -", data)
+    assert 87 == done.exit_code and problem in done.stdout + done.stderr
+
+
+def test_imported_power_feeds_fence_only_once_both_are_enabled(cluster, access):
+    assert 0 == cluster("import - /yes", WEB + FEEDS).exit_code
+    assert "hunter2" == access.config().fence_device_named("a-NODE2-1").private["password"]
+    cluster("fence a-NODE2-1 /prop Enabled=1")
+    assert "same Order is disabled: a-NODE2-1" in cluster("fence").stderr
+    assert "NODE2 cannot be fenced" in cluster("node").stderr
+    assert "b-NODE2-1: it is disabled" in cluster("node fence NODE2 --force").stderr
+    assert access.config().nodes[2].up
+    assert [WARNING] == [each.level for each in disabled_device_findings(access.config())]
+    cluster("/prop FencingRequired=1")
+    assert [FAIL] == [each.level for each in disabled_device_findings(access.config())]
+
+    cluster("fence b-NODE2-1 /prop Enabled=1")
+    assert 0 == cluster("node NODE2 /fence").exit_code
+
+
+def test_a_refused_device_leaves_out_all_devices_but_not_the_groups(cluster, access):
+    done = cluster("import - /yes", WEB + FEEDS.replace(b"fence_apc", b"fence_none", 1))
+    assert "incomplete" in done.stdout and "b-NODE2-1 /create" in done.stdout
+    assert access.config().group_named("web") and not access.config().fence_devices
