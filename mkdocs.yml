@@ -51,6 +51,7 @@ nav:
       - getting-started/lab.md
       - getting-started/from-pacemaker.md
       - getting-started/pacemaker-takeover.md
+      - getting-started/from-keepalived.md
       - getting-started/from-patroni.md
       - getting-started/from-windows.md
   - Concepts:
@@ -80,6 +81,7 @@ nav:
           - how-to/load-balancing.md
       - Groups and resources:
           - how-to/parallel-groups.md
+          - how-to/health-checks.md
           - how-to/existing-services.md
           - how-to/shared-disks.md
           - how-to/dns-names.md

@@ -22,6 +22,7 @@ from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure, faile
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.nlb.config.properties import TYPE_NAME as NLB
 from clussvc.nlb.host_warnings import is_host_warning
+from clussvc.resources import check_policy
 from clussvc.resources.dependency import is_blocked_by
 
 _VERBS = {"start": "failed to start", "stop": "failed to stop", "resume": "failed to resume", "monitor": "failed"}
@@ -92,6 +93,8 @@ def _failures(situation: Situation, group: Group, resource: Resource) -> Iterato
             step = _step_after_recovery(config, group, resource, record)
         elif operation == "stop":
             step = f"Stop it by hand on {node}, or reboot {node}. The group cannot move until then."
+        elif check_policy.applies_to(resource) and not group.halted:
+            step = f"Fix the cause on {node}. The check then recovers by itself."
         else:
             step = f"Fix the cause on {node}, then run: {retry}"
         cause = naming_node(root_cause(record.detail), node)

@@ -69,6 +69,10 @@ DISK_FILES = {"/dev/disk/by-id/": "/srv/shared/"}
 TOLERANT_TIMING = {"/create /ipaddr:": "/create /profile:loopback /ipaddr:"}
 # Without systemd, Generic Service runs the init script of the same name.
 MYAPP = run(NODES, "install $FILES/myapp /etc/init.d/")
+HAPROXY = {
+    "systemctl restart haproxy": "haproxy -D -n 100 -f /run/haproxy.cfg -p /run/haproxy.pid",
+    "systemctl stop haproxy": "sh $FILES/stop-daemon haproxy",
+}
 
 LAB = Guide(page="getting-started/lab.md", substitutions={"--cluster": "--cluster loopback"})
 
@@ -127,6 +131,12 @@ GUIDES = (
     on_quickstart("how-to/failback.md"),
     on_quickstart("how-to/checkpoints.md"),
     on_quickstart("how-to/parallel-groups.md"),
+    on_quickstart(
+        "how-to/health-checks.md",
+        needs=("haproxy",),
+        substitutions=HAPROXY,
+        cleanup=run(NODES, "systemctl stop haproxy"),
+    ),
     on_quickstart(
         "how-to/existing-services.md",
         setup=MYAPP,
