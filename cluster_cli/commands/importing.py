@@ -15,7 +15,7 @@ from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.user_input.text import read_text
-from cluster_cli import pacemaker
+from cluster_cli import keepalived, pacemaker
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.pacemaker import fencing, formats
 from cluster_cli.pacemaker.plan import ImportPlan
@@ -116,6 +116,12 @@ def _target(session: Session, *, required: bool) -> _Target:
 
 
 def _translate(text: str, invocation: Invocation, target: _Target) -> Plan:
+    if keepalived.is_keepalived(text):
+        if target.level < 2:
+            message = "Importing a keepalived.conf needs functional level 2; run 'cluster /upgrade'."
+            raise CommandFailed(50, message, "not-supported")
+        path = None if invocation.name in (None, "-") else Path(str(invocation.name))
+        return keepalived.translate(text, path, target.nodes, invocation.argument("node"))
     converted = formats.to_cib(text)
     if invocation.has("node"):
         raise CommandFailed(87, "/node applies only to a keepalived.conf; leave it out.", "bad-argument")

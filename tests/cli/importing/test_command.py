@@ -96,3 +96,9 @@ def test_a_refused_device_leaves_out_all_devices_but_not_the_groups(cluster, acc
     done = cluster("import - /yes", WEB + FEEDS.replace(b"fence_apc", b"fence_none", 1))
     assert "incomplete" in done.stdout and "b-NODE2-1 /create" in done.stdout
     assert access.config().group_named("web") and not access.config().fence_devices
+
+
+def test_a_keepalived_conf_is_recognized(cluster):
+    text = b"vrrp_instance VI_1 {\nstate MASTER\ninterface eth0\nvirtual_ipaddress {\n192.0.2.10/24\n}\n}\n"
+    assert "Group VI_1, preferably on NODE2" in cluster("import - /node:NODE2", text).stdout
+    assert 87 == cluster("import - /node:NODE2", WEB).exit_code
