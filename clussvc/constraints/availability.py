@@ -9,7 +9,7 @@ from clussvc.constraints.conditions import unmet_condition
 from clussvc.constraints.dependencies import dependents, instances_or_self, is_wanted, named
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
-from clussvc.model.states import MoveCause, ResourceState
+from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, ResourceState
 from clussvc.resources.dependency import disabled_resources, is_optional
 
 
@@ -20,12 +20,14 @@ class Availability(IntEnum):
     OFFLINE = 0
     BLOCKED = 1
     """It should be online, but no node can start it. Only the planner determines this."""
-    FAILED = 2
-    MOVING = 3
-    STARTING = 4
-    UNSETTLED = 5
+    STALLED = 2
+    """It waits for a provider of its own that has failed. Only the planner determines this."""
+    FAILED = 3
+    MOVING = 4
+    STARTING = 5
+    UNSETTLED = 6
     """It may resume after a suspension, or a new resource is not online yet. Dependents neither stop nor start."""
-    ONLINE = 6
+    ONLINE = 7
 
     @property
     def phrase(self) -> str:
@@ -36,6 +38,7 @@ class Availability(IntEnum):
 _PHRASES = {
     Availability.OFFLINE: "is set to offline",
     Availability.BLOCKED: "cannot start",
+    Availability.STALLED: "cannot start",
     Availability.FAILED: "has failed",
     Availability.MOVING: "is moving or restarting",
     Availability.STARTING: "is not online yet",
@@ -118,13 +121,23 @@ def unmet_requirement(
                 if not local or each.owner == owner.id
             ]
             best = max(states, default=None)
+            if best is Availability.MOVING and not provider.parallel:
+                return f"it depends on {provider.name}, which {_interruption(provider)}"
             if best is None or best < needed:
                 return describe_need(provider, best, owner.name if local else "")
     return unmet_condition(group, owner)
 
 
+def _interruption(provider: Group) -> str:
+    if provider.move is None:
+        return "has lost its node" if provider.released else "is restarting"
+    return "has to stop" if provider.move.cause in CONSTRAINT_CAUSES else "is moving"
+
+
 def describe_need(provider: Group, state: Availability | None, node: str = "") -> str:
     """Describe a provider that is not available on a node, or anywhere. The state None means that it is absent."""
+    if state is Availability.OFFLINE and provider.persistent_state and not provider.parallel:
+        return f"it depends on {provider.name}, not all of whose resources are set to online"
     if not node or (state is not None and not provider.parallel):
         return f"it depends on {provider.name}, which {(state or Availability.OFFLINE).phrase}"
     return f"it depends on {provider.name}, which {'does not run' if state is None else state.phrase} on {node}"

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 
 from tests.simulation.mutations.quorum_disk import DISK_COPIES, draw_disk_copies
 from tests.simulation.run import (
+    CONSTRAINTS,
     LOCAL,
     REPLICAS,
     REVERTED,
@@ -49,6 +50,7 @@ def main() -> int:
             DISK_COPIES,
             LOCAL,
             REPLICAS,
+            CONSTRAINTS,
             REVERTED,
             *TIE_BREAKERS,
         ),

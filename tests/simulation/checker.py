@@ -166,6 +166,8 @@ class InvariantChecker:
         self.lenient_until_us = -1
         """Until this time, clock drift exceeds the allowed rate or did so recently."""
         self.counts: Counter[str] = Counter()
+        self.constraints = None
+        """The checker of :mod:`tests.simulation.constraints`, in the scenarios that have constraints."""
 
     @property
     def strict(self) -> bool:
@@ -252,6 +254,13 @@ class InvariantChecker:
                 raise Violation("dependencies", f"n{machine.id} starts {resource} while {provider} is not online")
         self._groups[resource] = group.id
         self._check_exclusive(machine, resource, group.id)
+        if self.constraints is not None:
+            self.constraints.starts(machine, group, epoch)
+
+    def stops(self, machine: ObservedMachine, resource: ResourceId) -> None:
+        """Check that a resource may be taken offline."""
+        if self.constraints is not None:
+            self.constraints.stops(machine, resource)
 
     def _check_exclusive(self, machine: ObservedMachine, resource: ResourceId, group: GroupId) -> None:
         """Check that the group runs on no other machine, and that this one runs no other instance of its pattern."""
@@ -349,6 +358,8 @@ class InvariantChecker:
 
     def committed(self, index: int, proposal: Proposal, before: Config | None, after: Config) -> None:
         """Check an entry when the first node applies it."""
+        if self.constraints is not None:
+            self.constraints.committed(after)
         self.newest = max(self.newest, index)
         self._newest_config = before
         self.counts["entries"] += 1

@@ -22,6 +22,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.settings import AUTO_START_MS, FAST, LAN, LOOPBACK, WAN, Timing, auto_timing
 from clussvc.model.states import ResourceState
+from tests.simulation import constraints
 from tests.simulation.checker import Violation
 from tests.simulation.components import administrator as admin
 from tests.simulation.components.replicas import MODES, SimDatabase
@@ -87,6 +88,9 @@ LOCAL = "local"
 REPLICAS = "copies"
 """The ``--log`` value that adds a replicated database to any log. Its group is not deleted and no node is evicted."""
 
+CONSTRAINTS = "constraints"
+"""The ``--log`` value for groups with random dependencies, priorities and limits, on any log."""
+
 QUIET_MS = 2_000
 """How long the cluster must be idle at the end (ten times for ``wan``)."""
 
@@ -112,6 +116,7 @@ class Scenario:
     witness: bool = False
     dynamic_votes: bool = False
     copies: bool = False
+    constraints: bool = False
     durability: str = "all"
     """The mode of the replicated database, one of ``MODES``."""
 
@@ -135,9 +140,11 @@ class RunResult:
 
 def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None) -> Scenario:
     """Generate the scenario of a seed. ``nodes`` and ``log`` override the generated values."""
-    if log == REPLICAS:
+    if log in (REPLICAS, CONSTRAINTS):
         scenario = draw_scenario(seed, nodes=nodes)
         kept = (step for step in scenario.steps if step.kind not in ("administration", "eviction"))
+        if log == CONSTRAINTS:
+            return replace(scenario, steps=tuple(kept), constraints=True, groups=(), parallel=())
         return replace(scenario, steps=tuple(kept), copies=True, durability=list(MODES)[seed % len(MODES)])
     nodes = 1 if log == LOCAL else nodes
     rng = random.Random(seed)
@@ -216,7 +223,7 @@ def run_scenario(scenario: Scenario) -> RunResult:
         compaction_entries=scenario.compaction_entries,
         fencing=True,
         restarts=True,
-        newest=scenario.copies or scenario.timing.adaptive,
+        newest=scenario.copies or scenario.constraints or scenario.timing.adaptive,
     ) as world:
         result = RunResult(scenario=scenario)
         try:
@@ -268,6 +275,8 @@ class _ScenarioRunner:
             self._injector.administrator.run(script)
         for number, (size, limit) in enumerate(self._scenario.parallel):
             self._injector.administrator.run(admin.create_parallel_group(world, f"p{number}", size, limit))
+        if self._scenario.constraints:
+            constraints.set_up(world, self._scenario.seed, self._injector.administrator, FAULT_PHASE_MS)
         if self._scenario.fence_devices:
             self._install_devices()
         if self._scenario.dynamic_votes:
@@ -346,6 +355,7 @@ class _ScenarioRunner:
         self._world.behaviour.flaky_suspension = True
         groups = [f"g-g{number}" for number in range(len(self._scenario.groups))]
         groups += [f"g-p{number}" for number in range(len(self._scenario.parallel))]
+        groups += [f"g-c{number}" for number in range(3 if self._scenario.constraints else 0)]
 
         def script(group: str) -> admin.Script:
             common = {"FailoverDelay": rng.choice([0, 1, 5, "auto"]), "SuspendTimeout": rng.choice([0, 1, 60, 60, 60])}
@@ -424,6 +434,8 @@ class _ScenarioRunner:
         if group.parallel:
             # The instances of a parallel group are checked separately.
             return group.released
+        if self._scenario.constraints and (group.released or group.waiting):
+            return not any(each.persistent_state for each in resources) or constraints.is_rightly_idle(config, group)
         states = {resource.state for resource in resources}
         if any(state.pending for state in states):
             return False
@@ -460,7 +472,10 @@ class _ScenarioRunner:
 
     def _offline(self) -> Iterator[GroupId]:
         """Return the non-empty groups that are not fully online, and the parallel groups with too few instances."""
-        groups = self._world.config.groups.values()
+        config = self._world.config
+        groups = config.groups.values()
+        if self._scenario.constraints:
+            groups = [each for each in groups if not each.parallel and not constraints.is_rightly_idle(config, each)]
         return (
             each.id
             for each in groups

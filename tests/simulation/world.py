@@ -1008,6 +1008,7 @@ class World:
             scheduler=self.scheduler,
             rng=self.random,
             behaviour=self.behaviour,
+            stopping=lambda resource: self.checker.stops(machine, resource),
             starting=lambda monitor, resource, epoch: (
                 None if machine.forked else self.checker.starts(machine, resource, epoch)
             ),

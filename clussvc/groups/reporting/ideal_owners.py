@@ -14,15 +14,19 @@ from clussvc.model.states import ResourceState
 from clussvc.resources.dependency import blocked_by
 
 
-def owner_updates(config: Config) -> Iterator[GroupReleased | ReportStates]:
-    """Yield the next step of every owner. States are reported only for groups whose state the planner reads."""
+def owner_updates(config: Config, *, all_groups: bool = False) -> Iterator[GroupReleased | ReportStates]:
+    """Yield the next step of every owner. By default, only the states that the planner reads are reported."""
     lines: dict[NodeId, list[ResourceStatus]] = {}
     for group in config.groups.values():
-        if group.owned is None or stopping_dependents(config, group):
+        if group.owned is None:
+            continue
+        if stopping_dependents(config, group) and any(
+            each.state is ResourceState.ONLINE for each in config.resources_of(group.id)
+        ):
             continue
         if group.move is not None:
             yield GroupReleased(group=group.id, epoch=group.epoch, node=group.owned, because=group.move.because)
-        elif needs_permission(config, group) or group.separation_pending or dependents(config, group):
+        elif all_groups or needs_permission(config, group) or group.separation_pending or dependents(config, group):
             lines.setdefault(group.owned, []).extend(_new_states(config, group))
     for node, changed in lines.items():
         if changed:

@@ -93,6 +93,7 @@ class MonitorEnvironment:
     scheduler: Scheduler
     rng: random.Random
     behaviour: Behaviour
+    stopping: Callable[[ResourceId], None]
     starting: Callable[[str, ResourceId, int], None]
     report: Callable[[str, MonitorReport], None]
     fence: Callable[[str], None]
@@ -464,6 +465,8 @@ class SimMonitor:
     def _stop(self, command: TakeOffline | TerminateResource) -> None:
         resource = command.resource
         behaviour = self._environment.behaviour
+        if isinstance(command, TakeOffline):
+            self._environment.stopping(resource)
         asked = isinstance(command, TakeOffline) and resource in behaviour.stuck
         current = self._under_way(resource)
 

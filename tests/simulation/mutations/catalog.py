@@ -85,6 +85,7 @@ from tests.simulation.faults.targeted_plans import (
     with_separate_monitors,
 )
 from tests.simulation.mutations.base import Mutation, broken_by
+from tests.simulation.mutations.constraints import CONSTRAINT_MUTATIONS
 from tests.simulation.mutations.node_health import HEALTH_MUTATIONS
 from tests.simulation.mutations.quorum_change import QUORUM_MUTATIONS
 from tests.simulation.mutations.quorum_disk import DISK_MUTATIONS
@@ -990,6 +991,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     *REPLICA_MUTATIONS,
     *SUSPENSION_MUTATIONS,
     *STATUS_MUTATIONS,
+    *CONSTRAINT_MUTATIONS,
     *QUORUM_MUTATIONS,
     *HEALTH_MUTATIONS,
 )

@@ -64,4 +64,6 @@ def _gives_way(outlook: Outlook, other: Group, group: Group) -> bool:
         return not maintenance_reason(config, other)
     # A waiting dependent must not hold the room without which its own provider cannot start.
     needed = all_firm_providers(config, other) if is_tentative(other) and other.provider_names else ()
-    return any(each.id == group.id for each in needed)
+    parent = config.groups[group.instance_of or group.id]
+    elsewhere = (state for node, state in outlook.offers(parent).items() if node not in (None, outlook.node_of(group)))
+    return any(each.id == parent.id for each in needed) and all(state < Availability.MOVING for state in elsewhere)

@@ -115,7 +115,7 @@ def await_start(draft: Draft, group: Group) -> None:
         if (state := draft.outlook.best_offer(provider)) < Availability.MOVING:
             draft.blocked.append(Blocked(group=group.id, because=describe_need(provider, state), rejected=()))
             # A failed provider is usually restarted, so its dependents keep their room.
-            draft.outlook.stall(group, max(state, Availability.BLOCKED))
+            draft.outlook.stall(group, Availability.STALLED if state > Availability.BLOCKED else Availability.BLOCKED)
             return
     draft.startable.append(group)
 

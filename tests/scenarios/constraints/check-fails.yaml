@@ -1,0 +1,26 @@
+why: An address leaves a node whose check fails, and is down while it fails everywhere.
+nodes: 2
+groups:
+  VIP: NODE1
+  CHECK: {parallel: 0, at: [NODE1, NODE2]}
+set:
+  VIP: {FirmLocalDependencies: CHECK}
+event: [check#1 is down, check#2 is down, check#1 recovers, check#1 is down]
+steps:
+- check#1 is down:
+  - stop CHECK#1 on NODE1
+  - stop VIP on NODE1, because it depends on CHECK, which has failed on NODE1
+  - start VIP on NODE2
+- check#2 is down:
+  - stop CHECK#2 on NODE2
+  - stop VIP on NODE2, because it depends on CHECK, which has failed on NODE2
+- check#1 recovers:
+  - start CHECK#1 on NODE1
+  - start VIP on NODE1
+- check#1 is down:
+  - stop CHECK#1 on NODE1
+  - stop VIP on NODE1, because it depends on CHECK, which has failed on NODE1
+then:
+  VIP: blocked, because it depends on CHECK, which has failed on NODE1; it depends on CHECK, which has failed on NODE2
+  CHECK#1: down
+  CHECK#2: down

@@ -1,0 +1,54 @@
+"""Mutations of group dependencies and limits; see :mod:`tests.simulation.mutations.catalog`."""
+
+from clussvc.constraints.capacity import Usage
+from clussvc.global_update.apply import constraints, ownership
+from clussvc.groups.owner import owned_groups, suspension
+from tests.simulation.mutations.base import Mutation, broken_by
+from tests.simulation.run import CONSTRAINTS, draw_scenario
+
+
+def _mutation(name, description, change, *caught_as):
+    return Mutation(
+        name=name,
+        breaks="order and limits",
+        description=description,
+        caught_as=frozenset(caught_as),
+        broken=broken_by(change),
+        scenario=lambda seed: draw_scenario(seed, nodes=3, log=CONSTRAINTS),
+        seeds_max=60,
+    )
+
+
+CONSTRAINT_MUTATIONS = (
+    _mutation(
+        "started when assigned",
+        "A new owner starts a constrained group without waiting for AllowStart.",
+        (ownership, "needs_permission", lambda config, group: False),
+        "start order",
+        "limits",
+    ),
+    _mutation(
+        "resumed before its provider",
+        "A suspended group resumes as soon as it is assigned back.",
+        (suspension, "is_assigned_back", lambda config, held, node: config.groups[held.group.id].owned == node),
+        "start order",
+    ),
+    _mutation(
+        "provider stops first",
+        "An owner stops a provider without waiting for its dependents.",
+        (owned_groups, "stopping_dependents", lambda config, group: []),
+        "stop order",
+    ),
+    _mutation(
+        "dependents keep running",
+        "The dependents of a provider that stops or fails are not stopped.",
+        (constraints, "is_stoppable", lambda config, group: False),
+        "stop order",
+    ),
+    _mutation(
+        "room is free when promised",
+        "A group starts while the one that makes room for it is still stopping.",
+        (Usage, "running", classmethod(lambda cls, config, node=None: cls(config))),
+        "limits",
+    ),
+)
