@@ -15,21 +15,13 @@ INFINITY: Final = 1_000_000
 DEPTH_MAX: Final = 50
 COPIES_MAX: Final = 200_000
 """The number of elements that references may add."""
-_ISO_DURATION: Final = re.compile("p(?:#w)?(?:#d)?(?:t(?:#h)?(?:#m)?(?:#s)?)?".replace("#", "([0-9]{1,9})"))
+_ISO_DURATION: Final = re.compile("p(?:#w)?(?:#d)?(?:t(?:#h)?(?:#m)?)?(?:#s)?".replace("#", "([0-9]{1,9})"))
 _ISO_UNITS_MS: Final = (604_800_000, 86_400_000, 3_600_000, 60_000, 1000)
 _UNITS_MS: Final = {
     **dict.fromkeys(("", "s", "sec"), 1000),
     **dict.fromkeys(("ms", "msec"), 1),
     **dict.fromkeys(("m", "min"), 60_000),
     **dict.fromkeys(("h", "hr"), 3_600_000),
-}
-_BOOKKEEPING: Final = frozenset(
-    {"cluster-infrastructure", "cluster-name", "dc-version", "have-watchdog", "last-lrm-refresh", "symmetric-cluster"}
-)
-"""Cluster properties that Pacemaker maintains itself, and symmetric-cluster, which is translated."""
-_SECTIONS: Final = {
-    "alerts": "set the cluster property NotifyProgram or NotifyMail",
-    "acls": "roles are assigned with certificates: cluster admincert NAME /role:ROLE",
 }
 
 
@@ -47,6 +39,7 @@ class Cib:
         self._copies = 0
         self._resolve_references(root, 0)
         self.nodes = [each.attrib.get("uname", "") for each in self.root.iterfind("nodes/node")]
+        """The nodes of the Pacemaker cluster, spelled as in the file."""
         self.properties = self.values(self.root.find("crm_config"), "cluster_property_set")
 
     def _resolve_references(self, element: Element, depth: int) -> None:
@@ -98,22 +91,6 @@ class Cib:
                 found.setdefault(name, []).append((pair, "value"))
         return Values(found)
 
-    def has_rules(self, element: Element | None) -> bool:
-        """Return whether some of the element's attributes depend on a rule (a time or a node)."""
-        sets = (*self.children(element, "instance_attributes"), *self.children(element, "meta_attributes"))
-        return any(each.find("rule") is not None for each in sets)
-
-    def untranslated_sections(self) -> Iterator[str]:
-        """Yield a message for each other section or setting that is not translated."""
-        if settings := [f"{name}={text}" for name, text in self.properties.items() if name not in _BOOKKEEPING]:
-            yield f"cluster properties ({' '.join(settings)}): see 'cluster /quorum' and 'cluster /prop'"
-        for section, remedy in _SECTIONS.items():
-            if self.root.find(f"{section}/*") is not None:
-                yield f"{section}: {remedy}"
-        for section in ("rsc_defaults", "op_defaults"):
-            if self.has_rules(self.root.find(section)):
-                yield f"{section}: values that have a rule"
-
 
 def read_cib(text: str) -> Cib:
     """Parse CIB XML. Raises CommandFailed."""
@@ -136,7 +113,7 @@ def read_cib(text: str) -> Cib:
 
 def score_of(text: str) -> int | None:
     """Parse a score; None if it is invalid."""
-    found = re.fullmatch(r"([+-]?)(infinity|[0-9]{1,18})", text.strip().casefold())
+    found = re.fullmatch(r"([+-]?)(infinity|[0-9]{1,18})(?:\.0*)?", text.strip().casefold())
     if found is None:
         return None
     size = INFINITY if found[2] == "infinity" else min(int(found[2]), INFINITY)
@@ -165,3 +142,21 @@ def time_ms(text: str) -> int:
 def is_true(text: str | None, *, default: bool = False) -> bool:
     """Parse a boolean in any of Pacemaker's spellings."""
     return default if text is None else text.strip().casefold() in ("true", "yes", "y", "on", "1")
+
+
+def flag(source: Element | Values, name: str, *, default: bool = False) -> bool:
+    """Consume a boolean. An invalid one gives the default, as in Pacemaker."""
+    text = source.get(name) or ""
+    return is_true(text) or (default and text.strip().casefold() not in ("false", "no", "n", "off", "0"))
+
+
+def label(element: Element) -> str:
+    """Return the name of an element in messages."""
+    name = element.attrib.get("uname" if element.tag == "node" else "id", "")
+    return f"{element.tag} {name}".strip()
+
+
+def role_of(text: str | None) -> str:
+    """Return a role in lower case and by its current name. The default is ``started``."""
+    role = (text or "started").casefold()
+    return {"master": "promoted", "slave": "unpromoted"}.get(role, role)

@@ -2,32 +2,72 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, TypeVar
 
+from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.security.secrets import MASK, looks_secret, masked_text
-from cluster_cli.pacemaker.cib import INFINITY, add_scores
+
+T = TypeVar("T")
+
+
+class Untranslated(Exception):
+    """Part of the configuration cannot be translated; the message gives the reason."""
+
+
+def reachable(start: T, successors: Callable[[T], Iterable[T]]) -> list[T]:
+    """Return ``start`` and everything that can be reached from it, each once."""
+    found, seen = [start], {start}
+    for each in found:
+        new = [one for one in dict.fromkeys(successors(each)) if one not in seen]
+        seen.update(new)
+        found += new
+    return found
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
 class ImportedResource:
-    """A resource to create."""
+    """A resource to create, with the Pacemaker settings from which its group's placement is derived."""
 
     name: str
     type: str
     private: dict[str, str]
     common: dict[str, str] = field(default_factory=dict)
+    meta: list[str] = field(default_factory=list)
+    """The private property MetaAttributes."""
     needs: list[ImportedResource] = field(default_factory=list)
+    banned: set[str] = field(default_factory=set)
+    scores: dict[str, int] = field(default_factory=dict)
+    """The location score of each node."""
+    conditions: list[str] = field(default_factory=list)
+    uses: dict[str, int] = field(default_factory=dict)
     stickiness: int = 0
+    priority: int = 0
+    previous: ImportedResource | None = None
+    """The preceding member of its Pacemaker group."""
+    replica: ImportedResource | None = None
+    """The resource that this Leadership resource promotes."""
+    follows: ImportedResource | None = None
+    """The resource whose node is the first choice in a failover."""
+
+    @property
+    def enabled(self) -> bool:
+        """Whether the resource starts with its group."""
+        return "Enabled" not in self.common
+
+    def disable(self) -> None:
+        """Keep the resource offline when its group is brought online."""
+        self.common["Enabled"] = "0"
 
     def depends_on(self, other: ImportedResource) -> bool:
         """Return whether this resource is ``other``, or depends on it directly or indirectly."""
-        visited, waiting = set(), [self]
-        while waiting:
-            visited.add(resource := waiting.pop())
-            waiting += [each for each in resource.needs if each not in visited]
-        return other in visited
+        return other in reachable(self, lambda each: each.needs)
+
+    @property
+    def all_private(self) -> dict[str, str | list[str]]:
+        """The private properties, including MetaAttributes."""
+        return {**self.private, **({"MetaAttributes": self.meta} if self.meta else {})}
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
@@ -38,37 +78,54 @@ class ImportedGroup:
     resources: list[ImportedResource]
     instances: int | None = None
     """The number of nodes that run it at once: 0 for all, None for an ordinary group."""
-    scores: dict[str, int] = field(default_factory=dict)
-    """The location score of each node."""
-    classes: list[str] = field(default_factory=list)
-    """Its anti-affinity classes."""
+    interleave: bool = False
+    preferred: list[str] = field(default_factory=list)
+    settings: dict[str, str] = field(default_factory=dict)
+    """The properties with one value."""
+    lists: dict[str, list[str]] = field(default_factory=dict)
+    """The properties with several values."""
 
-    def add_score(self, node: str, score: int) -> None:
-        """Add to a node's location score."""
-        self.scores[node] = add_scores(self.scores.get(node, 0), score)
+    def append(self, name: str, value: str) -> None:
+        """Add a value to a list property."""
+        if value not in self.lists.setdefault(name, []):
+            self.lists[name].append(value)
 
     @property
-    def preferred(self) -> list[str]:
-        """The preferred owners, most preferred first."""
-        return sorted((node for node, score in self.scores.items() if score > 0), key=lambda node: -self.scores[node])
+    def parallel(self) -> bool:
+        """Whether the group was a clone."""
+        return self.instances is not None
 
     @property
     def banned(self) -> list[str]:
         """The nodes on which it must not run."""
-        return [node for node, score in self.scores.items() if score == -INFINITY]
+        return sorted({node for each in self.resources for node in each.banned})
+
+    @property
+    def kind(self) -> dict[str, str]:
+        """The properties that make a group parallel."""
+        return {"GroupType": "parallel", "MaxInstances": str(self.instances)} if self.parallel else {}
 
     @property
     def common(self) -> dict[str, str]:
-        """The group's properties. Pacemaker fails back if a node's score advantage exceeds the stickiness."""
-        found: dict[str, str] = {}
-        if self.instances is not None:
-            found |= {"GroupType": "parallel", "MaxInstances": str(self.instances)}
-        best, second, *_ = (*(self.scores[node] for node in self.preferred), 0, 0)
-        if self.preferred and best - second > sum(resource.stickiness for resource in self.resources):
-            found["AutoFailbackType"] = "1"
-        if self.classes:
-            found["AntiAffinityClassNames"] = ",".join(self.classes)
-        return found
+        """All properties as text."""
+        return self.kind | self.settings | {name: ",".join(values) for name, values in self.lists.items()}
+
+
+@dataclass(slots=True, kw_only=True)
+class ImportedNode:
+    """The settings for a node that is in both clusters."""
+
+    name: str
+    id: str = ""
+    """Pacemaker's id of the node."""
+    paused: bool = False
+    attributes: dict[str, str] = field(default_factory=dict)
+    capacity: dict[str, int] = field(default_factory=dict)
+
+    @property
+    def limits(self) -> list[str]:
+        """The property Limits."""
+        return [f"{name}={amount}" for name, amount in self.capacity.items()]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -83,54 +140,112 @@ class Stonith:
 
 @dataclass(slots=True, kw_only=True)
 class ImportPlan:
-    """The translated groups and fencing, and messages about what was not translated."""
+    """The translated groups, nodes and fencing, and messages about what differs."""
 
+    level: int = LEVEL_MAX
+    """The functional level of the cluster that the plan is for."""
+    nodes: dict[str, ImportedNode] = field(default_factory=dict)
+    other_nodes: list[str] = field(default_factory=list)
+    """The nodes of this cluster that Pacemaker does not know."""
     groups: list[ImportedGroup] = field(default_factory=list)
     resources_by_id: dict[str, list[ImportedResource]] = field(default_factory=dict)
     """The resources that each Pacemaker id became. For a group, all its resources in order."""
     primaries: dict[str, ImportedResource] = field(default_factory=dict)
-    """The Leadership resource that each clone's promoted role became."""
+    """The resource that is online where a clone is promoted: its Leadership, or a replica that promotes itself."""
     fences: set[str] = field(default_factory=set)
-    """The ids of fence devices, whose location constraints are ignored."""
+    """The ids of fence devices, and of the groups and clones that contain nothing else."""
     stonith: dict[str, Stonith] = field(default_factory=dict)
     fence_notes: list[str] = field(default_factory=list)
     fence_commands: list[str] = field(default_factory=list)
-    """Commands that set up the same fencing; the administrator runs them."""
+    """Commands that complete the fencing; the administrator runs them."""
     fence_changes: list[Sequence[Any]] = field(default_factory=list)
+    fence_problems: list[str] = field(default_factory=list)
+    """The lines of ``untranslated`` that are about fencing."""
     notes: list[str] = field(default_factory=list)
+    """Differences that leave the import complete."""
     untranslated: list[str] = field(default_factory=list)
+    _group_of: dict[ImportedResource, ImportedGroup] = field(default_factory=dict)
+
+    def report(self, subject: str, problem: str) -> None:
+        """Record something that makes the import incomplete."""
+        if (line := f"{subject}: {problem}") not in self.untranslated:
+            self.untranslated.append(line)
+
+    def note(self, subject: str, difference: str) -> None:
+        """Record a difference that leaves the import complete. Subjects with the same difference share a line."""
+        for position, line in enumerate(self.notes):
+            if (subjects := line.removesuffix(f": {difference}")) != line:
+                if subject not in subjects.split(", "):
+                    self.notes[position] = f"{subjects}, {subject}: {difference}"
+                return
+        self.notes.append(f"{subject}: {difference}")
+
+    def add(self, group: ImportedGroup) -> None:
+        """Add a group with its resources."""
+        self.groups.append(group)
+        self._group_of |= dict.fromkeys(group.resources, group)
+
+    def merge(self, group: ImportedGroup, other: ImportedGroup) -> None:
+        """Move the resources of ``other`` into ``group``."""
+        if len(group.resources) == 1 and (len(other.resources) > 1 or group.resources[0].replica):
+            group.name = other.name  # A group's name is more meaningful than a single resource's.
+        group.resources += other.resources
+        self._group_of |= dict.fromkeys(other.resources, group)
+        self.groups.remove(other)
+
+    @property
+    def resources(self) -> list[ImportedResource]:
+        """All resources."""
+        return [*self._group_of]
 
     def group_of(self, resource: ImportedResource) -> ImportedGroup:
         """Return the group that currently contains the resource."""
-        return next(group for group in self.groups if resource in group.resources)
+        return self._group_of[resource]
 
     def changes(self) -> Iterator[Sequence[Any]]:
-        """Yield the changes to request. Everything is created offline, and replicas before their Leadership."""
-        for group in sorted(self.groups, key=lambda each: each.instances is None):
+        """Yield the changes to request. Everything is created offline, and before anything refers to it."""
+        for node in self.nodes.values():
+            if node.paused:
+                yield "Node", "pause", node.name
+            if node.limits:
+                yield "Node", "set_properties", node.name, _assigned({"Limits": node.limits}), []
+            if node.attributes:
+                yield "Node", "set_attributes", node.name, node.attributes
+        for group in sorted(self.groups, key=lambda each: not each.parallel):
             yield "Group", "create", group.name, None
-            if group.common:
-                yield "Group", "set_properties", group.name, _assigned(group.common), []
+            if group.parallel:
+                yield "Group", "set_properties", group.name, _assigned(group.kind), []
             for resource in group.resources:
-                values = (_assigned(resource.common), _assigned(resource.private))
+                values = (_assigned(resource.common), _assigned(resource.all_private))
                 yield "Resource", "create", resource.name, resource.type, group.name, False, *values
             for resource in group.resources:
                 yield from (("Resource", "add_dependency", resource.name, each.name) for each in resource.needs)
-                yield from (("Resource", "remove_owner", resource.name, node) for node in group.banned)
+                yield from (("Resource", "remove_owner", resource.name, node) for node in sorted(resource.banned))
             if group.preferred:
                 yield "Group", "set_owners", group.name, group.preferred
+        for group in self.groups:
+            if group.settings or group.lists:
+                yield "Group", "set_properties", group.name, _assigned(group.settings) + _assigned(group.lists), []
         yield from self.fence_changes
 
     def lines(self) -> Iterator[str]:
-        """Yield a description of what would be created."""
+        """Yield a description of what would be created, and of what differs from Pacemaker."""
+        for node in self.nodes.values():
+            values = ["paused"] if node.paused else []
+            values += [_shown({"Limits": node.limits})] if node.limits else []
+            values += [f"attributes {_shown(node.attributes)}"] if node.attributes else []
+            if values:
+                yield ", ".join([f"Node {node.name}", *values])
         for group in self.groups:
             placements = (("preferably on", group.preferred), ("never on", group.banned))
             values = [f"{how} {' '.join(nodes)}" for how, nodes in placements if nodes]
             yield ", ".join([f"Group {group.name}", *values, *filter(None, [_shown(group.common)])])
             for resource in group.resources:
                 needs = f" (after {', '.join(each.name for each in resource.needs)})" if resource.needs else ""
-                yield f"  {resource.name}: {resource.type} {_shown(resource.private | resource.common)}{needs}"
-        if self.untranslated:
-            yield from ("", "Not translated:", *(f"  {sentence}" for sentence in self.untranslated))
+                yield f"  {resource.name}: {resource.type} {_shown({**resource.all_private, **resource.common})}{needs}"
+        for heading, sentences in (("Notes:", self.notes), ("Not translated:", self.untranslated)):
+            if sentences:
+                yield from ("", heading, *(f"  {sentence}" for sentence in sentences))
 
     def fencing_lines(self) -> Iterator[str]:
         """Yield the notes and commands for fencing."""
@@ -152,7 +267,18 @@ class ImportPlan:
             for group in self.groups
         ]
         fencing = {"note": " ".join(self.fence_notes), "commands": self.fence_commands}
-        return {"groups": groups, "not_translated": self.untranslated, "fencing": fencing}
+        nodes = [
+            {"name": each.name, "paused": each.paused, "limits": each.limits, "attributes": masked(each.attributes)}
+            for each in self.nodes.values()
+        ]
+        return {
+            "complete": not self.untranslated,
+            "groups": groups,
+            "nodes": nodes,
+            "notes": self.notes,
+            "not_translated": self.untranslated,
+            "fencing": fencing,
+        }
 
 
 def _plain(resource: ImportedResource) -> dict[str, Any]:
@@ -160,26 +286,29 @@ def _plain(resource: ImportedResource) -> dict[str, Any]:
     return {
         "name": resource.name,
         "type": resource.type,
-        "private": _without_secrets(resource.private),
+        "private": masked(resource.all_private),
         "common": resource.common,
         "needs": needs,
     }
 
 
-def _without_secrets(values: dict[str, str]) -> dict[str, str]:
-    return {
-        name: MASK if looks_secret(name, text) else masked_text(text, is_value=True) for name, text in values.items()
-    }
+def _text(value: str | list[str]) -> str:
+    return value if isinstance(value, str) else ",".join(value)
 
 
-def _shown(values: dict[str, str]) -> str:
-    return " ".join(f"{name}={text}" for name, text in _without_secrets(values).items())
+def masked(values: Mapping[str, str | list[str]]) -> dict[str, str]:
+    """Return the values as text, without secrets."""
+    texts = ((name, _text(value)) for name, value in values.items())
+    return {name: MASK if looks_secret(name, text) else masked_text(text, is_value=True) for name, text in texts}
 
 
-def _assigned(values: dict[str, str]) -> list[dict[str, Any]]:
+def _shown(values: Mapping[str, str | list[str]]) -> str:
+    return " ".join(f"{name}={text}" for name, text in masked(values).items())
+
+
+def _assigned(values: Mapping[str, str | list[str]]) -> list[dict[str, Any]]:
     """Convert properties to the wire format of the API."""
     return [
-        {"name": name, "text": text, "parts": text.split(",") if name == "AntiAffinityClassNames" else [text]}
-        | {"format": None}
-        for name, text in values.items()
+        {"name": name, "text": _text(value), "parts": [value] if isinstance(value, str) else value, "format": None}
+        for name, value in values.items()
     ]

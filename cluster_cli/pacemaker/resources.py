@@ -1,4 +1,4 @@
-"""Translation of Pacemaker resources.
+"""Translation of Pacemaker resources and their meta attributes.
 
 A clone becomes a parallel group. Its promoted role becomes a Leadership resource, which represents the primary.
 """
@@ -6,189 +6,230 @@ A clone becomes a parallel group. Its promoted role becomes a Leadership resourc
 from __future__ import annotations
 
 import itertools
-from collections.abc import Mapping
-from typing import Final
+from typing import Final, NamedTuple
 from xml.etree.ElementTree import Element
 
-from clussvc.model.resources.ocf_agents import RUN_UNPROMOTED, unsupported_reason
+from clussvc.model.resources.ocf_agents import INSTANCE, OCF_TYPE, RUN_UNPROMOTED, unsupported_reason
 from clussvc.model.settings import INSTANCES_MAX
-from cluster_cli.pacemaker.cib import INFINITY, Cib, is_true, score_of, time_ms
-from cluster_cli.pacemaker.plan import ImportedGroup, ImportedResource, ImportPlan, Stonith
-
-Meta = Mapping[str, str]
+from cluster_cli.pacemaker.capacity import read_utilization
+from cluster_cli.pacemaker.cib import INFINITY, Cib, flag, label, role_of, score_of
+from cluster_cli.pacemaker.irrelevant import find_irrelevant
+from cluster_cli.pacemaker.operations import TIMING_PROPERTIES, read_duration_ms, translate_operations
+from cluster_cli.pacemaker.plan import ImportedGroup, ImportedResource, ImportPlan, Stonith, Untranslated
+from cluster_cli.pacemaker.tracking import Values
 
 _SERVICES: Final = frozenset({"systemd", "service", "lsb", "upstart"})
-_UNDERSTOOD: Final = frozenset(
-    {
-        *("migration-threshold", "failure-timeout", "resource-stickiness", "is-managed", "target-role"),
-        *("ordered", "collocated", "promotable", "globally-unique", "notify", "interleave"),
-        *(f"{what}-{bound}" for what in ("clone", "promoted", "master") for bound in ("max", "node-max")),
-    }
+_RESERVED: Final = frozenset(
+    map(str.casefold, ("Agent", "CheckLevel", "MetaAttributes", "AdoptRunning", INSTANCE, *TIMING_PROPERTIES))
 )
-"""Meta attributes that need no "not translated" message.
+"""The properties of the type OCF Agent, which an agent's parameter must not overwrite."""
 
-They are either translated or irrelevant: everything is created offline, and agents are always notified.
-"""
-_NO_FENCE: Final = (
-    "it could power off a machine that Pacemaker still uses; add it afterwards with 'cluster fence NAME /create'"
-)
+
+class _Settings(NamedTuple):
+    """What a resource inherits from its template, its group, its clone and the defaults."""
+
+    meta: Values
+    parameters: Values
+    utilization: Values
 
 
 def translate_resources(cib: Cib, plan: ImportPlan) -> None:
     """Translate all top-level resources, each into its own group; constraints may merge the groups later."""
-    defaults = cib.values(cib.root.find("rsc_defaults"), "meta_attributes")
-    if unknown := sorted(defaults.keys() - _UNDERSTOOD):
-        plan.untranslated.append(f"rsc_defaults: {', '.join(unknown)}")
+    defaults = cib.root.find("rsc_defaults")
+    inherited = _Settings(cib.values(defaults, "meta_attributes"), Values(), Values())
     translator = _ResourceTranslator(cib, plan)
     for element in cib.resources:
-        name = element.get("id", "")
-        if element.tag in ("primitive", "group"):
-            if resources := translator.resources(element, defaults):
-                plan.groups.append(ImportedGroup(name=name, resources=[*resources]))
-        elif element.tag in ("clone", "master"):
-            translator.clone(element, defaults)
-        elif element.tag == "bundle":
-            plan.untranslated.append(f"bundle {name}: create a resource of the type Container manually")
-        elif element.tag != "template":
-            plan.untranslated.append(f"{element.tag} {name}: it has no equivalent here")
+        if element.tag in ("clone", "master"):
+            translator.translate(element, inherited)
+        elif element.tag in ("primitive", "group") and (resources := translator.translate(element, inherited)):
+            plan.add(ImportedGroup(name=element.get("id", ""), resources=[*resources]))
+    if flag(cib.properties, "stop-all-resources"):
+        plan.note("cluster property", "stop-all-resources=true: every resource is created with Enabled=0")
+        for resource in plan.resources:
+            resource.disable()
+    if unlimited := [each for each in plan.resources if not each.replica and "RestartThreshold" not in each.common]:
+        subject = unlimited[0].name if len(unlimited) == 1 else f"{len(unlimited)} resources"
+        plan.note(subject, "migration-threshold sets no limit; here a group fails over after 3 restarts")
+    for section in () if plan.resources else (defaults, cib.root.find("op_defaults")):
+        if section is not None:
+            cib.dismiss(section)
 
 
 class _ResourceTranslator:
     def __init__(self, cib: Cib, plan: ImportPlan) -> None:
         self._cib, self._plan = cib, plan
-        self._timeout = cib.values(cib.root.find("op_defaults"), "meta_attributes").get("timeout", "")
+        self._unpromoted: set[ImportedResource] = set()
 
-    def resources(self, element: Element, inherited: Meta) -> list[ImportedResource]:
-        """Translate a primitive or a group to resources."""
-        name = element.get("id", "")
-        if element.tag == "primitive":
-            resources = [*filter(None, [self._primitive(element, inherited)])]
-        else:
-            meta = self._meta(element, inherited)
-            resources = [resource for each in element.iterfind("primitive") for resource in self.resources(each, meta)]
-            own = self._cib.values(element, "meta_attributes")
-            if not is_true(own.get("collocated"), default=True):
-                self._plan.untranslated.append(f"{name}: collocated=false; its resources stay on one node here")
-            for before, after in itertools.pairwise(resources) if is_true(own.get("ordered"), default=True) else ():
-                after.needs.append(before)
+    def translate(self, element: Element, inherited: _Settings) -> list[ImportedResource]:
+        """Translate a primitive, a group or a clone, or report it."""
+        name, plan = element.get("id", ""), self._plan
+        step = {"primitive": self._primitive, "group": self._group}.get(element.tag, self._clone)
+        try:
+            resources = step(element, inherited)
+        except Untranslated as reason:
+            plan.report(label(element), str(reason))
+            self._cib.dismiss(element)
+            return []
         if resources:
-            self._plan.resources_by_id[name] = resources
+            plan.resources_by_id[name] = resources
+        elif (inner := [*element.iter("primitive")]) and all(each.get("id") in plan.stonith for each in inner):
+            plan.fences.add(name)
+            self._dismiss_scheduling(element)
+        else:
+            self._cib.dismiss(element)
         return resources
 
-    def clone(self, element: Element, inherited: Meta) -> None:
-        """Translate a clone to a parallel group, and add a Leadership if it is promotable."""
-        name, meta, plan = element.get("id", ""), self._meta(element, inherited), self._plan
-        inner = next((each for each in element if each.tag in ("primitive", "group")), None)
-        promoted = element.tag == "master" or is_true(meta.get("promotable"))
-        reason = "it is empty" if inner is None else _clone_unsupported_reason(inner, meta, promoted=promoted)
-        if reason or inner is None:
-            plan.untranslated.append(f"clone {name}: {reason}")
-            return
-        if not (resources := self.resources(inner, meta)):
-            plan.fences |= {name} if inner.get("id") in plan.fences else set()
-            return
-        most = score_of(meta.get("clone-max", "0")) or 0
-        plan.groups.append(
-            ImportedGroup(name=name, resources=[*resources], instances=most if 0 < most <= INSTANCES_MAX else 0)
+    def _dismiss_scheduling(self, element: Element) -> None:
+        """Consume the settings with which Pacemaker runs a fence device as a resource. Here it is not one."""
+        for each in element:
+            if each.tag in ("operations", "meta_attributes", "utilization"):
+                self._cib.dismiss(each)
+
+    def _settings(self, element: Element, inherited: _Settings) -> _Settings:
+        own = (self._cib.values(element, tag) for tag in ("meta_attributes", "instance_attributes", "utilization"))
+        return _Settings(*(values.over(outer) for values, outer in zip(own, inherited, strict=True)))
+
+    def _number(self, subject: str, meta: Values, *names: str, default: int = 0) -> int:
+        """Consume a number that may have several names."""
+        texts = [meta[name] for name in names if name in meta]
+        number = score_of(texts[0]) if texts else default
+        if number is None:
+            self._plan.report(subject, f"{names[0]} is not a number")
+        return default if number is None else number
+
+    def _group(self, element: Element, inherited: _Settings) -> list[ImportedResource]:
+        settings = self._settings(element, inherited)
+        resources: list[ImportedResource] = []
+        missing = ""
+        for member in element.iterfind("primitive"):
+            found = self.translate(member, settings)
+            if found and missing:
+                found[0].disable()
+                self._plan.report(found[0].name, f"it is disabled, because {missing} was not translated")
+            elif not found and member.get("id") not in self._plan.fences:
+                missing = member.get("id", "")
+            resources += found
+        ordered = flag(settings.meta, "ordered", default=True)
+        for before, after in itertools.pairwise(resources):
+            after.previous = before
+            after.needs += [before] if ordered else []
+        return resources
+
+    def _clone(self, element: Element, inherited: _Settings) -> list[ImportedResource]:
+        name, plan, settings = element.get("id", ""), self._plan, self._settings(element, inherited)
+        meta, inner = settings.meta, next((each for each in element if each.tag in ("primitive", "group")), None)
+        if inner is None:
+            raise Untranslated("it is empty")
+        if all(self._layers(each)[0].get("class") == "stonith" for each in inner.iter("primitive")):
+            return self.translate(inner, settings)
+        if flag(meta, "globally-unique") or self._number(name, meta, "clone-node-max", default=1) != 1:
+            raise Untranslated("a parallel group has at most one instance per node, and all instances are identical")
+        most = self._number(name, meta, "clone-max", default=INFINITY)
+        promoted = self._number(name, meta, "promoted-max", "master-max", default=1)
+        if not self._number(name, meta, "promoted-node-max", "master-node-max", default=1):
+            promoted = 0
+        if promotable := flag(meta, "promotable") or element.tag == "master":
+            self._check_promotable(inner, promoted, min(most, len(plan.nodes) or INFINITY))
+        if not (resources := self.translate(inner, settings)):
+            return []
+        instances = most if 0 < most <= INSTANCES_MAX else 0
+        plan.add(
+            ImportedGroup(name=name, resources=[*resources], instances=instances, interleave=flag(meta, "interleave"))
         )
-        plan.resources_by_id[name] = resources
-        if promoted:
-            (replica,) = resources
-            primary = ImportedResource(name=f"{replica.name}-leader", type="Leadership", private={"Of": replica.name})
-            primary.stickiness = replica.stickiness
-            plan.groups.append(ImportedGroup(name=primary.name, resources=[primary]))
-            plan.primaries |= {name: primary, replica.name: primary}
+        if flag(meta, "ordered") and most > 1:
+            plan.report(label(element), "ordered=true: the instances of a parallel group start at the same time")
+        if self._number(name, meta, "clone-min") > 1:
+            plan.report(label(element), "clone-min: one online instance satisfies a dependency here")
+        notify = flag(meta, "notify")
+        for resource in resources:
+            if resource.type == OCF_TYPE and (notify or promotable):
+                resource.meta.append(f"notify={str(notify).lower()}")
+            if most <= 0:
+                resource.disable()
+        if promotable:
+            plan.primaries |= dict.fromkeys((name, resources[0].name), self._primary(resources[0], promoted))
+        return resources
 
-    def _meta(self, element: Element, inherited: Meta) -> Meta:
-        own, name = self._cib.values(element, "meta_attributes"), element.get("id", "")
-        if unknown := sorted(own.keys() - _UNDERSTOOD):
-            self._plan.untranslated.append(f"{name}: {', '.join(unknown)}")
-        if self._cib.has_rules(element):
-            self._plan.untranslated.append(f"{name}: values that have a rule")
-        if element.find("utilization/nvpair") is not None:
-            self._plan.untranslated.append(f"{name}: its utilization")
-        return {**inherited, **own}
+    def _check_promotable(self, inner: Element, promoted: int, instances: int) -> None:
+        if inner.tag == "group":
+            raise Untranslated("a Leadership promotes one resource, not a group")
+        if 1 < promoted < instances:
+            raise Untranslated("either exactly one replica is promoted here, or all of them")
+        definition = self._layers(inner)[0]
+        if definition.get("class") != "ocf":
+            raise Untranslated("only an OCF agent can be promoted")
+        if (agent := definition.get("type")) in RUN_UNPROMOTED:
+            remedy = "; use the template postgresql-ha" if agent == "pgsql" else ""
+            raise Untranslated(f"the agent {agent} is never promoted here{remedy}")
 
-    def _primitive(self, element: Element, inherited: Meta) -> ImportedResource | None:
-        name, template = element.get("id", ""), self._cib.named(element.get("template"))
-        layers = [element] if template is None else [template, element]
-        kind, agent, given = layers[0].get("class", ""), layers[0].get("type", ""), dict[str, str]()
+    def _primary(self, replica: ImportedResource, promoted: int) -> ImportedResource:
+        """Return the resource that represents the promoted role."""
+        replica.meta.append("promotable=true")
+        if promoted > 1:
+            replica.meta.append(f"promoted-max={promoted}")
+            if replica in self._unpromoted:
+                replica.disable()
+                self._plan.report(replica.name, "target-role=Unpromoted: it is disabled, or it would promote itself")
+            return replica
+        primary = ImportedResource(name=f"{replica.name}-leader", type="Leadership", private={"Of": replica.name})
+        primary.replica, primary.stickiness, primary.priority = replica, replica.stickiness, replica.priority
+        if promoted < 1 or replica in self._unpromoted:
+            primary.disable()
+        self._plan.add(ImportedGroup(name=primary.name, resources=[primary]))
+        return primary
+
+    def _layers(self, element: Element) -> list[Element]:
+        """Return a primitive, preceded by its template if it has one."""
+        if (name := element.get("template")) is None:
+            return [element]
+        if (template := self._cib.named(name)) is None:
+            raise Untranslated(f"its template {name} is not in the file")
+        return [template, element]
+
+    def _primitive(self, element: Element, settings: _Settings) -> list[ImportedResource]:
+        name, layers = element.get("id", ""), self._layers(element)
+        kind, agent, provider = (layers[0].get(each, "") for each in ("class", "type", "provider"))
         for layer in layers:
-            given |= self._cib.values(layer, "instance_attributes")
+            settings = self._settings(layer, settings)
+        given = settings.parameters
         if kind == "stonith":
-            self._plan.fences.add(name)
-            self._plan.stonith[name] = Stonith(name=name, agent=agent, parameters=given)
-        if reason := _unsupported_reason(kind, agent, given):
-            self._plan.untranslated.append(f"{name} ({kind}:{agent}): {reason}")
-            return None
+            self._plan.stonith[name] = Stonith(name=name, agent=agent, parameters=dict(given), meta=settings.meta)
+            self._dismiss_scheduling(layers[0])
+            return []
         if kind == "ocf":
-            private = {"Agent": f"ocf:{layers[0].get('provider', 'heartbeat')}:{agent}", **given}
-            resource = ImportedResource(name=name, type="OCF Agent", private=private)
-        else:
+            if reason := unsupported_reason(agent, given):
+                raise Untranslated(f"the agent {agent} is not supported: {reason}")
+            passed = [
+                each for each in given if each.casefold() not in _RESERVED and not find_irrelevant("parameter", each)
+            ]
+            private = {"Agent": f"ocf:{provider or 'heartbeat'}:{agent}"} | {each: given[each] for each in passed}
+            resource = ImportedResource(name=name, type=OCF_TYPE, private=private)
+        elif kind in _SERVICES:
             resource = ImportedResource(name=name, type="Generic Service", private={"ServiceName": agent})
-        for layer in layers:
-            inherited = self._meta(layer, inherited)
-        self._translate_operations(layers, resource)
-        self._translate_restart_policy(inherited, resource)
-        return resource
+            if kind != "systemd":
+                self._plan.note(name, "the service runs through systemd here, which must have a unit for it")
+        else:
+            raise Untranslated(f"the class {kind} has no equivalent here")
+        resource.uses = read_utilization(self._cib, self._plan, name, settings.utilization)
+        translate_operations(self._cib, self._plan, layers, resource)
+        self._translate_meta(settings.meta, resource)
+        return [resource]
 
-    def _translate_operations(self, layers: list[Element], resource: ImportedResource) -> None:
-        """Translate operation timeouts and monitor intervals."""
-        lists = [each for layer in layers for each in self._cib.children(layer, "operations")]
-        limits_ms = dict.fromkeys(("start", "stop"), time_ms(self._timeout))
-        for operation in (each for one in lists for each in one.iterfind("op")):
-            settings = {**self._cib.values(operation, "instance_attributes"), **operation.attrib}
-            action = settings.get("name", "")
-            if not is_true(settings.get("enabled"), default=True):
-                continue
-            if settings.get("on-fail", "restart") != "restart":
-                self._plan.untranslated.append(f"{resource.name}: on-fail={settings['on-fail']} of {action}")
-            if action in ("start", "stop", "promote", "demote") and "timeout" in settings:
-                limits_ms[action] = time_ms(settings["timeout"])
-            elif (
-                action == "monitor"
-                and settings.get("role") != "Stopped"
-                and (ms := time_ms(settings.get("interval", "")))
-            ):
-                deep = settings.get("OCF_CHECK_LEVEL", "0") not in ("", "0") and resource.type == "OCF Agent"
-                interval = "IsAlivePollInterval" if deep else "LooksAlivePollInterval"
-                resource.common[interval] = str(min(ms, int(resource.common.get(interval, ms))))
-                if deep:
-                    resource.private["CheckLevel"] = settings["OCF_CHECK_LEVEL"]
-        if longest_ms := max(limits_ms.values()):
-            # The agent gets only nine tenths of PendingTimeout, so scale the timeout up.
-            resource.common["PendingTimeout"] = str(-(-longest_ms * 10 // 9))
-
-    def _translate_restart_policy(self, meta: Meta, resource: ImportedResource) -> None:
-        """Translate the meta attributes for restarts and stickiness.
-
-        Pacemaker's migration-threshold counts the failure that causes the move. RestartThreshold does not, so it is one
-        less.
-        """
-        failures = score_of(meta.get("migration-threshold", "0")) or 0
-        if 0 < failures < INFINITY:
+    def _translate_meta(self, meta: Values, resource: ImportedResource) -> None:
+        name = resource.name
+        # migration-threshold counts the failure that causes the move. RestartThreshold does not.
+        if 0 < (failures := self._number(name, meta, "migration-threshold")) < INFINITY:
             resource.common["RestartThreshold"] = str(failures - 1)
-        if period_ms := time_ms(meta.get("failure-timeout", "")):
+        if period_ms := read_duration_ms(self._plan, name, meta, "failure-timeout"):
             resource.common["RestartPeriod"] = str(period_ms)
-        resource.stickiness = max(0, score_of(meta.get("resource-stickiness", "0")) or 0)
-        if not is_true(meta.get("is-managed"), default=True):
-            self._plan.untranslated.append(f"{resource.name}: it is unmanaged in Pacemaker, but would be managed here")
-
-
-def _unsupported_reason(kind: str, agent: str, given: Mapping[str, str]) -> str:
-    if kind == "ocf":
-        return unsupported_reason(agent, given)
-    return "" if kind in _SERVICES else _NO_FENCE if kind == "stonith" else "it has no equivalent here"
-
-
-def _clone_unsupported_reason(inner: Element, meta: Meta, *, promoted: bool) -> str:
-    if is_true(meta.get("globally-unique")) or meta.get("clone-node-max", "1") != "1":
-        return "a parallel group has at most one instance per node, and all instances are identical"
-    if promoted and inner.tag == "group":
-        return "a Leadership promotes one resource, not a group"
-    if promoted and meta.get("promoted-max", meta.get("master-max", "1")) != "1":
-        return "exactly one replica is promoted here"
-    if promoted and inner.get("type") in RUN_UNPROMOTED:
-        remedy = "; use the template postgresql-ha" if inner.get("type") == "pgsql" else ""
-        return f"its instances query Pacemaker for each other's attributes{remedy}"
-    return ""
+        resource.priority = self._number(name, meta, "priority")
+        resource.stickiness = self._number(name, meta, "resource-stickiness")
+        if resource.stickiness < 0:
+            self._plan.report(name, "a negative resource-stickiness has no equivalent here")
+        role = role_of(meta.get("target-role"))
+        if role == "unpromoted":
+            self._unpromoted.add(resource)
+        elif role not in ("started", "promoted", "default"):
+            resource.disable()
+            if role != "stopped":
+                self._plan.report(name, f"it is disabled, because its target-role {role} is unknown")

@@ -1,0 +1,96 @@
+"""Translation of scores to preferred owners and failback.
+
+Pacemaker adds up location scores, colocation scores and stickiness. Here the ranking is fixed: soft dependencies and
+anti-affinity, then preferred owners. Scores whose sum would give another ranking are reported.
+"""
+
+from __future__ import annotations
+
+import functools
+import itertools
+from collections import defaultdict
+
+from cluster_cli.pacemaker.cib import INFINITY, add_scores
+from cluster_cli.pacemaker.constraints import Colocation, Constraints
+from cluster_cli.pacemaker.plan import ImportedGroup, ImportedResource, ImportPlan, reachable
+
+_Scores = dict[str, int]
+
+
+def translate_preferences(plan: ImportPlan, constraints: Constraints) -> None:
+    """Set the preferred owners and the failover and failback policy of each group."""
+    dependents = defaultdict(list)
+    for each in constraints.together:
+        dependents[plan.group_of(each.provider[0])].append(plan.group_of(each.dependent[0]))
+    scores, stickiness = {}, {}
+    for group in plan.groups:
+        # A provider takes the preferences of its dependents into account.
+        weighed = [each for one in reachable(group, dependents.__getitem__) for each in one.resources if each.enabled]
+        weighed = weighed or group.resources
+        scores[group] = _total_scores(plan, group, weighed)
+        stickiness[group] = min(INFINITY, sum(each.stickiness for each in weighed))
+        if not _runs_everywhere(group, scores[group]):
+            _set_owners(plan, group, scores[group], stickiness[group])
+    for each in constraints.colocations:
+        group, provider = plan.group_of(each.dependent[0]), plan.group_of(each.provider[0])
+        if group is provider or each.score == INFINITY:
+            continue
+        if problem := _ranking_problem(plan, each, scores[group], scores[provider], stickiness[group]):
+            plan.report(each.source, problem)
+
+
+def _runs_everywhere(group: ImportedGroup, scores: _Scores) -> bool:
+    return group.instances is not None and not 0 < group.instances < len(scores)
+
+
+def _total_scores(plan: ImportPlan, group: ImportedGroup, weighed: list[ImportedResource]) -> _Scores:
+    """Return the score of each node that can run the group. An empty name stands for nodes that are not known."""
+    replicas = [each.replica for each in group.resources if each.replica]
+    banned = {node for each in (*group.resources, *replicas) for node in each.banned}
+    nodes = [*plan.nodes] or [*(node for each in weighed for node in each.scores), ""]
+    return {
+        node: functools.reduce(
+            add_scores, (-INFINITY if node in each.banned else each.scores.get(node, 0) for each in weighed + replicas)
+        )
+        for node in nodes
+        if node not in banned
+    }
+
+
+def _set_owners(plan: ImportPlan, group: ImportedGroup, scores: _Scores, stickiness: int) -> None:
+    levels, subject = sorted({*scores.values()}), f"group {group.name}"
+    if len(levels) < 2:
+        return
+    preferred = (node for node, score in scores.items() if node and (score > levels[0] or score > 0))
+    group.preferred = sorted(preferred, key=lambda node: -scores[node])
+    if len(scores) > 2:
+        group.settings["FailoverOrder"] = "best"
+    moves = [better > add_scores(worse, stickiness) for worse, better in itertools.combinations(levels, 2)]
+    if any(moves):
+        group.settings["AutoFailbackType"] = "1"
+        if not all(moves):
+            plan.report(subject, "stickiness outweighs only some preferences; here it fails back to every better node")
+        elif len({scores[node] for node in group.preferred}) < len(group.preferred):
+            plan.note(subject, "nodes with equal scores are preferred in the listed order, also for failback")
+    if any(each.replica for each in group.resources):
+        tell = plan.report if levels[-1] == INFINITY else plan.note
+        tell(subject, "preferred owners decide only between replicas with the same promotion score")
+
+
+def _ranking_problem(plan: ImportPlan, colocation: Colocation, own: _Scores, other: _Scores, stickiness: int) -> str:
+    """Return how an advisory colocation or an anti-colocation places its groups differently here, if it does."""
+    group, provider = plan.group_of(colocation.dependent[0]), plan.group_of(colocation.provider[0])
+    score, spread = colocation.score, max(own.values(), default=0) - min(own.values(), default=0)
+    if score > -INFINITY and _runs_everywhere(group, own):
+        return f"{group.name} runs on all its nodes here, even next to {provider.name}" if score < 0 else ""
+    if score > -INFINITY and abs(score) <= spread + stickiness:
+        return f"here it outweighs the location scores and the stickiness of {group.name}; in Pacemaker it does not"
+    if score > 0 and not provider.parallel:
+        return f"{group.name} prefers the node of {provider.name} when it is placed, but does not follow its moves"
+    contested = [node for node in own if node in other and other[node] > min(other.values())]
+    if score < 0 and contested:
+        return (
+            f"{provider.name} avoids its preferred node {contested[0]} while {group.name} runs there, "
+            f"whereas Pacemaker may move {group.name} away"
+        )
+    return ""
