@@ -49,9 +49,9 @@ class Cib:
             raise CommandFailed(87, reason, "bad-argument")
         target = self.named(element.attrib.get("id-ref"))
         if target is not None and target.tag == element.tag:
+            element.extend([self._copy(each, depth) for each in target])
             del element.attrib["id-ref"]
             element.attrib = target.attrib | element.attrib
-            element.extend([self._copy(each, depth) for each in target])
         for child in element:
             self._resolve_references(child, depth + 1)
 

@@ -34,6 +34,8 @@ class Order:
     then: list[ImportedResource]
     mandatory: bool
     symmetrical: bool
+    any_instance: bool = False
+    """One instance of ``first`` on any node is enough, even between interleaved clones."""
 
 
 @dataclass(slots=True)
@@ -75,6 +77,7 @@ def read_constraints(cib: Cib, plan: ImportPlan) -> Constraints:
                 for resource in [plan.primaries[name]] if promoted else plan.resources_by_id.get(name, []):
                     resource.disable()
             raise Untranslated("there are no tickets here, so its resources are disabled; enable them at one site only")
+    _keep_up_during_demotion(plan, found)
     return found
 
 
@@ -115,9 +118,9 @@ def _colocated_pairs(cib: Cib, element: Element) -> Iterator[tuple[Reference, Re
 def _ordered_pairs(cib: Cib, element: Element) -> Iterator[tuple[Reference, Reference, Element]]:
     """Yield each action with the one after it, and the set or constraint whose options apply."""
     get = element.get
+    if flag(element, "require-all"):
+        raise Untranslated("require-all=true: one online instance satisfies a dependency here")
     if "first" in element.attrib:
-        if flag(element, "require-all"):
-            raise Untranslated("require-all=true: one online instance satisfies a dependency here")
         action = get("first-action", "start")
         then = expand(cib, get("then", ""), get("then-action", action))
         yield from itertools.product(expand(cib, get("first", ""), action), then, [element])
@@ -157,4 +160,21 @@ def _add_order(
         raise Untranslated("a start and another resource's stop cannot be ordered here")
     if not {first.name, then.name} <= plan.fences:
         later, earlier = _resolve_pair(plan, then, first, required=mandatory and target is found.orders)
-        target.append(Order(label(element), earlier, later, mandatory, symmetrical))
+        any_instance = not flag(element, "require-all", default=True)
+        target.append(Order(label(element), earlier, later, mandatory, symmetrical, any_instance))
+        if all(stops) and symmetrical and mandatory:
+            plan.report(label(element), f"{then.name} cannot start without {first.name} here; in Pacemaker it can")
+
+
+def _keep_up_during_demotion(plan: ImportPlan, found: Constraints) -> None:
+    """Translate the one-way pair "promote, then start X" and "demote, then stop X" of PostgreSQL Automatic Failover.
+
+    Only one of the two can hold. Standbys replicate through the address X, so a switchover needs the second.
+    """
+    for stop, (position, start) in itertools.product(found.stop_orders, enumerate(found.orders)):
+        colocated = any((each.provider, each.dependent) == (stop.first, stop.then) for each in found.together)
+        replica, name = stop.first[0].replica, stop.then[0].name
+        if replica and colocated and (start.first, start.then, start.symmetrical) == (stop.first, stop.then, False):
+            found.orders[position] = Order(stop.source, stop.then, stop.first, mandatory=True, symmetrical=True)
+            problem = f"{name} starts just before {replica.name} is promoted, so that it can stop after the demotion"
+            plan.report(start.source, f"{problem}; clients must retry if they reach a standby")

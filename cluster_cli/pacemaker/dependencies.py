@@ -22,6 +22,7 @@ def translate_dependencies(plan: ImportPlan, constraints: Constraints) -> None:
         links.colocate(each)
     for order in sorted(constraints.orders, key=lambda each: not each.mandatory):
         links.order(order)
+    _close_optional_orders(plan)
     for each in constraints.colocations:
         if each.score < 0:
             links.separate(each)
@@ -37,6 +38,21 @@ def translate_dependencies(plan: ImportPlan, constraints: Constraints) -> None:
             group.append("NodeConditions", condition)
         if resource.follows:
             group.settings["FailoverFollows"] = plan.group_of(resource.follows).name
+
+
+def _close_optional_orders(plan: ImportPlan) -> None:
+    """Add the indirect soft dependencies. In Pacemaker, A then B then C orders A and C even while B keeps running."""
+    groups = {each.name: each for each in plan.groups}
+
+    def providers(name: str, *kinds: str) -> list[str]:
+        return reachable(name, lambda each: (one for kind in kinds for one in groups[each].lists.get(kind, ())))
+
+    for name, group in groups.items():
+        firm = providers(name, FIRM, FIRM_LOCAL)
+        covered = {*firm, *(one for each in group.lists.get(SOFT, ()) for one in providers(each, FIRM, FIRM_LOCAL))}
+        for other in providers(name, FIRM, FIRM_LOCAL, SOFT):
+            if other not in covered:
+                group.append(SOFT, other)
 
 
 class _Links:
@@ -79,6 +95,8 @@ class _Links:
             return
         if (group, provider) not in self._ordered:
             self._plan.note(source, f"{group.name} also starts after {provider.name} and stops before it")
+        if any(each.uses for each in group.resources):
+            self._plan.report(source, f"a running {provider.name} does not move to a node with room for {group.name}")
         if not provider.parallel:
             self._plan.note(source, f"{group.name} is a separate group, whose failure does not move {provider.name}")
 
@@ -101,13 +119,13 @@ class _Links:
             return
         if order.then[0].replica in order.first:
             return  # A replica is always started before it is promoted.
-        interleaved = group.interleave and provider.parallel
+        interleaved = group.interleave and provider.parallel and not order.any_instance
         kind = SOFT if not order.mandatory else FIRM_LOCAL if interleaved else FIRM
         if not self._depend(order.source, group, order.first, kind) or not order.mandatory:
             return
         if not order.symmetrical:
             plan.report(order.source, f"symmetrical=false: {group.name} also stops when {provider.name} stops")
-        if provider.parallel and not interleaved:
+        if provider.parallel and not (interleaved or order.any_instance):
             plan.note(order.source, f"{group.name} needs one instance of {provider.name}, not all that are starting")
 
     def _order_within_group(self, order: Order) -> None:

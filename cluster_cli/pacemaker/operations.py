@@ -36,6 +36,7 @@ def translate_operations(cib: Cib, plan: ImportPlan, layers: list[Element], reso
     operations = _read(cib, layers, defaults)
     configured = {action for action, _ in operations}
     operations += [(action, defaults) for action in ("start", "stop", "monitor") if action not in configured]
+    fencing = all(flag(cib.properties, f"{each}-enabled", default=True) for each in ("stonith", "fencing"))
     timings_ms: dict[str, int] = {}
     for action, values in operations:
         subject = f"{resource.name}, op {action}"
@@ -50,7 +51,7 @@ def translate_operations(cib: Cib, plan: ImportPlan, layers: list[Element], reso
         if role_of(values.get("role")) == "stopped":
             plan.report(subject, "role=Stopped: other nodes are probed only before a start and by 'cluster validate'")
             continue
-        _check_on_fail(plan, resource.name, action, values)
+        _check_on_fail(plan, resource.name, action, values, fencing=fencing)
         timings_ms[_TIMEOUTS[action]] = max(timeout_ms, timings_ms.get(_TIMEOUTS[action], 0))
         if action == "monitor" and interval_ms:
             _translate_monitor(resource, values, interval_ms)
@@ -61,7 +62,9 @@ def translate_operations(cib: Cib, plan: ImportPlan, layers: list[Element], reso
     if not any(name.endswith("PollInterval") for name in resource.common):
         plan.note(resource.name, "there is no recurring monitor, but every resource is monitored here")
     if resource.type == OCF_TYPE:
-        resource.private |= {name: str(ms) for name, ms in timings_ms.items() if ms}
+        # A start or stop without an operation of its own keeps the agent's advised timeout, if that is longer.
+        advised = {_TIMEOUTS[each] for each in ("start", "stop") if each not in configured}
+        resource.private |= {name: str(ms) for name, ms in timings_ms.items() if ms and name not in advised}
     if longest_ms := max(timings_ms.get(_TIMEOUTS[each], 0) for each in ("start", "stop", "promote", "demote")):
         # An agent gets only nine tenths of PendingTimeout, so scale the timeout up.
         resource.common["PendingTimeout"] = str(max(10, -(-longest_ms * 10 // 9)))
@@ -100,9 +103,14 @@ def _translate_monitor(resource: ImportedResource, values: Values, interval_ms: 
         )
 
 
-def _check_on_fail(plan: ImportPlan, name: str, action: str, values: Values) -> None:
+def _check_on_fail(plan: ImportPlan, name: str, action: str, values: Values, *, fencing: bool) -> None:
     here = "block" if action == "stop" else "restart"
-    wanted = values.get("on-fail", here).casefold()
+    wanted = values.get("on-fail", "fence" if action == "stop" and fencing else here).casefold()
+    if action == "stop" and wanted == "fence":
+        plan.note(
+            "stop failures", "the node is not fenced for one; the group stays there until the service has stopped"
+        )
+        return
     if wanted == here:
         return
     if action == "stop":

@@ -247,13 +247,6 @@ class ImportPlan:
             if sentences:
                 yield from ("", heading, *(f"  {sentence}" for sentence in sentences))
 
-    def fencing_lines(self) -> Iterator[str]:
-        """Yield the notes and commands for fencing."""
-        yield from ("", "Fencing:", *(f"  {line}" for line in self.fence_notes))
-        if self.fence_commands:
-            yield "  The import does not set up fencing. Run this once Pacemaker is stopped (replace any SECRET):"
-            yield from (f"    {command}" for command in self.fence_commands)
-
     def data(self) -> dict[str, Any]:
         """Return the plan for JSON output."""
         groups = [

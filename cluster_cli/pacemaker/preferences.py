@@ -31,6 +31,8 @@ def translate_preferences(plan: ImportPlan, constraints: Constraints) -> None:
         stickiness[group] = min(INFINITY, sum(each.stickiness for each in weighed))
         if not _runs_everywhere(group, scores[group]):
             _set_owners(plan, group, scores[group], stickiness[group])
+    if sum(not (each.parallel or stickiness[each] or each.preferred) for each in plan.groups) > 1:
+        plan.note("resource-stickiness=0", "running groups are spread over equal nodes only by 'cluster rebalance'")
     for each in constraints.colocations:
         group, provider = plan.group_of(each.dependent[0]), plan.group_of(each.provider[0])
         if group is provider or each.score == INFINITY:

@@ -1,0 +1,1 @@
+"""Comparison of imported configurations with Pacemaker's scheduler. See docs/reference/pacemaker-import.md."""
