@@ -122,6 +122,7 @@ nav:
       - reference/resource-types.md
       - reference/writing-resources.md
       - reference/api.md
+      - reference/pacemaker-import.md
       - reference/limits.md
       - reference/platforms.md
       - reference/host-checks.md
