@@ -23,6 +23,9 @@ STATUS_CANCELLED = 1223
 _DESTRUCTIVE: Final = frozenset({("Node", "stop"), ("Node", "stop_avoiding"), ("Resource", "delete")})
 _ASSESSED: Final = _DESTRUCTIVE | {
     ("Group", "move"),
+    ("Group", "rebalance"),
+    ("Group", "add_dependency"),
+    ("Resource", "disable"),
     ("Group", "offline"),
     ("Resource", "offline"),
     ("Nlb", "control"),
@@ -87,6 +90,7 @@ class Session:
     """Prints a warning at once, before the change is made."""
     format_event: Callable[[Mapping[str, Any]], str] | None = None
     """Formats the events of /follow, instead of the cluster.exe format."""
+    _needs_confirmation: bool = False
     _version: Mapping[str, Any] | None = None
     _client: ClusterClient | None = field(default=None)
     _notes: list[str] = field(default_factory=list)
@@ -122,6 +126,16 @@ class Session:
         self._version = self._version or self.client.call("Cluster", "version")
         return bool(self._version.get("level_max", 0) >= 2)
 
+    def require_level_2_release(self) -> None:
+        """Raise CommandFailed if the node's release does not know the features of functional level 2."""
+        if not self.has_impact:
+            message = "The answering node runs an earlier release. Upgrade every node, then run 'cluster /upgrade'."
+            raise CommandFailed(50, message, "not-supported")
+
+    def refuse_unconfirmed_risks(self) -> None:
+        """Make a risky change need /yes or an answer at the terminal. Only the commands of earlier releases go on."""
+        self._needs_confirmation = True
+
     def change(self, object_: str, method: str, *args: Any, **kwargs: Any) -> None:
         """Make a change, or with /whatif collect it."""
         if self.whatif:
@@ -154,6 +168,9 @@ class Session:
         if self.on_risk == "refuse":
             message = f"{' '.join(risks)} Nothing was changed; add --force to do it anyway."
             raise CommandFailed(STATUS_CANCELLED, message, "needs-force")
+        if self._needs_confirmation and not self.confirmed and (self.json or not impact.at_terminal()):
+            message = f"{' '.join(risks)} Nothing was changed; add /yes to do it anyway."
+            raise CommandFailed(STATUS_CANCELLED, message, "not-confirmed")
         for risk in risks:
             self.print_warning(f"Warning: {risk}")
         if not self.confirmed and not self.json and impact.at_terminal() and not impact.ask("Continue?"):

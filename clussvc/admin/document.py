@@ -11,14 +11,17 @@ shows configuration drift.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
 from clussvc.admin import values
+from clussvc.admin.document_references import References, reference_changes, references_of, shared_references
 from clussvc.admin.many import Change
 from clussvc.admin.restore.steps import property_batches, size_of
 from clussvc.admin.values import Assigned
 from clussvc.codec import to_plain
+from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
 from clussvc.global_update.object_values import (
     ALTERNATIVES,
     ATTRIBUTE,
@@ -46,6 +49,7 @@ from clussvc.model.resources.resource_type import DWORD_MAX, RegisteredType, Typ
 from clussvc.model.resources.state_properties import file_may_remove, file_may_set, is_state
 from clussvc.model.settings import Timing
 from clussvc.resources.checkpoints import normalize_path
+from clussvc.resources.dependency import disabled_resources
 from clussvc.resources.known_types import find_type
 
 Plain = dict[str, Any]
@@ -68,10 +72,14 @@ EVERY_NODE: Final = "*"
 TYPE: Final = "Type"
 AGENT: Final = "Agent"
 SEPARATE: Final = "SeparateMonitor"
+ENABLED: Final = "Enabled"
 WISH: Final = "PersistentState"
 _NOT_LINES: Final = "has a single value where 'NAME: VALUE' lines are expected, each with a space after the colon"
 """Error text for a misplaced single value. It does not quote the value, which may be a password."""
+_AMOUNTS: Final = ("limits", "uses")
+"""The lists of NAME=NUMBER, which a document may also give as a mapping."""
 _KEYWORDS: Final = (
+    *(ENABLED, *REFERENCE_PROPERTIES),
     *(PARAMETERS, ATTRIBUTES, RESOURCES, LEFT_OUT, TYPE, AGENT, SEPARATE, WISH, NODE),
     *(DEPENDENCIES, ALTERNATIVES, POSSIBLE_OWNERS, PREFERRED_OWNERS, FILES, KEYS),
 )
@@ -253,7 +261,11 @@ class _Planner:
                     yield from self._values("ResourceType", (known.name,), known, {})
         for _, name, entry in members:
             yield from self._dependencies(name, entry, adding=False)
+        references = {name: self._references(name, entry) for name, entry in groups.items()}
+        for name, (present, wanted) in references.items():
+            yield from reference_changes(name, present, shared_references(present, wanted))
         yield from self._removed(members)
+        yield from self._references_to_deleted({name.casefold(): wanted for name, (_, wanted) in references.items()})
         at_once, emptied, parallel = self._removed_groups(groups, members)
         yield from at_once
         for name, entry in groups.items():
@@ -265,8 +277,12 @@ class _Planner:
             yield from self._dependencies(name, entry, adding=True)
             yield from self._links(name, entry)
         yield from self._fence_devices()
+        for name, (present, wanted) in references.items():
+            yield from reference_changes(name, shared_references(present, wanted), wanted)
+        disabled = self._disabled(members)
         for _, name, entry in members:
-            yield from self._desired_state("Resource", name, self._config.resource_named(name), entry)
+            if name.casefold() not in disabled:
+                yield from self._desired_state("Resource", name, self._config.resource_named(name), entry)
         for name, entry in groups.items():
             yield from self._desired_state("Group", name, self._config.group_named(name), entry)
         yield from parallel
@@ -342,11 +358,56 @@ class _Planner:
             owners = [self._config.groups[each.group].owned for each in moving if each is not None]
             yield "Group", "create", [name, *(self._config.node_name(each) for each in owners[:1] if each)], {}
             group = Group(id=GroupId(""), name=name)
-        yield from self._values("Group", (name,), group, _without(entry, RESOURCES, PREFERRED_OWNERS, WISH))
+        yield from self._values(
+            "Group", (name,), group, _without(entry, RESOURCES, PREFERRED_OWNERS, WISH, *REFERENCE_PROPERTIES)
+        )
         if PREFERRED_OWNERS in entry:
             wanted = self._nodes(f"group {name}", entry[PREFERRED_OWNERS])
             if wanted != group.preferred_owners:
                 yield "Group", "set_owners", [name, [*map(self._config.node_name, wanted)]], {}
+
+    def _references(self, name: str, entry: Plain) -> tuple[References, References]:
+        """Return the present and the wanted references of a group to other groups."""
+        present = references_of(self._config.group_named(name))
+        given = [key for key in REFERENCE_PROPERTIES if key in entry]
+        if nested := next((key for key in given if isinstance(entry[key], dict)), None):
+            raise BadDocument(f"{nested} of group {name!r} has nested entries where names of groups are expected")
+        return present, {**present, **{key: _listed(entry[key], self._is_group) for key in given}}
+
+    def _is_group(self, name: str) -> bool:
+        return self._config.group_named(name) is not None or name in self._document["groups"]
+
+    def _references_to_deleted(self, wanted: Mapping[str, References]) -> Iterator[Change]:
+        """Yield the changes that let groups be deleted in any order. ``wanted`` is keyed by case-folded names."""
+        groups = {each.name.casefold(): each for each in self._config.groups.values() if each.instance_of is None}
+        named, built_in = set(wanted), self._config.default_group
+        deleted = {key for key, one in groups.items() if one.id != built_in and self._is_deleted("group", one, named)}
+        for key in (*groups, *sorted(named - groups.keys())) if deleted else ():
+            name, old = groups[key].name if key in groups else key, wanted.get(key) or references_of(groups[key])
+            if key in deleted:
+                new = {kind: [each for each in names if each.casefold() not in deleted] for kind, names in old.items()}
+                yield from reference_changes(name, old, new)
+            elif lost := [(kind, each) for kind, names in old.items() for each in names if each.casefold() in deleted]:
+                kind, provider = lost[0]
+                raise BadDocument(f"group {provider!r} would be deleted, but is in {kind} of {name!r}; remove it there")
+
+    def _disabled(self, members: Sequence[tuple[str, str, Plain]]) -> set[str]:
+        """Return the case-folded names of the resources that the document disables, and of their dependents.
+
+        They stay offline whatever their PersistentState is, so that it is enough to edit Enabled in an export.
+        """
+        planned = []
+        for _, name, entry in members:
+            resource = self._config.resource_named(name)
+            blank = Resource(id=ResourceId(name.casefold()), name=name, type="", group=GroupId(""))
+            present = [self._config.resources[each].name for each in (resource or blank).depends_on]
+            needed = _listed(entry.get(DEPENDENCIES, present), self._is_resource)
+            enabled = not _differs(blank, ENABLED, _assigned(ENABLED, entry.get(ENABLED)))
+            certain = () if entry.get(ALTERNATIVES, (resource or blank).alternatives) else needed
+            planned.append(
+                replace(blank, enabled=enabled, depends_on=tuple(ResourceId(each.casefold()) for each in certain))
+            )
+        return {*disabled_resources(planned)}
 
     def _resource(self, group: str, name: str, entry: Plain) -> Iterator[Change]:
         resource = self._config.resource_named(name)
@@ -578,6 +639,8 @@ def _listed(entry: object, is_item: Callable[[str], bool] = lambda _: False) -> 
 def _assigned(name: str, value: object, *, private: bool = False) -> Assigned | None:
     if value is None:
         return None
+    if isinstance(value, dict) and not private and name.casefold() in _AMOUNTS:
+        value = [f"{key}={amount}" for key, amount in value.items()]
     if isinstance(value, dict):
         raise BadDocument(f"{name} has nested entries where a single value is expected")
     parts = tuple(_texts(value) if private else _listed(value))

@@ -7,11 +7,13 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, replace
 from typing import Any, Final
 
+from clussvc.constraints.capacity import Usage
 from clussvc.global_update.instances import resource_instances
 from clussvc.groups.reporting.overview import node_cells
 from clussvc.groups.reporting.status import group_summary, has_instances, resource_summary
 from clussvc.groups.reporting.suspended import SUSPENDED, suspension_of
 from clussvc.health.assessment import Assessment
+from clussvc.health.constraint_report import capacity_rows, constraint_report
 from clussvc.health.databases import database_report
 from clussvc.health.group_problems import is_serving
 from clussvc.health.model import RESTART_PENDING, Health, Problem, worst
@@ -35,6 +37,7 @@ def cluster_report(found: Assessment, *, lines_max: int, matching: str, tolerate
     shown.sort(key=lambda each: (-health[each.id].rank, not found.is_wanted(each), each.name.casefold()))
     counts = Counter(health.values())
     owned = Counter(each.owned for each in config.groups.values() if next(config.resources_of(each.id), None))
+    usage = Usage.running(config)
     return {
         "cluster": config.name,
         "answered_by": config.node_name(view.node),
@@ -48,7 +51,7 @@ def cluster_report(found: Assessment, *, lines_max: int, matching: str, tolerate
             "needed": view.votes_needed,
             "tolerates_node_failure": tolerates_node_failure,
         },
-        "nodes": [_node_row(found, config.nodes[key], owned[key]) for key in sorted(config.nodes)],
+        "nodes": [_node_row(found, config.nodes[key], owned[key], usage) for key in sorted(config.nodes)],
         "groups": [group_row(found, each) for each in shown[:lines_max]],
         "group_count": len(shown),
         "counts": {each.value: counts[each] for each in Health},
@@ -66,7 +69,8 @@ def group_report(found: Assessment, group: Group) -> Plain:
         general = [each for each in general if each.kind == "cluster" or each.node in owners]
     problems = sorted((*general, *found.problems_of(group)), key=lambda each: -each.health.rank)
     resources = [_resource_row(found, each) for each in found.config.resources_of(group.id)]
-    return group_row(found, group) | {"problems": problem_rows(problems), "resources": resources}
+    details = {"problems": problem_rows(problems), "resources": resources}
+    return group_row(found, group) | constraint_report(found.config, group) | details
 
 
 def problem_rows(problems: list[Problem]) -> list[Plain]:
@@ -74,13 +78,14 @@ def problem_rows(problems: list[Problem]) -> list[Plain]:
     return [asdict(each) | {"health": each.health.value} for each in problems[:PROBLEMS_MAX]]
 
 
-def _node_row(found: Assessment, node: Node, groups: int) -> Plain:
+def _node_row(found: Assessment, node: Node, groups: int, usage: Usage) -> Plain:
     return {
         "name": node.name,
         "state": found.node_state(node).value,
         "health": found.node_health(node).value,
         "addresses": list(node.addresses),
         "groups": groups if found.is_current else 0,
+        "capacity": capacity_rows(usage, node.id) if found.is_current else [],
     }
 
 
@@ -100,6 +105,8 @@ def group_row(found: Assessment, group: Group) -> Plain:
         "node": _owner(config, group),
         "since_ms": _since_ms(status.resources) if found.is_current else 0,
         "parallel": has_instances(config, group),
+        "depends_on": list(dict.fromkeys(group.provider_names)),
+        "disabled_resources": [each.name for each in config.resources_of(group.id) if not each.enabled],
         **_addresses(found, group),
         "maintenance": found.in_maintenance(group),
         "restart_pending": any(each.code == RESTART_PENDING for each in problems),
@@ -158,6 +165,7 @@ def _resource_row(found: Assessment, resource: Resource) -> Plain:
         "name": resource.name,
         "type": resource.type,
         "type_name": display_name(resource.type),
+        "disabled": not resource.enabled,
         "desired": _desired(any(each.persistent_state for each in members)),
         "observed": SUSPENDED if suspended else _combined_state(state, ([each] for each in members)),
         "health": health.value,

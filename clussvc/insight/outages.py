@@ -24,8 +24,9 @@ from clussvc.model.missing_votes import QUORUM_LOST, silences_in
 from clussvc.model.network_outage import CUT_OFF, RECONNECTED, UNLOCATED, delay_of
 from clussvc.model.node_outage import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry, Record
+from clussvc.model.reports import Severity
 
-_PLANS: Final = ("group.moving", "group.restarting", "resource.restarting", "node.stopping")
+_PLANS: Final = ("group.moving", "group.stopping", "group.restarting", "resource.restarting", "node.stopping")
 _REMOVALS: Final = ("resource.wanted_offline", "resource.deleted", "group.wanted_offline", "group.instance_removed")
 _STARTING: Final = ("group.moved", "group.placed", "resource.online")
 REPLAYED: Final = (
@@ -305,7 +306,8 @@ class GroupHistory:
             plan = self._plan[0]
             forced = plan.record.name == "group.moving" and bool(_NETWORK_FAILURE.search(plan.record.because))
             later_ms = max(0, self._alive_ms - plan.at_ms) if self.outages else 0
-            return Outage([plan, entry], onset=Onset(earlier_ms=-later_ms, planned=not forced, at_least=forced))
+            planned = not forced and not _follows_failure(plan.record)
+            return Outage([plan, entry], onset=Onset(earlier_ms=-later_ms, planned=planned, at_least=forced))
         onset = onset or Onset()
         if onset.reports or entry.record.name == "resource.failed":
             # A resource that came online is a later sign of life.
@@ -313,6 +315,11 @@ class GroupHistory:
             uncertainty_ms = max(0, onset.uncertainty_ms - cut_ms)
             onset = replace(onset, earlier_ms=onset.earlier_ms - cut_ms, uncertainty_ms=uncertainty_ms)
         return Outage([entry], onset=onset)
+
+
+def _follows_failure(record: Record) -> bool:
+    """Return whether a group stops for a constraint because something else has failed."""
+    return record.name == "group.stopping" and record.severity is Severity.WARNING and not record.author.who
 
 
 def _is_return(entry: HistoryEntry) -> bool:

@@ -11,7 +11,9 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
+from clussvc.constraints.capacity import Usage
 from clussvc.health.assessment import Assessment
+from clussvc.health.constraint_report import capacity_rows
 from clussvc.health.model import RESTART_PENDING, Health
 from clussvc.health.report import PROBLEMS_MAX
 from clussvc.linux.storage.free_space import FreeSpace, free_space
@@ -44,6 +46,7 @@ def health_gauges(found: Assessment) -> Iterator[Gauge]:
         "group",
         [(group.name, group.name in pending) for group in found.groups],
     )
+    yield from _constraint_gauges(found)
     counts = Counter(each.health for each in found.problems)
     yield "problems", "Number of problems.", "health", [(e.value, counts[e]) for e in Health if e is not Health.OK]
     labels = Counter((e.code, e.health.value, e.kind, e.object, e.group, e.node) for e in found.problems[:PROBLEMS_MAX])
@@ -54,6 +57,19 @@ def health_gauges(found: Assessment) -> Iterator[Gauge]:
     yield "disk_free_bytes", text, "resource group", [(*names, space.free_bytes) for names, space in disks]
     text = "Usable size of a shared disk; reported by the node that has mounted it."
     yield "disk_size_bytes", text, "resource group", [(*names, space.size_bytes) for names, space in disks]
+
+
+def _constraint_gauges(found: Assessment) -> Iterator[Gauge]:
+    blocked = {each.group for each in found.problems if each.code == "group-blocked"}
+    text = "Whether a dependency, condition or limit keeps the group or one of its instances from starting."
+    yield "group_blocked", text, "group", [(group.name, group.name in blocked) for group in found.groups]
+    usage, nodes = Usage.running(found.config), found.config.nodes.values() if found.is_current else ()
+    rows = [(node.name, row) for node in nodes for row in capacity_rows(usage, node.id)]
+    for name, key, text in (
+        ("node_limit", "limit", "An entry of the node's Limits."),
+        ("node_usage", "used", "The sum of the Uses of the groups that are started on the node."),
+    ):
+        yield name, text, "node name", [(node, row["name"], row[key]) for node, row in rows if row[key] is not None]
 
 
 def _local_disks(found: Assessment) -> Iterator[tuple[tuple[str, str], FreeSpace]]:

@@ -36,6 +36,10 @@ def run(invocation: Invocation, session: Session) -> Screen:
             from cluster_cli.monitor import health
 
             return health.show(session)
+        case "rebalance":
+            from cluster_cli.commands import rebalance
+
+            return rebalance.run(invocation, session)
         case "shutdown" | "startup":
             from cluster_cli.commands.lifecycle import whole_cluster
 

@@ -25,6 +25,10 @@ OBJECT_OF_KIND = {
 }
 """The API object for each kind of object."""
 
+_MAY_STOP_GROUPS = frozenset(
+    {"firmdependencies", "firmlocaldependencies", "nodeconditions", "enabled", "priority", "uses", "limits"}
+)
+"""The common properties whose new value can stop a running group, or let a waiting group displace one."""
 
 WAIT_FOR_MONITORS_S = 10.0
 """How long /forcecleanup waits by default for resource monitors to exit."""
@@ -86,9 +90,18 @@ def properties(
 def change(option: Option, session: Session, served: str, name: tuple[str | None, ...], *, private: bool) -> Screen:
     """Set or reset the properties that the option names."""
     method = "set_private" if private else "set_properties"
+    if not private:
+        assess_properties(option, session, served, name)
     session.change(served, method, *name, wire_assignments(option.assignments), list(option.names))
     changed = [one.name for one in option.assignments] or list(option.names)
     return Screen(text="", data={"changed": changed})
+
+
+def assess_properties(option: Option, session: Session, served: str, name: Sequence[str | None]) -> None:
+    """Warn, ask or refuse if a change of common properties would cause an outage."""
+    names = {each.casefold() for each in (*option.names, *(one.name for one in option.assignments))}
+    if served in ("Group", "Node", "Resource") and names & _MAY_STOP_GROUPS and not session.whatif:
+        session.assess([(served, "set_properties", *name, wire_assignments(option.assignments), [*option.names], {})])
 
 
 def _change_secrets(

@@ -60,6 +60,10 @@ def run(invocation: Invocation, session: Session) -> Screen:
             from cluster_cli.commands.lifecycle.restart import restart
 
             return common.with_outcome(*restart(invocation, session, name), _table(session, name))
+        case "adddependency" | "removedependency" | "listdependencies":
+            from cluster_cli.commands import group_dependencies
+
+            return group_dependencies.run(invocation, session, name)
         case "listowners":
             return _owners(session, name)
         case "setowners":

@@ -51,6 +51,12 @@ def wait_until_online(session: Session, groups: Sequence[str], limit_s: float | 
                 return WaitState.FAILED, f"Group '{row['name']}' keeps failing over. {_explain(row)}"
 
 
+def online_dependents(session: Session, groups: Sequence[str]) -> list[str]:
+    """Return the online groups and instances that a stop of these groups can interrupt."""
+    rows = session.call("Group", "firm_dependents", list(groups)) if session.has_impact else ()
+    return [each["name"] for each in rows if each["state"] == "Online"]
+
+
 def rows_of(session: Session, groups: Sequence[str]) -> list[Mapping[str, Any]]:
     """Return the status of those groups and instances that still exist."""
     if len(groups) == 1:

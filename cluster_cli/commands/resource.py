@@ -46,6 +46,10 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _move(session, name, argument)
         case "online" | "offline":
             return _transition(invocation, session, name)
+        case "enable":
+            return _enable(session, name)
+        case "disable":
+            return _disable(invocation, session, name)
         case "fail":
             session.progress(f"Failing resource '{name}'...\n")
             session.change("Resource", "fail", name)
@@ -101,6 +105,26 @@ def _selected(invocation: Invocation, session: Session) -> list[Mapping[str, Any
     return rows
 
 
+def _enable(session: Session, name: str) -> Screen:
+    session.require_level_2_release()
+    session.change("Resource", "enable", name)
+    screen = _table(session, name)
+    if not screen.data[0]["persistent"]:
+        session.advise(
+            f'It is still offline. Start it with its group: cluster group "{screen.data[0]["group"]}" /online'
+        )
+    return screen
+
+
+def _disable(invocation: Invocation, session: Session, name: str) -> Screen:
+    session.require_level_2_release()
+    session.refuse_unconfirmed_risks()
+    limit_s = common.wait_timeout(invocation, WAIT_S)
+    session.progress(f"Disabling resource '{name}'...\n")
+    session.change("Resource", "disable", name)
+    return common.wait_and_show(session, "resource offline", name, lambda: _table(session, name), limit_s)
+
+
 def _change_dependency(session: Session, name: str, provider: str, *, add: bool) -> Screen:
     if add:
         session.progress(f"Making resource '{name}' depend on resource '{provider}'...\n")
@@ -126,6 +150,8 @@ def status(
     screen = (
         _table(session, name, node) if selected is None else Screen(text="\n".join(_lines(selected)), data=selected)
     )
+    if disabled := [each["name"] for each in screen.data if each.get("disabled")]:
+        session.note(f"Disabled: {', '.join(disabled)}.")
     for one in (row for shown in screen.data for row in shown["instances"] or (shown,)):
         if one["state"] == "Failed" and one["detail"]:
             session.note(f"Resource '{one['name']}' failed on {one['node']}: {root_cause(one['detail'])}.")

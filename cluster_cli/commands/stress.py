@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from cluster_cli import render
 from cluster_cli.commands.insight import number_argument
+from cluster_cli.commands.moving import online_dependents
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Column, Screen, Table
 from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
@@ -45,13 +46,14 @@ def run(invocation: Invocation, session: Session) -> Screen:
         )
     session.reason = session.reason or "stress test"
     steps = [(each["name"], *step) for each in groups for step in _steps(session, each["name"], each["node"])]
+    dependents = {each["name"]: online_dependents(session, [each["name"]]) for each in groups}
     took: defaultdict[tuple[str, str], list[float]] = defaultdict(list)
     problem, until_s = "", time.monotonic() + seconds
     for count, (group, step, act) in enumerate(itertools.cycle(steps)):
         if problem or (count and not count % len(steps) and time.monotonic() >= until_s):
             break
         began_s = time.monotonic()
-        if reason := act() or _wait_for_success(session, "group online", group):
+        if reason := act() or _wait_for_recovery(session, [group, *dependents[group]]):
             problem = f"{group}, {step}: {reason}"
         else:
             took[group, step].append(time.monotonic() - began_s)
@@ -98,6 +100,10 @@ def _move(session: Session, group: str, node: str) -> str:
     session.change("Group", "move", group, node)
     reason, there = _wait_for_success(session, "group move", group), session.call("Group", "status", group)[0]["node"]
     return reason or ("" if there == node else f"it did not stay there, and is on {there}")
+
+
+def _wait_for_recovery(session: Session, groups: list[str]) -> str:
+    return next(filter(None, (_wait_for_success(session, "group online", each) for each in groups)), "")
 
 
 def _wait_for_success(session: Session, operation: str, group: str) -> str:

@@ -29,12 +29,14 @@ _OTHER_VERBS: Final = {
     ("node", "unstandby"): "node resume NODE",
     ("node", "cordon"): "node pause NODE",
     ("node", "uncordon"): "node resume NODE",
+    ("group", "enable"): "group start GROUP",
+    ("group", "disable"): "group stop GROUP",
     ("resource", "clear-failures"): "group clear-failures GROUP",
     **{(kind, "cleanup"): "group clear-failures GROUP" for kind in ("group", "resource")},
     **{
         (kind, other): f"{kind} {verb} {kind.upper()}"
         for kind in ("group", "resource")
-        for other, verb in (("enable", "start"), ("disable", "stop"), ("online", "start"), ("offline", "stop"))
+        for other, verb in (("online", "start"), ("offline", "stop"))
     },
 }
 """Commands of pcs, kubectl and other objects, with their counterparts."""

@@ -81,7 +81,22 @@ def _head(health: Data, paint: Paint, columns: int | None) -> list[str]:
 
 def _node_table(nodes: Sequence[Data], paint: Paint, columns: int | None) -> list[str]:
     rows = [(one["name"], one["health"], one["state"], one["groups"], tables.text(one["addresses"])) for one in nodes]
-    return terminal.table(("NODE", "HEALTH", "STATE", "GROUPS", "ADDRESSES"), rows, paint, columns)
+    header = ("NODE", "HEALTH", "STATE", "GROUPS", "ADDRESSES")
+    return terminal.table(*_with_column(header, rows, "USED", [_used(one) for one in nodes]), paint, columns)
+
+
+def _used(node: Data) -> str:
+    limited = (each for each in node.get("capacity", ()) if each["limit"] is not None)
+    return ", ".join(f"{each['name']} {each['used']}/{each['limit']}" for each in limited)
+
+
+def _with_column(
+    header: Sequence[str], rows: Sequence[Sequence[object]], title: str, cells: Sequence[str]
+) -> tuple[Sequence[str], Sequence[Sequence[object]]]:
+    """Add a column to a table, unless it would be empty."""
+    if not any(cells):
+        return header, rows
+    return (*header, title), [(*row, last) for row, last in zip(rows, cells, strict=True)]
 
 
 def _node_summary(nodes: Sequence[Data], columns: int | None) -> str:
@@ -96,7 +111,9 @@ def _groups(health: Data, paint: Paint, columns: int | None, lines: int) -> list
         return []
     shown = groups if len(groups) == total < lines else groups[: max(lines - 2, 0)]
     rows = [(one["name"], one["health"], state_of(one), _nodes_of(one), tables.text(_addresses(one))) for one in shown]
-    table = terminal.table(("GROUP", "HEALTH", "STATE", "NODE", "ADDRESSES"), rows, paint, columns) if shown else []
+    header = ("GROUP", "HEALTH", "STATE", "NODE", "ADDRESSES")
+    providers = [tables.text(one.get("depends_on")) for one in shown]
+    table = terminal.table(*_with_column(header, rows, "DEPENDS ON", providers), paint, columns) if shown else []
     if len(shown) == total:
         return table
     left: Counter[str] = Counter(health["counts"]) - Counter(one["health"] for one in shown)
@@ -107,7 +124,9 @@ def _groups(health: Data, paint: Paint, columns: int | None, lines: int) -> list
 
 def state_of(one: Data) -> str:
     """Return the observed state of a group or resource, with its marks."""
-    marks = [mark for mark in ("maintenance", "restart_pending") if one.get(mark)]
+    marks = [mark for mark in ("maintenance", "restart_pending", "disabled") if one.get(mark)]
+    if disabled := one.get("disabled_resources"):
+        marks.append(f"{len(disabled)} disabled")
     return str(one["observed"]) + (f" ({', '.join(marks).replace('_', ' ')})" if marks else "")
 
 
@@ -215,6 +234,7 @@ def group_details(group: Data, owners: Sequence[str], now_ms: int, paint: Paint)
             ("Node", _nodes_of(group)),
             ("Addresses", _addresses(group)),
             ("Preferred owners", list(owners)),
+            *_constraints(group),
             ("Replication", replication_of(group) or group.get("replication", "")),
         ],
         paint,
@@ -226,6 +246,17 @@ def group_details(group: Data, owners: Sequence[str], now_ms: int, paint: Paint)
     if rows:
         lines += ["", *terminal.table(("RESOURCE", "HEALTH", "STATE", "NODE", "TYPE", "DEPENDS ON"), rows, paint)]
     return [*lines, *problem_section(group["problems"], now_ms, paint)]
+
+
+def _constraints(group: Data) -> list[tuple[str, object]]:
+    own, effective = group.get("priority"), group.get("effective_priority")
+    return [
+        ("Depends on", [f"{each['name']} ({each['kind']})" for each in group.get("providers", ())]),
+        ("Needed by", [f"{each['name']} ({each['kind']})" for each in group.get("dependents", ())]),
+        ("Node conditions", group.get("node_conditions")),
+        ("Priority", own if own == effective else f"{effective} (from a dependent; its own is {own})"),
+        ("Uses", [f"{name}={amount}" for name, amount in group.get("uses", {}).items()]),
+    ]
 
 
 def problem_section(problems: Sequence[Data], now_ms: int, paint: Paint) -> list[str]:

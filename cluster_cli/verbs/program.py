@@ -24,6 +24,7 @@ COMMANDS: Final = {
     "quorum": "quorum:quorum",
     "config": "configuration:config",
     "maintenance": "operation:maintenance",
+    "rebalance": "operation:rebalance",
     "stop": "operation:stop",
     "start": "operation:start",
     "events": "history:events",

@@ -188,6 +188,7 @@ class Properties:
             (self._served, method, *self._name, common.wire_assignments(part.assignments), list(part.names))
             for method, part in (("set_properties", shared), ("set_private", own))
         ]
+        common.assess_properties(shared, session, self._served, self._name)
         notes = [] if session.whatif else self._notes_of(changes)
         session.change_many(changes)
         for note in notes:

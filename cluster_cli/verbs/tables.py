@@ -12,6 +12,7 @@ _COLUMNS: Final[Mapping[str, Mapping[str, str]]] = {
     "group": {"GROUP": "name", "STATE": "state", "NODE": "node"},
     "resource": {"RESOURCE": "name", "STATE": "state", "NODE": "node", "GROUP": "group", "TYPE": "type"},
     "node": {"NODE": "name", "STATE": "state", "ADDRESSES": "addresses"},
+    "capacity": {"CAPACITY": "name", "LIMIT": "limit", "USED": "used", "FREE": "free"},
     "network": {"NETWORK": "name", "STATE": "state"},
     "netinterface": {"NODE": "node", "NETWORK": "network", "ADDRESS": "address", "STATE": "state"},
     "fence": {"DEVICE": "name", "NODE": "node", "AGENT": "agent", "ACTION": "action", "ORDER": "order"},
@@ -31,11 +32,17 @@ def of(kind: str, objects: Sequence[Mapping[str, Any]], paint: terminal.Paint) -
     """Format objects. The instances of a parallel group or resource follow it."""
     columns = _COLUMNS[kind]
     rows = [
-        [text(display_name(row[key]) if heading == "TYPE" else row.get(key)) for heading, key in columns.items()]
+        [_cell(row, heading, key) for heading, key in columns.items()]
         for each in objects
         for row in (each, *each.get("instances", ()))
     ]
     return "\n".join(terminal.table([*columns], rows, paint))
+
+
+def _cell(row: Mapping[str, Any], heading: str, key: str) -> str:
+    if key == "state" and row.get("disabled"):
+        return f"{text(row[key])} (disabled)"
+    return text(display_name(row[key]) if heading == "TYPE" else row.get(key))
 
 
 def text(value: object) -> str:

@@ -17,6 +17,7 @@ from dataclasses import replace
 from typing import Any
 
 from clussvc.admin.console_sessions import ConsoleSessions
+from clussvc.constraints.availability import stopping_dependents
 from clussvc.fencing.agents import AgentMetadata
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.checks.eligibility import check_can_own
@@ -38,6 +39,7 @@ from clussvc.global_update.updates import (
     SetVoter,
     Update,
 )
+from clussvc.groups.planning.planner import plan
 from clussvc.membership.regroup import next_eviction
 from clussvc.membership.timing_advice import TimingMeasured
 from clussvc.model import reports
@@ -101,6 +103,8 @@ class FakeAccess:
         self._sessions = ConsoleSessions()
         self.audited: list[tuple[str, str, str]] = []
         self.hold = False
+        self.planned = False
+        """The real planner places and starts the groups, as dependencies and limits require."""
         self.replies = {}
         self.packages: list[TypeDeclaration] = []
         """The third-party types that are installed on this node."""
@@ -505,12 +509,16 @@ class FakeAccess:
 
     def _hand_over(self) -> bool:
         moving = [group for group in self.config().groups.values() if group.move is not None and not group.released]
+        moving = [group for group in moving if not stopping_dependents(self.config(), group)]
         for group in moving:
             assert group.owner is not None
             self._must(GroupReleased(group=group.id, epoch=group.epoch, node=group.owner, because="handed over"))
         return bool(moving)
 
     def _assign(self) -> bool:
+        if self.planned:
+            refusals = [self._propose(each) for each in plan(self.config(), now_ms=self._now_ms()).updates]
+            return None in refusals
         did = False
         for known in list(self.config().groups):
             group = self.config().groups[known]
@@ -560,6 +568,7 @@ class FakeAccess:
         return did
 
     def _wanted(self, resource: Resource) -> ResourceState:
-        if resource.restarting or not resource.persistent_state:
+        waiting = self.planned and self.config().groups[resource.group].waiting
+        if resource.restarting or waiting or not resource.persistent_state:
             return ResourceState.OFFLINE
         return ResourceState.FAILED if resource.name in self.failing else ResourceState.ONLINE

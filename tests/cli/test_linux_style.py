@@ -26,6 +26,9 @@ group create SHOP --template application address=10.0.0.60/24 "program=/usr/bin/
 group create WEB
 group create OLD
 group rename OLD SPARE
+group add-dependency WEB SPARE --soft --local
+group dependencies SPARE
+group remove-dependency WEB SPARE
 group set-owners WEB NODE1 NODE2
 group set WEB FailoverPeriod=2d
 group get WEB
@@ -49,12 +52,15 @@ resource unset APP CurrentDirectory
 resource start APP --timeout 1min
 resource restart APP
 resource stop APP
+resource disable APP
+resource enable APP
 resource list --all
 resource show APP
 resource explain APP
 group start WEB --on NODE2
 group move WEB NODE1 --wait=60
 group restart WEB
+rebalance --all
 group clear-failures WEB
 group list --all
 group show WEB

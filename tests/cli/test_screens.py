@@ -33,6 +33,8 @@ def inject(access: FakeAccess, words: list[str]) -> None:
     match words:
         case ["hold"]:
             access.hold = True
+        case ["planner"]:
+            access.planned = True
         case ["settle"]:
             access.hold = False
             access.settle()

@@ -33,6 +33,7 @@ import Pyro5.server
 import structlog
 
 from clussvc.admin.checks.change_effects import mismatch_notes
+from clussvc.admin.checks.constraint_changes import feasibility_notes, level_refusal
 from clussvc.admin.checks.names import new_name, resolve_name
 from clussvc.admin.checks.probes import start_refusal
 from clussvc.admin.checks.type_values import type_refusal, with_changed_values
@@ -335,9 +336,12 @@ class Handler:
                     raise
                 return self.config.recent[request]
         proposed = cast(Update, update)
+        if (refusal := level_refusal(self.config, proposed)) is not None:
+            return refusal
         refusal = None if self.types_checked else type_refusal(self.access, self.config, proposed, self.notes)
         if refusal is None and not self.in_batch:
             refusal = start_refusal(self.access, proposed, self.notes)
+            self.notes += feasibility_notes(self.config, proposed, self.access.node_id())
             if not self.types_checked:  # A batch is judged as a whole when it is prepared.
                 config = self.config
                 self.notes += mismatch_notes(config, with_changed_values(config, proposed))

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import time
 from dataclasses import replace
-from typing import Any
+from typing import Any, Final
 
+from clussvc.admin.checks.constraint_changes import busy_provider_refusal, with_whole_group_name
 from clussvc.admin.checks.constraints import move_refusal, online_on_node
 from clussvc.admin.checks.maintenance_mode import online_during_maintenance
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
@@ -20,18 +21,25 @@ from clussvc.admin.values import Assigned, common_changes
 from clussvc.admin.views import dto, instances
 from clussvc.admin.views.dto import Plain
 from clussvc.admin.views.health import assess, assess_with_history, health_keys
+from clussvc.constraints.dependencies import KINDS, Kind
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.groups.impact.failback import failback_despite_request
+from clussvc.groups.planning.rebalance import REBALANCE_PREFIX, rebalance
 from clussvc.groups.planning.rolling_restart import restart_steps
 from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.suspended import suspension_sentence
-from clussvc.health.observed import is_current
+from clussvc.health.constraint_report import dependency_report, firm_dependent_rows
+from clussvc.health.observed import is_current, observed
 from clussvc.health.report import group_report
+from clussvc.model.config import Group
 from clussvc.model.ids import GroupId
-from clussvc.model.reports import Report
+from clussvc.model.reports import Report, needs_level
 from clussvc.model.states import MoveCause
 from clussvc.resources.checkpoints import unsaved_warnings
+
+REBALANCE_MOVES_MAX: Final = 200
+"""How many moves one rebalance makes, so that they fit into one entry of the Raft log."""
 
 
 class GroupHandler(Handler):
@@ -133,6 +141,8 @@ class GroupHandler(Handler):
     def online(self, name: str, to: str | None = None) -> Update:
         """Bring all resources of the group online. For a parallel group, ``to`` selects one instance."""
         group, node = self.group(name), self.node(to) if to else None
+        if (refusal := busy_provider_refusal(self.config, group)) is not None:
+            raise Refused(refusal)
         if group.parallel and node is not None:
             found = instances.instance_on(self.config, group, node)
             if isinstance(found, Report):
@@ -170,6 +180,74 @@ class GroupHandler(Handler):
         """Reset the fail counts, and retry resources that exceeded their limits. Needs functional level 1."""
         return updates.ClearFailures(group=self.group(name).id)
 
+    @query()
+    def dependencies(self, name: str) -> Plain:
+        """Return the group's direct ``providers`` and ``dependents``, each with its state and the ``kind``."""
+        return dependency_report(observed(self.config, self.access.view()), self.group(name))
+
+    @query()
+    def firm_dependents(self, names: list[str]) -> list[Plain]:
+        """Return the groups and instances that cannot run without one of these groups, directly or indirectly."""
+        return firm_dependent_rows(observed(self.config, self.access.view()), map(self.group, names))
+
+    @change(Role.ADMINISTRATOR)
+    def add_dependency(self, name: str, provider: str, local: bool = False, soft: bool = False) -> Update:
+        """Make the group depend on another group. Needs functional level 2."""
+        group, other = self.group(name), self.group(provider).name
+        kind = next(each for each in KINDS if (each.local, each.firm) == (local, not soft))
+        for each in KINDS:
+            if other in getattr(group, each.field):
+                self.notes.append(f"{group.name} already depends on {other} ({each.description}), which still applies.")
+        return _set_providers(group, {kind: (*getattr(group, kind.field), other)})
+
+    @change(Role.ADMINISTRATOR)
+    def remove_dependency(self, name: str, provider: str) -> Update:
+        """Remove the group's dependencies of all kinds on another group."""
+        group, other = self.group(name), self.group(provider).name
+        if other not in group.provider_names:
+            known = ", ".join(dict.fromkeys(group.provider_names)) or "no group"
+            message = f"Group {group.name!r} does not depend on {other!r}; it depends on {known}."
+            raise Refused(Report(code="dependency-not-found", status=5002, message=message))
+        present = {kind: names for kind in KINDS if other in (names := getattr(group, kind.field))}
+        return _set_providers(
+            group, {kind: tuple(each for each in names if each != other) for kind, names in present.items()}
+        )
+
+    @query()
+    def rebalance_plan(self) -> Plain:
+        """Return the ``moves`` that would improve the placement, each with ``group``, ``source``, ``target`` and
+        ``because``. ``more`` counts those that do not fit into one change. Needs functional level 2.
+        """
+        moves = [row for row, _ in self._rebalancing()]
+        return {"moves": moves[:REBALANCE_MOVES_MAX], "more": len(moves[REBALANCE_MOVES_MAX:])}
+
+    @change(Role.OPERATOR)
+    def rebalance(self, targets: dict[str, str]) -> Update:
+        """Make the moves of :meth:`rebalance_plan`. ``targets`` has the target node by group. Refused with
+        ``plan-changed`` if that is no longer the plan.
+        """
+        moves = self._rebalancing()[:REBALANCE_MOVES_MAX]
+        if targets != {row["group"]: row["target"] for row, _ in moves}:
+            message = "The cluster has changed since the moves were planned, so nothing was moved. Repeat the command."
+            raise Refused(Report(code="plan-changed", status=5023, message=message))
+        return updates.Batch(updates=tuple(move for _, move in moves), whole=True)
+
+    def _rebalancing(self) -> list[tuple[Plain, updates.MoveGroup]]:
+        config = self.config
+        if config.level < 2:
+            raise Refused(needs_level(2, config.level))
+
+        def row(move: updates.MoveGroup) -> Plain:
+            group = config.groups[move.group]
+            return {
+                "group": group.name,
+                "source": config.node_name(group.owned),
+                "target": config.node_name(move.to),
+                "because": move.because.removeprefix(REBALANCE_PREFIX),
+            }
+
+        return [(row(each), each) for each in rebalance(config, now_ms=time.time_ns() // 1_000_000)]
+
     @change(Role.ADMINISTRATOR)
     def set_owners(self, name: str, nodes: list[str]) -> Update:
         """Set the preferred owners."""
@@ -187,6 +265,7 @@ class GroupHandler(Handler):
     ) -> Update:
         """Set common properties. Refused with ``property-changed`` if the ``expected`` values do not match."""
         group = self.group(name)
+        assigned = [with_whole_group_name(self.config, each) for each in assigned]
         named = {each.casefold() for each in (*(one.name for one in assigned), *reset)}
         return updates.SetGroupProperties(
             group=group.id,
@@ -211,3 +290,12 @@ class GroupHandler(Handler):
             private=private_changes_of(group, assigned, reset),
             expected_private=private_changes_of(group, expected or [], expected_absent or []),
         )
+
+
+def _set_providers(group: Group, providers: dict[Kind, tuple[str, ...]]) -> Update:
+    """Return the update that replaces lists of providers, unless somebody else has changed them first."""
+    return updates.SetGroupProperties(
+        group=group.id,
+        common={kind.property_name: names for kind, names in providers.items()},
+        expected_common={kind.property_name: getattr(group, kind.field) for kind in providers},
+    )

@@ -12,6 +12,7 @@ from clussvc.admin.roles import Role
 from clussvc.admin.values import Assigned, common_changes
 from clussvc.admin.views import dto
 from clussvc.admin.views.dto import Plain
+from clussvc.constraints.capacity import Usage
 from clussvc.global_update import updates
 from clussvc.global_update.updates import Update
 from clussvc.groups.planning import drain
@@ -19,6 +20,7 @@ from clussvc.groups.planning.drain import Avoided
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
 from clussvc.groups.reporting.status import is_unused_default_group
+from clussvc.health.constraint_report import capacity_rows
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
@@ -48,6 +50,12 @@ class NodeHandler(Handler):
     def local(self) -> Plain:
         """Return the node that answers the call."""
         return dto.node_of(self.node(None), self.access.view())
+
+    @query()
+    def capacity(self, name: str | None = None) -> list[Plain]:
+        """Return the ``name``, ``limit``, ``used`` and ``free`` amount of each limit of the node, or of this one."""
+        node = self.node(name).id
+        return capacity_rows(Usage.running(self.config, node), node)
 
     @query()
     def samples(self, name: str | None = None) -> list[Plain]:

@@ -150,6 +150,16 @@ class ResourceHandler(Handler):
         return updates.RestartResources(group=resource.group, resource=resource.id)
 
     @change(Role.ADMINISTRATOR)
+    def enable(self, name: str) -> Update:
+        """Allow a disabled resource to start again. It stays offline until then. Needs functional level 2."""
+        return updates.SetResourceProperties(resource=self.resource(name).id, common={"Enabled": 1})
+
+    @change(Role.ADMINISTRATOR)
+    def disable(self, name: str) -> Update:
+        """Stop the resource and its dependents, and skip them when the group starts. Needs functional level 2."""
+        return updates.SetResourceProperties(resource=self.resource(name).id, common={"Enabled": 0})
+
+    @change(Role.ADMINISTRATOR)
     def fail(self, name: str) -> Update:
         """Mark the resource as failed."""
         return updates.FailResource(resource=self.resource(name).id)

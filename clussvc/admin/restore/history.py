@@ -25,6 +25,7 @@ from clussvc.admin.document import (
 )
 from clussvc.admin.many import Change
 from clussvc.codec import to_plain
+from clussvc.constraints.dependencies import REFERENCE_PROPERTIES
 from clussvc.global_update.audit_trail import TEXT_LENGTH_MAX
 from clussvc.global_update.object_values import (
     ALTERNATIVES,
@@ -56,7 +57,7 @@ _SECTION_OF: Final = {
     "fence": "fence devices",
 }
 _REFERENCE_PROPERTIES: Final = {
-    "group": (GROUP,),
+    "group": (GROUP, *REFERENCE_PROPERTIES),
     "resource": (DEPENDENCIES,),
     "node": (POSSIBLE_OWNERS, PREFERRED_OWNERS, NODE),
 }

@@ -13,8 +13,10 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from clussvc.admin.document import WISH
+from clussvc.admin.document_references import references_of
 from clussvc.admin.restore.history import NAME_PROPERTIES, EarlierState, Key, rename_references
 from clussvc.codec import to_plain
+from clussvc.constraints.dependencies import KINDS
 from clussvc.global_update.audit_trail import TEXT_LENGTH_MAX
 from clussvc.global_update.object_values import (
     DEPENDENCIES,
@@ -36,7 +38,7 @@ from clussvc.model.security.secrets import MASK, SECRET_PROPERTIES
 from clussvc.model.service_log.lines import format_time
 
 CONFLICTS_MAX: Final = 5
-_SETS: Final = (DEPENDENCIES, POSSIBLE_OWNERS, FILES, KEYS)
+_SETS: Final = (DEPENDENCIES, POSSIBLE_OWNERS, FILES, KEYS, *(each.property_name for each in KINDS))
 _CREATABLE: Final = ("group", "resource", "fence")
 _NAME: Final = "Name"
 _RECREATED: Final = ""
@@ -284,6 +286,7 @@ def _built_on(config: Config, each: _Touched, item: ConfigObject, touched: Seque
     yield from _changed_again(config, each, item, edited)
     reverted = {one.name: one for one in touched if one.kind == "resource"}
     if isinstance(item, Group):
+        yield from _later_references(config, item, touched)
         for member in config.resources_of(item.id):
             if member.name not in reverted or GROUP not in reverted[member.name].new:
                 yield f"Resource {member.name} was added to {each.title} later; delete or move it first."
@@ -292,6 +295,15 @@ def _built_on(config: Config, each: _Touched, item: ConfigObject, touched: Seque
             linked = reverted[other.name].new.get(DEPENDENCIES) if other.name in reverted else None
             if item.id in other.depends_on and item.name not in (linked or ()):
                 yield f"Resource {other.name} was made to depend on {item.name} later; remove that dependency first."
+
+
+def _later_references(config: Config, group: Group, touched: Sequence[_Touched]) -> Iterator[str]:
+    reverted = {one.name: one.new for one in touched if one.kind == "group"}
+    for other in config.groups.values():
+        if other.instance_of is None and group.name in (*other.provider_names, other.failover_follows):
+            for name, names in references_of(other).items():
+                if group.name in names and group.name not in (reverted.get(other.name, {}).get(name) or ()):
+                    yield f"Group {group.name} was added to {name} of {other.name} later; remove it there first."
 
 
 def _missing_references(config: Config, each: _Touched, touched: Sequence[_Touched]) -> Iterator[str]:

@@ -221,6 +221,7 @@ def resource_of(config: Config, resource: Resource, view: LiveView) -> Plain:
         "separate_monitor": resource.separate_monitor,
         **({"alternatives": alternatives_of(config, resource)} if resource.alternatives else {}),
         "maintenance": resource.maintenance,
+        **({} if resource.enabled else {"disabled": True}),
         **({"warnings": list(resource.active_warnings)} if resource.active_warnings else {}),
         **({"restart_pending": resource.restart_pending} if resource.restart_pending else {}),
         **({"reload_failure": resource.reload_failure.summary} if resource.reload_failure else {}),

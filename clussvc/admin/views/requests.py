@@ -18,6 +18,8 @@ _VERBS: Final = {
     "offline": "stop",
     "stop_avoiding": "stop",
     "drain_avoiding": "drain",
+    "enable": "enable",
+    "disable": "disable",
     "force_leader": "promote",
     "set_properties": "set properties of",
     "set_private": "set private properties of",

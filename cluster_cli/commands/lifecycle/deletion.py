@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from graphlib import TopologicalSorter
 from typing import Any, Final
 
+from clussvc.admin.client import CommandRefused
 from cluster_cli.commands import common
 from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_PENDING, CommandFailed, Session, WaitState
@@ -18,6 +19,8 @@ def delete_with_resources(session: Session, name: str) -> Screen:
     """Delete the resources and the group in one change. A parallel group follows once its instances have stopped."""
     group = common.single(session.call("Group", "status", name))
     name = group["name"]
+    if session.has_impact:
+        _require_no_dependents(session, name)
     resources = _dependents_first(session, name)
     last = ("Group", "delete", name)
     changes: list[Sequence[Any]] = [("Resource", "delete", each) for each in resources]
@@ -37,6 +40,15 @@ def delete_with_resources(session: Session, name: str) -> Screen:
         session.change(*last)
     members = f" with its resources: {', '.join(resources)}" if resources else ""
     return Screen(text=f"Deleted group '{name}'{members}.", data={"group": name, "resources": resources})
+
+
+def _require_no_dependents(session: Session, group: str) -> None:
+    """Raise the refusal that the last step would get because another group names this one."""
+    try:
+        session.call("Configuration", "suppose", [["Group", "delete", [group], {}]])
+    except CommandRefused as refused:
+        if refused.report.code == "dependents-exist":
+            raise
 
 
 def _dependents_first(session: Session, group: str) -> list[str]:

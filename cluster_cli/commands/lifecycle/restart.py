@@ -66,10 +66,14 @@ def _collect(session: Session, kind: str, steps: Sequence[Mapping[str, Any]], na
 
 
 def _restart_one(session: Session, kind: str, name: str, group: str, limit_s: float | None) -> tuple[WaitState, str]:
-    """Restart, and wait for the whole group: the dependents of a resource restart with it."""
+    """Restart, and wait for the whole group and its firm dependents, which restart with it."""
     source = None if session.whatif else common.single(session.call("Group", "status", group))["node"]
+    dependents, began_s = moving.online_dependents(session, [group]), time.monotonic()
     session.change(kind, "restart", name)
     progress, reason = moving.wait_until_online(session, [group], limit_s)
+    if progress is WaitState.DONE and dependents:
+        left_s = None if limit_s is None else max(0.0, began_s + limit_s - time.monotonic())
+        progress, reason = moving.wait_until_online(session, dependents, left_s)
     node = common.single(session.call("Group", "status", group))["node"]
     if progress is WaitState.DONE and node != source:
         problem = f"Group '{group}' did not start again on {source} and has failed over to {node}."

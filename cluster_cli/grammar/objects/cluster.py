@@ -112,10 +112,11 @@ CLUSTER = ObjectSpec(
         modifier(
             "passphrasefile", ":FILE", "With /backup, /restore and /recover: the passphrase of an encrypted backup."
         ).of("backup", "restore", "recover"),
+        action("rebalance", "", "Move running groups to better nodes; /whatif shows the moves and their reasons."),
         action("shutdown", "", "Stop all groups cleanly, then the cluster service on all nodes."),
         action("startup", "", "Start the cluster service on this node and, over ssh, on the others."),
         action("adopt", "[:GROUP,...]", "Bring offline groups online where their services run, without a restart."),
-        WAIT.of("shutdown", "startup", "adopt"),
+        WAIT.of("shutdown", "startup", "rebalance", "adopt"),
         action("testnotification", "", "Send a test message by every configured mail, web hook and program setting."),
         action("outcome", ":REQUEST", "Show the outcome of a change whose answer was lost.")._replace(read_only=True),
         NODES._replace(help="The machines; they must be reachable as root over ssh.").of(
@@ -207,7 +208,7 @@ CLUSTER = ObjectSpec(
             "apply", "restore", harmless=True
         ),
         OptionSpec(name="yes", modifier=True, help="Do not ask for confirmation.").of(
-            "apply", "restore", "undo", "shutdown", harmless=True
+            "apply", "restore", "undo", "shutdown", "rebalance", harmless=True
         ),
         *secret_options("quorumresource"),
         *(each._replace(aliases=("test",)) if each is WHAT_IF else each for each in COMMON),

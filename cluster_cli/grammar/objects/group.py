@@ -13,7 +13,7 @@ from cluster_cli.grammar.common_options import (
     secret_options,
     status,
 )
-from cluster_cli.grammar.spec import Argument, ObjectSpec, OptionSpec
+from cluster_cli.grammar.spec import Argument, ObjectSpec, OptionSpec, action, modifier
 
 GROUP = ObjectSpec(
     name="group",
@@ -66,6 +66,17 @@ GROUP = ObjectSpec(
             help="Take all its resources offline; with a node, only if it is there.",
         ),
         OptionSpec(name="restart", needs_name=True, help="Stop its resources and start them again on the same node."),
+        action("adddependency", ":GROUP", "Make it depend on that group.", "adddep", "needs", needs_name=True),
+        modifier("local", "", "With /adddep: on the same node.").of("adddependency"),
+        modifier("soft", "", "With /adddep: a preference; it also runs without that group.").of("adddependency"),
+        action("removedependency", ":GROUP", "Remove its dependencies on that group.", "removedep", needs_name=True),
+        OptionSpec(
+            name="listdependencies",
+            aliases=("listdep",),
+            needs_name=True,
+            help="Show the groups that it depends on, and those that depend on it.",
+            read_only=True,
+        ),
         OptionSpec(name="listowners", needs_name=True, help="Show the preferred owners.", read_only=True),
         OptionSpec(
             name="setowners",
@@ -81,7 +92,7 @@ GROUP = ObjectSpec(
         HOLD._replace(needs_name=True),
         OptionSpec(name="clearfailures", needs_name=True, help="Reset its fail counts, and retry what has failed."),
         WAIT.of("moveto", "online", "offline", "restart"),
-        YES.of("delete", "moveto", "online", "offline"),
+        YES.of("delete", "moveto", "online", "offline", "adddependency", "properties"),
         *secret_options("create"),
         *COMMON,
     ),

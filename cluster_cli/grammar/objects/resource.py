@@ -93,7 +93,7 @@ RESOURCE = ObjectSpec(
         ),
         OptionSpec(
             name="yes", modifier=True, help="Do not ask for confirmation. With /forceleader: accept the loss of data."
-        ).of("forceleader", "delete", "offline", harmless=True),
+        ).of("forceleader", "delete", "offline", "disable", "properties", harmless=True),
         OptionSpec(
             name="listdependencies",
             aliases=("listdep",),
@@ -144,7 +144,9 @@ RESOURCE = ObjectSpec(
             "registerdns", "", "A name is published when it comes online or is changed, and daily.", is_action=True
         ),
         *_CHECKPOINTS,
-        WAIT.of("online", "offline", "restart"),
+        action("disable", "", "Stop it and its dependents, and skip them when the group starts.", needs_name=True),
+        action("enable", "", "Allow a disabled resource to start again.", needs_name=True),
+        WAIT.of("online", "offline", "restart", "disable"),
         *secret_options("create"),
         *COMMON,
     ),

@@ -10,7 +10,7 @@ import click
 
 from cluster_cli.grammar.syntax import Assignment, Option
 from cluster_cli.render import Screen, printable
-from cluster_cli.verbs import listing, properties, units
+from cluster_cli.verbs import listing, properties, terminal, units
 from cluster_cli.verbs.call import Call, joined
 from cluster_cli.verbs.parameters import (
     GROUP,
@@ -164,6 +164,45 @@ def move(call: Call, group: str, node: str | None, source: str | None) -> Screen
 
 
 properties.add_commands(group, "group", GROUP)
+
+
+@group.change("add-dependency")
+@_NAME
+@argument("provider", GROUP)
+@flag("--local", "The group runs on the provider's node.")
+@flag("--soft", "Only a preference: the group also runs without the provider.")
+def add_dependency(call: Call, group: str, provider: str, local: bool, soft: bool) -> Screen:
+    """Make a group depend on another group.
+
+    It starts after the provider, and stops before the provider stops or moves.
+    """
+    return _dependencies(call, group, call.run("group", group, adddependency=provider, local=local, soft=soft))
+
+
+@group.change("remove-dependency")
+@_NAME
+@argument("provider", GROUP)
+def remove_dependency(call: Call, group: str, provider: str) -> Screen:
+    """Remove a group's dependencies on another group."""
+    return _dependencies(call, group, call.run("group", group, removedependency=provider))
+
+
+@group.query("dependencies")
+@_NAME
+def dependencies(call: Call, group: str) -> Screen:
+    """List a group's providers and dependents."""
+    return _dependencies(call, group, call.run("group", group, listdependencies=True))
+
+
+def _dependencies(call: Call, name: str, screen: Screen) -> Screen:
+    from cluster_cli.commands import group_dependencies
+
+    if call.dry_run:
+        return screen
+    if not (rows := group_dependencies.rows(screen.data)):
+        return replace(screen, text=terminal.cell(f"Group '{name}' has no providers and no dependents."))
+    lines = terminal.table(("RELATION", "GROUP", "KIND", "NODE", "STATE"), rows, call.paint)
+    return replace(screen, text="\n".join(lines))
 
 
 @group.change("set-owners")

@@ -37,6 +37,7 @@ def show(call: Call, node: str) -> Screen:
     (one,) = call.run("node", node).data
     interfaces = call.run("netinterface", node=node).data
     groups = call.session.call("Group", "status", None, node)
+    capacity = call.session.call("Node", "capacity", node) if call.session.has_impact else []
     facts = [
         ("Node", one["name"]),
         ("State", one["state"]),
@@ -44,9 +45,10 @@ def show(call: Call, node: str) -> Screen:
         ("Addresses", one["addresses"]),
         ("Has a vote", "yes" if one["voter"] else "no"),
     ]
-    parts = [call.table(kind, rows) for kind, rows in (("netinterface", interfaces), ("group", groups)) if rows]
+    sections = (("netinterface", interfaces), ("capacity", capacity), ("group", groups))
+    parts = [call.table(kind, rows) for kind, rows in sections if rows]
     text = "\n\n".join(["\n".join(tables.facts(facts, call.paint)), *parts])
-    return Screen(text=text, data={**one, "interfaces": interfaces, "groups": groups})
+    return Screen(text=text, data={**one, "interfaces": interfaces, "capacity": capacity, "groups": groups})
 
 
 node.add_command(show, "status")

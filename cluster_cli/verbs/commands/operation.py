@@ -1,4 +1,4 @@
-"""``cluster maintenance ...``, ``cluster stop`` and ``cluster start``."""
+"""``cluster maintenance ...``, ``cluster rebalance``, ``cluster stop`` and ``cluster start``."""
 
 from __future__ import annotations
 
@@ -48,6 +48,16 @@ def _object(scope: dict[str, str | None]) -> tuple[str, str | None]:
     if named[1:]:
         raise click.UsageError("Give only one of --group, --node and --resource.")
     return named[0] if named else ("cluster", None)
+
+
+@click.command("rebalance", cls=Change)
+@flag("--all", "Consider all groups, which is the default. Give it in scripts.", "all_")
+def rebalance(call: Call, all_: bool) -> Screen:
+    """Move running groups to better nodes.
+
+    Each move interrupts the group and its firm dependents. --dry-run shows the moves with their reasons.
+    """
+    return call.run("cluster", rebalance=True)
 
 
 @click.command("stop", cls=Change)

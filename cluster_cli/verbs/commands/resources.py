@@ -59,6 +59,7 @@ def show(call: Call, resource: str) -> Screen:
         [
             ("Resource", one["name"]),
             ("State", one["state"]),
+            ("Enabled", "no" if one.get("disabled") else ""),
             ("Node", one["node"] or [each["node"] for each in one["instances"]]),
             ("Group", one["group"]),
             ("Type", display_name(one["type"])),
@@ -123,6 +124,21 @@ def stop(call: Call, resource: str, node: str | None) -> Screen:
     """Take a resource offline, after its dependents."""
     call.watch("resource offline", resource)
     return call.run("resource", resource, offline=True, node=node)
+
+
+@resource.change("disable")
+@_NAME
+def disable(call: Call, resource: str) -> Screen:
+    """Stop a resource and its dependents, and skip them when the group starts."""
+    call.watch("resource offline", resource)
+    return call.run("resource", resource, disable=True)
+
+
+@resource.change("enable")
+@_NAME
+def enable(call: Call, resource: str) -> Screen:
+    """Allow a disabled resource to start again. This does not start it."""
+    return call.run("resource", resource, enable=True)
 
 
 @resource.change("restart")

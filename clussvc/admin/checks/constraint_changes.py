@@ -1,0 +1,87 @@
+"""Checks of changes to dependencies, limits and the other properties that constrain placement."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Final
+
+from clussvc.admin.values import Assigned
+from clussvc.constraints.capacity import Usage
+from clussvc.constraints.dependencies import KINDS, all_firm_providers, is_wanted
+from clussvc.constraints.feasibility import infeasibility
+from clussvc.global_update.apply.entry import apply
+from clussvc.global_update.updates import (
+    Batch,
+    Proposal,
+    SetGroupProperties,
+    SetNodeProperties,
+    SetResourceProperties,
+    Update,
+)
+from clussvc.groups.replica_users import replicas_used_by
+from clussvc.health.database_operations import unfinished_operations
+from clussvc.model.config import Config, Group
+from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.properties import find_property
+from clussvc.model.reports import Report, needs_level
+
+NOTES_MAX: Final = 10
+_DECIDE_FEASIBILITY: Final = frozenset({"uses", "limits", "firmlocaldependencies", "strictantiaffinity"})
+_KINDS: Final = {SetGroupProperties: "group", SetNodeProperties: "node", SetResourceProperties: "resource"}
+
+
+def level_refusal(config: Config, update: Update) -> Report | None:
+    """Refuse a common property of a later functional level, which ``apply`` would report as unknown."""
+    levels = (known.level for kind, name in _changed_properties(update) if (known := find_property(kind, name)))
+    needed = max(levels, default=0)
+    return needs_level(needed, config.level) if needed > config.level else None
+
+
+def _changed_properties(update: Update) -> Iterator[tuple[str, str]]:
+    for each in update.updates if isinstance(update, Batch) else (update,):
+        if isinstance(each, SetGroupProperties | SetNodeProperties | SetResourceProperties):
+            yield from ((_KINDS[type(each)], name.casefold()) for name in each.common)
+
+
+def feasibility_notes(config: Config, update: Update, proposer: NodeId) -> list[str]:
+    """Warn about the groups that could start on no node because of this update."""
+    if _DECIDE_FEASIBILITY.isdisjoint(name for _, name in _changed_properties(update)):
+        return []
+    proposal = Proposal(request=RequestId("feasibility"), proposer=proposer, at_ms=0, update=update)
+    known, found = set(_infeasible(config)), _infeasible(apply(replace(config, recent={}), proposal).config)
+    return [each for each in found if each not in known][:NOTES_MAX]
+
+
+def _infeasible(config: Config) -> Iterator[str]:
+    empty = Usage(config)
+    for group in config.groups.values():
+        if group.instance_of is None and (reason := infeasibility(config, group, empty)):
+            yield f"Group {group.name} cannot start on any node: {reason}. Change its constraints or the nodes' Limits."
+
+
+def with_whole_group_name(config: Config, one: Assigned) -> Assigned:
+    """Undo the split of a list of providers that is really the name of one group with a comma."""
+    is_list = any(one.name.casefold() == kind.property_name.casefold() for kind in KINDS)
+    if is_list and config.group_named(one.text) and not all(map(config.group_named, one.parts)):
+        return replace(one, parts=(one.text,))
+    return one
+
+
+def busy_provider_refusal(config: Config, group: Group) -> Report | None:
+    """Refuse a start that would also start a database that a restore, upgrade or adoption has stopped."""
+    own = {each.id for resource in config.resources_of(group.id) for each in replicas_used_by(config, resource)}
+    for provider in (each for each in all_firm_providers(config, group) if not is_wanted(config, each)):
+        members = [
+            one for each in (provider, *config.instances_of(provider.id)) for one in config.resources_of(each.id)
+        ]
+        resources = [*members, *(replica for each in members for replica in replicas_used_by(config, each))]
+        if any(each.id in own for each in resources):
+            continue  # The group is part of that database, so the operation itself starts it.
+        problems = (
+            one for each in resources for one in unfinished_operations(provider.name, each.private, is_online=False)
+        )
+        if problem := next(problems, None):
+            message = f"Group {group.name!r} depends on {provider.name!r}, and would start it. {problem.summary}"
+            return Report(code=problem.code, status=5023, message=f"{message}; finish or revert that first.")
+    return None
