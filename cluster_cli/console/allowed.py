@@ -18,13 +18,13 @@ _PROPERTIES: Final = "properties privproperties usedefault"
 COMMANDS: Final = {
     "cluster": f"{_PROPERTIES} status health version rename hold restore undo shutdown testnotification"
     " addnodes validfor quorumresource path witness maxlogsize setnetpriority sessions endsession update upgrade"
-    " rotatekeys",
+    " rotatekeys rebalance",
     "node": f"{_PROPERTIES} status pause drain resume hold stop evict restart confirmdown fence clearquarantine"
     " setattribute deleteattribute transient",
     "group": f"{_PROPERTIES} status create template templates delete rename online offline restart moveto from node"
-    " setowners hold clearfailures secret",
+    " setowners hold clearfailures secret adddependency removedependency local soft",
     "resource": f"{_PROPERTIES} status create group type separate delete rename online offline restart moveto node"
-    " maintenance adddependency removedependency setdependency addowner removeowner forceleader secret",
+    " maintenance adddependency removedependency setdependency addowner removeowner forceleader secret enable disable",
     "fence": f"{_PROPERTIES} status create node agent delete test secret",
     "network": f"{_PROPERTIES} status rename",
     "admincert": "create list revoke role folder",

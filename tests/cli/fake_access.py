@@ -25,6 +25,7 @@ from clussvc.global_update.format_versions import author_at_level
 from clussvc.global_update.updates import (
     AddJoinToken,
     AdmitNode,
+    AllowStart,
     AssignGroup,
     CreateCluster,
     GroupReleased,
@@ -522,6 +523,8 @@ class FakeAccess:
         did = False
         for known in list(self.config().groups):
             group = self.config().groups[known]
+            if group.waiting and group.owned is not None:
+                did |= self._propose(AllowStart(group=group.id, epoch=group.epoch)) is None
             target = self._target(group) if group.released else None
             if target is not None:
                 self._must(
@@ -568,7 +571,7 @@ class FakeAccess:
         return did
 
     def _wanted(self, resource: Resource) -> ResourceState:
-        waiting = self.planned and self.config().groups[resource.group].waiting
+        waiting = self.config().groups[resource.group].waiting
         if resource.restarting or waiting or not resource.persistent_state:
             return ResourceState.OFFLINE
         return ResourceState.FAILED if resource.name in self.failing else ResourceState.ONLINE

@@ -33,6 +33,12 @@ const moved = ({ group, source, target }) => [name(group), ` from ${source || "n
 const deleted = (each) =>
   [`${each.kind} `, name(each.name), each.running && h("span.tinted", ", which is running")];
 
+// Only the preview of a rebalance has reasons.
+function reasonFor({ group }, { moves = [] }) {
+  const planned = moves.find((each) => each.group === group);
+  return planned && h("div.muted", `Because ${planned.because}.`);
+}
+
 // `field` describes the property, if the server knows it; see console/quantities.py.
 function valueText({ name, field }, value) {
   if (value === null) return name === "PossibleOwners" ? "all nodes" : "not set";
@@ -78,7 +84,7 @@ export function impactOf({ data, text, notes }) {
       "div.impacts",
       section("Stops", "bad", "stop", stops.map(placed)),
       section("Deletes", "bad", "trash", deletes.map(deleted)),
-      section("Moves", "warn", "move", moves.map(moved)),
+      section("Moves", "warn", "move", moves.map((each) => [moved(each), reasonFor(each, data)])),
       section("Creates", "good", "plus", created.map((each) => [`${each.kind} `, name(each.object)])),
       section("Starts", "good", "play", starts.map(placed)),
       section("Changes", "info", "edit", settings.map(setting)),

@@ -83,6 +83,12 @@ function interfacesCard(interfaces, isCurrent) {
   return cardWith({ title: "Interfaces", flush: true }, table(["Network", "State", "Address"], interfaces.map(line)));
 }
 
+function capacityCard({ capacity }) {
+  const amount = (value) => (value === null ? none("Unlimited") : value.toLocaleString("en"));
+  const rows = capacity.map(({ name, limit, used, free }) => [name, ...[limit, used, free].map(amount)]);
+  return rows.length > 0 && cardWith({ title: "Capacity", flush: true }, table(["Name", "Limit", "Used", "Free"], rows));
+}
+
 function propertiesCard(name, { status, properties }) {
   const set = properties.filter((each) => textOf(each.value) !== "");
   const pairs = [
@@ -113,6 +119,7 @@ function topParts(node, details, { cluster, health }) {
     pageHeader(name, { parent: PARENT, subtitle: rolesOf(name, cluster), badges, actions }),
     figures(node, details, cluster.holds_quorum),
     problemsWhere(health, (each) => each.node === name),
+    capacityCard(node),
   ];
 }
 

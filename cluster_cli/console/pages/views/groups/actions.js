@@ -7,6 +7,7 @@ import { button, choice, confirm, field, h, hrefOf, menu } from "../../widgets/i
 import { deleteGroup } from "./deletion.js";
 
 const MAINTENANCE_TIMES = [["30m", "30 minutes"], ["1h", "1 hour"], ["4h", "4 hours"], ["24h", "24 hours"]];
+const DISABLED = "The resource and its dependents stop, and are skipped when the group starts.";
 
 const goTo = (page, name) => (location.hash = hrefOf(page, name));
 
@@ -25,11 +26,11 @@ export function actionBar(subject, entries, prominent) {
 }
 
 // Starting is offered unless all is online, and stopping unless all is offline and meant to be.
-function lifecycle(kind, { name, desired, observed }) {
+function lifecycle(kind, { name, desired, observed, disabled }) {
   const words = (option) => [kind, named(name), option];
   const runs = ["Online", "Partially Online"].includes(observed);
   return [
-    observed !== "Online" && entry("Start", "play", `Start ${name}`, words("/online")),
+    observed !== "Online" && !disabled && entry("Start", "play", `Start ${name}`, words("/online")),
     (desired === "Online" || observed !== "Offline") && entry("Stop", "stop", `Stop ${name}`, words("/offline")),
     runs && entry("Restart", "restart", `Restart ${name}`, words("/restart")),
   ];
@@ -117,6 +118,9 @@ export function resourceActions(resource, group) {
     maintenance
       ? entry("End maintenance mode", "wrench", `End maintenance mode of ${name}`, words("/maintenance:off"))
       : entry("Maintenance mode", "wrench", `Maintenance mode for ${name}`, words("/maintenance:on"), apply),
+    resource.disabled
+      ? entry("Enable", "check", `Enable ${name}`, words("/enable"), { intro: "It stays offline until it is started." })
+      : entry("Disable", "stop", `Disable ${name}`, [...words("/disable"), "/yes"], { intro: DISABLED }),
     { label: "Move to another group", icon: "move", run: () => moveResource(name, group) },
     { label: "Rename", icon: "edit", run: () => rename("resource", name) },
     entry("Delete", "trash", `Delete ${name}`, words("/delete"), { danger: true, done: `${name} was deleted`, then }),

@@ -42,6 +42,8 @@ export async function deleteGroup(name) {
   if (group instanceof Error) return toast(`${name} cannot be deleted`, { tone: "bad", notes: [group.message] });
   const lines = dependentsFirst(group.resources).map((each) => ["resource", named(each.name), "/delete"]);
   const last = ["group", named(name), "/delete"];
+  const { code, message } = await post({ words: last, whatif: true }).catch((error) => error);
+  if (code === "dependents-exist") return toast(`${name} cannot be deleted`, { tone: "bad", notes: [message] });
   const inTwoSteps = lines.length > 0 && group.instances.length > 0;
   const intro = [
     lines.length > 0 && "The group and its resources are removed from the cluster. Data on disks is kept.",

@@ -11,10 +11,11 @@ import {
 } from "../../widgets/index.js";
 import { actionBar, groupActions, instanceActions, resourceActions } from "./actions.js";
 import { databaseParts } from "./database.js";
+import { dependenciesCard } from "./dependencies.js";
 import { editableCard, inBackground, propertyFacts, showMissing } from "./details.js";
 import { addressesOf, byNode, nodesOf, none, problemsCard, replicationOf, stateBadge, stateBadges } from "./status.js";
 
-const MAIN_POLICIES = ["AutoFailbackType", "FailoverThreshold", "FailoverPeriod"];
+const MAIN_POLICIES = ["Priority", "AutoFailbackType", "FailoverThreshold", "FailoverPeriod"];
 const EXPLANATION_GAP_MS = 1_000;
 const VALIDATION_GAP_MS = 3_000;
 
@@ -80,6 +81,7 @@ function liveParts(group, replicas, health) {
       replicas && instancesCard(replicas, ["Replicas (", groupLink(replicas.name), ")"]),
       drawingCard(group),
     ),
+    dependenciesCard(group),
   ];
 }
 

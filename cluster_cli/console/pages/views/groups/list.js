@@ -3,7 +3,7 @@
 import { may } from "../../core/api.js";
 import { plural } from "../../core/format.js";
 import {
-  badge, button, cardWith, empty, groupLink, h, hrefOf, icon, nodeLink, pageHeader, patch, table,
+  action, badge, button, cardWith, empty, groupLink, h, hrefOf, icon, nodeLink, pageHeader, patch, table,
 } from "../../widgets/index.js";
 import { actionBar, groupActions } from "./actions.js";
 import { addressesOf, byNode, marks, nodesOf, none, replicationOf, stateBadge, stateBadges } from "./status.js";
@@ -101,5 +101,7 @@ export function groupList(state, title, { asMatrix = false } = {}) {
 export function groups(state) {
   const { element, draw, close } = groupList(state, "All groups");
   const subtitle = "A group holds the resources of one service. They start, stop and fail over together.";
-  return { content: [pageHeader("Groups", { subtitle, actions: newGroupButton() }), element], draw, close };
+  const intro = "Moves running groups to better nodes. Each move interrupts the group and its firm dependents.";
+  const rebalance = action("Rebalance", ["/rebalance", "/yes"], { icon: "move", intro, label: "Move" });
+  return { content: [pageHeader("Groups", { subtitle, actions: [rebalance, newGroupButton()] }), element], draw, close };
 }

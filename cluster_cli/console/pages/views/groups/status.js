@@ -16,8 +16,9 @@ export function stateBadge(observed, health) {
   return badge(observed, health === "failed" && observed !== "Online" ? "bad" : toneOf(observed));
 }
 
-export function marks({ health, maintenance, restart_pending: restartPending }) {
+export function marks({ health, maintenance, disabled, restart_pending: restartPending }) {
   return [
+    disabled && badge("Disabled", "info"),
     maintenance && badge("Maintenance mode", "info"),
     restartPending && badge("Restart pending", "info"),
     health === "degraded" && !maintenance && !restartPending && badge("degraded"),
