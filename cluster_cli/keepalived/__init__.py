@@ -42,12 +42,17 @@ def translate(text: str, path: Path | None = None, cluster_nodes: Sequence[str] 
     if survey.conditions and not own:
         where = next(iter(survey.conditions.values()))
         raise refusal(where, "the @ conditions depend on the node; name one with /node:NAME")
+    strangers = [
+        (where, f"@{name} names no node of this cluster; write the node's name instead")
+        for name, where in survey.conditions.items()
+        if not _named(name, [own, *cluster_nodes])
+    ]
+    if strangers and len(strangers) == len(survey.conditions):
+        raise refusal(*strangers[0])
     plan = _translate_for(own, text, path)
-    conditional = [each for each in cluster_nodes if _named(each, survey.conditions)]
-    for name, where in survey.conditions.items():
-        if not _named(name, [own, *cluster_nodes]):
-            plan.report(where, f"@{name} names no node of this cluster; write the node's name instead")
-    if conditional:
+    for where, problem in strangers:
+        plan.report(where, problem)
+    if survey.conditions and cluster_nodes:
         rank_by_priority(plan, own, {each: _translate_for(each, text, path) for each in cluster_nodes})
     else:
         rank_by_state(plan, own, cluster_nodes)

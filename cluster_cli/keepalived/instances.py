@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import math
+import shlex
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -120,6 +121,7 @@ def _depend_on(tracked: Sequence[Tracked], group: PlannedGroup, plan: Plan) -> N
         if providers:
             group.common[name] = list(providers)
     for each in soft.values():
+        plan.note(f"A weighted check acts only once you start it: cluster group {shlex.quote(each.group)} /online")
         effect = f"{group.name} moves whenever {each.group} fails on its node and passes on another"
         if group.election is not None and not group.election.preempts:
             plan.report(each.where, f"with nopreempt, keepalived never moves for a weight; here {effect}")

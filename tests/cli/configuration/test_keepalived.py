@@ -97,7 +97,7 @@ def test_nopreempt_needs_no_ranking():
         (instance("track_interface { eth1 weight 5 }", "nopreempt"), "5: with nopreempt"),
         (instance("track_interface { eth1 weight 5\neth2 weight 9 }"), "5: the weight 5 is not added"),
         (instance('notify_master "date > /run/x"'), "5: the command has shell syntax"),
-        (instance("@main priority 200"), "5: @main names no node"),
+        (instance("@main priority 200", "@lb1 priority 50"), "5: @main names no node"),
         (instance("@lb1 interface eth7"), "1: VI differs on lb1"),
         (instance(state="BACKUP"), "1: the file does not show which node has the highest priority"),
         (instance(address="192.0.2.5/24 label eth0:1"), "4: 192.0.2.5 is imported without 'label eth0:1'"),
@@ -119,6 +119,7 @@ def test_losses_are_reported_with_their_line(text, expected):
     ("text", "expected"),
     [
         (instance("track_script {"), ":1: the block of vrrp_instance is not closed"),
+        (instance("@main priority 200"), ":5: @main names no node"),
         (instance("}"), ":6: '}' belongs to no block"),
         (instance("priority high"), ":5: priority is 'high'"),
         (instance('notify "/bin/x'), ":5: a quotation mark"),
