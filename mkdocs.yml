@@ -160,6 +160,7 @@ nav:
           - decisions/resource-types.md
           - decisions/checkpoints.md
           - decisions/parallel-groups.md
+          - decisions/group-dependencies.md
           - decisions/primary-election.md
           - decisions/wal-archive.md
           - decisions/live-migration.md

@@ -13,6 +13,8 @@ from typing import Final
 from clussvc.constraints.availability import may_be_running
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import GroupId, NodeId
+from clussvc.model.index import index_of
+from clussvc.model.states import StartWait
 
 Amounts = Mapping[str, int]
 
@@ -61,10 +63,22 @@ class Usage:
     def running(cls, config: Config, node: NodeId | None = None) -> Usage:
         """Return the usage of the groups that may be running, on one node or on all."""
         usage = cls(config)
+        members, resources = index_of(config.resources).members, config.resources
         for group in config.groups.values() if node is None else config.groups_owned_by(node):
-            if group.owner is not None and demand(config, group) and may_be_running(config, group):
+            if group.released or group.wait is not StartWait.NONE or group.owner is None or group.id not in members:
+                continue
+            # The first resource nearly always decides, and this loop is the largest cost of a start.
+            if resources[members[group.id][0]].persistent_state or may_be_running(config, group):
                 usage.add(group, group.owner)
         return usage
+
+    def copy(self) -> Usage:
+        """Return a copy that can be changed independently."""
+        other = Usage(self._config)
+        other.nodes = dict(self.nodes)
+        other.totals = {node: dict(each) for node, each in self.totals.items()}
+        other.users = {node: dict(each) for node, each in self.users.items()}
+        return other
 
     def add(self, group: Group, node: NodeId) -> None:
         """Count the group on this node, and on no other."""

@@ -19,12 +19,17 @@ from clussvc.global_update.result import Accepted, Result, event_records, find_g
 from clussvc.global_update.updates import (
     AllowStart,
     CreateResource,
+    MoveGroup,
+    OfflineGroup,
+    OfflineResource,
     OnlineGroup,
     OnlineResource,
     ReportStates,
     ReportSuspensions,
+    RestartResources,
     SetGroupProperties,
     SetResourceProperties,
+    StopNode,
     Update,
 )
 from clussvc.model.config import Config, Group, Move
@@ -103,8 +108,18 @@ def enforce_constraints(before: Config, result: Accepted, update: Update, at_ms:
         suspects += config.groups
     elif before.nodes is not config.nodes:
         suspects += [each.id for each in config.groups.values() if each.node_conditions]
-    config, records = _stop_unsupported(config, suspects, failed)
+    config, records = _stop_unsupported(config, suspects, failed, planned=_is_planned(update))
     return result if config is result.config else Accepted(config=config, records=(*result.records, *records))
+
+
+def _is_planned(update: Update) -> bool:
+    """Return whether the stops that an update causes are intended, rather than the result of a failure."""
+    if isinstance(update, MoveGroup):
+        return update.cause in (MoveCause.ADMIN, MoveCause.FAILBACK, MoveCause.NODE_STOPPING)
+    return isinstance(
+        update,
+        OfflineGroup | OfflineResource | RestartResources | StopNode | SetGroupProperties | SetResourceProperties,
+    )
 
 
 def _changed_groups(before: Config, after: Config) -> list[GroupId]:
@@ -165,7 +180,9 @@ def _firm_dependents(config: Config, groups: Iterable[GroupId]) -> list[GroupId]
     return [each.id for group in groups for each, kind in dependents(config, config.groups[group]) if kind.firm]
 
 
-def _stop_unsupported(config: Config, suspects: list[GroupId], failed: Set[GroupId]) -> tuple[Config, list[Record]]:
+def _stop_unsupported(
+    config: Config, suspects: list[GroupId], failed: Set[GroupId], *, planned: bool
+) -> tuple[Config, list[Record]]:
     """Stop those of the suspects that lack a requirement, and then their own firm dependents."""
     records: list[Record] = []
     while suspects:
@@ -176,7 +193,7 @@ def _stop_unsupported(config: Config, suspects: list[GroupId], failed: Set[Group
             ):
                 move = Move(to=None, cause=MoveCause.DEPENDENCY, because=reason)
                 stopping.append(replace(group, move=move, failover=None))
-                records += stopping_event(config, group, reason)
+                records += stopping_event(config, group, reason, planned=planned)
         config = with_groups(config, stopping)
         suspects = _firm_dependents(config, (each.id for each in stopping))
     return config, records
@@ -191,7 +208,7 @@ def is_stoppable(config: Config, group: Group) -> bool:
     return group.may_resume or may_be_running(config, group)
 
 
-def stopping_event(config: Config, group: Group, reason: str) -> tuple[Record, ...]:
+def stopping_event(config: Config, group: Group, reason: str, *, planned: bool = False) -> tuple[Record, ...]:
     """Return the event for a group that stops because of a requirement, or to make room."""
     node = config.node_name(group.owned)
     return event_records(
@@ -200,6 +217,6 @@ def stopping_event(config: Config, group: Group, reason: str) -> tuple[Record, .
         kind="group",
         subject=group.name,
         because=reason,
-        severity=Severity.WARNING,
+        severity=Severity.INFORMATION if planned else Severity.WARNING,
         node=node,
     )

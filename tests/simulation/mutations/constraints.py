@@ -6,6 +6,16 @@ from clussvc.groups.owner import owned_groups, suspension
 from tests.simulation.mutations.base import Mutation, broken_by
 from tests.simulation.run import CONSTRAINTS, draw_scenario
 
+_running = Usage.running
+
+
+def _without_moving_groups(config, node=None):
+    usage = _running(config, node)
+    for group in config.groups.values():
+        if group.move is not None:
+            usage.remove(group)
+    return usage
+
 
 def _mutation(name, description, change, *caught_as):
     return Mutation(
@@ -48,7 +58,7 @@ CONSTRAINT_MUTATIONS = (
     _mutation(
         "room is free when promised",
         "A group starts while the one that makes room for it is still stopping.",
-        (Usage, "running", classmethod(lambda cls, config, node=None: cls(config))),
+        (Usage, "running", _without_moving_groups),
         "limits",
     ),
 )

@@ -113,20 +113,25 @@ class Outlook:
             self._load[node][1] += step
 
     @cached_property
-    def _wanted(self) -> set[GroupId]:
-        return {each.group for each in self.config.resources.values() if each.persistent_state}
+    def running(self) -> Usage:
+        """The capacity of the groups that may be running now, whatever has been decided about them."""
+        return Usage.running(self.config)
 
     @property
     def reserved(self) -> Usage:
         """The capacity of the groups that run, and of those that wait or move, as far as they fit."""
         if self._reserved is None:
-            usage, tentative = Usage(self.config), []
+            usage, tentative = self.running.copy(), []
+            wanted = {each.group for each in self.config.resources.values() if each.persistent_state}
             for group in self.config.groups.values():
-                if group.id not in self._wanted or not demand(self.config, group):
+                if group.id in wanted and group.id not in self._nodes and not is_tentative(group):
                     continue
-                if group.id not in self._nodes and is_tentative(group):
+                usage.remove(group)
+                if group.id not in wanted or not demand(self.config, group):
+                    continue
+                if group.id not in self._nodes:
                     tentative.append(group)
-                elif (node := self.node_of(group)) is not None:
+                elif (node := self._nodes[group.id]) is not None:
                     usage.add(group, node)
             for group, node in sorted(filter(None, map(self._claim, tentative)), key=self._claim_order):
                 if not usage.excess(node, group):
@@ -140,9 +145,13 @@ class Outlook:
         node = group.owner if returns else self.node_of(group)
         if node is None or group.parallel or node not in self.config.nodes or not self.config.nodes[node].up:
             return None
-        if check_can_own(self.config, group, node, allow_paused=True) or self.local_obstacle(group, node):
+        if (node != group.owned and check_can_own(self.config, group, node, allow_paused=True)) or self.local_obstacle(
+            group, node
+        ):
             return None
-        needed = all_firm_providers(self.config, group)
+        needed = (
+            all_firm_providers(self.config, group) if group.firm_dependencies or group.firm_local_dependencies else ()
+        )
         return None if Availability.OFFLINE in map(self.best_offer, needed) else (group, node)
 
     def _claim_order(self, claim: tuple[Group, NodeId]) -> tuple[int, bool, int]:
@@ -156,4 +165,4 @@ class Outlook:
 
 def is_tentative(group: Group) -> bool:
     """Return whether the group does not run on its expected node yet, so that its room can be taken at no cost."""
-    return group.released or group.waiting or group.move is not None
+    return group.released or group.wait is not StartWait.NONE or group.move is not None

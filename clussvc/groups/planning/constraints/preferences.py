@@ -33,7 +33,7 @@ def _criteria(outlook: Outlook, group: Group, nodes: Collection[NodeId]) -> Iter
     bound = (each for each in colocated_dependents(config, group) if is_wanted(config, each))
     for dependent in sorted(bound, key=outlook.precedence.key):
         together = (group, *companions, dependent)
-        unsuitable = [node for node in nodes if not _can_follow(outlook, together, node)]
+        unsuitable = sorted(set(nodes).difference(_shared_nodes(outlook, together, nodes)))
         if len(unsuitable) < len(nodes):
             companions.append(dependent)
         yield {node: f"its dependent {dependent.name} cannot run on {config.node_name(node)}" for node in unsuitable}
@@ -51,18 +51,18 @@ def _without(outlook: Outlook, provider: Group, nodes: Collection[NodeId]) -> Av
     }
 
 
-def _can_follow(outlook: Outlook, together: tuple[Group, ...], node: NodeId) -> bool:
-    """Return whether the last of these groups could run on the node if the others went there too."""
+def _shared_nodes(outlook: Outlook, together: tuple[Group, ...], nodes: Collection[NodeId]) -> Iterator[NodeId]:
+    """Yield the nodes on which the last of these groups could run if the others went there too."""
     config, dependent = outlook.config, together[-1]
-    if check_possible_owner(config, dependent, node) or unmet_condition(dependent, config.nodes[node]):
-        return False
-    if any(
-        is_leadership(config, each) and promotion_obstacle(config, each, node)
-        for each in config.resources_of(dependent.id)
-    ):
-        return False
+    primaries = [each for each in config.resources_of(dependent.id) if is_leadership(config, each)]
     others = set(dependent.firm_local_dependencies).difference(each.name for each in together)
-    for offers in map(outlook.offers, named(config, others)):
-        if offers.get(node, Availability.OFFLINE) < Availability.MOVING and any(offers):
-            return False
-    return not outlook.reserved.excess(node, *together)
+    placed = [offers for offers in map(outlook.offers, named(config, others)) if offers.keys() - {None}]
+    for node in nodes:
+        if check_possible_owner(config, dependent, node) or unmet_condition(dependent, config.nodes[node]):
+            continue
+        if primaries and any(promotion_obstacle(config, each, node) for each in primaries):
+            continue
+        if placed and any(offers.get(node, Availability.OFFLINE) < Availability.MOVING for offers in placed):
+            continue
+        if not outlook.reserved.excess(node, *together):
+            yield node

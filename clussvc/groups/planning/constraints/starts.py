@@ -130,7 +130,7 @@ def allow_starts(draft: Draft, limit: int | None) -> None:
             continue
         reason = _awaited_provider(draft, group, node) if group.provider_names else None
         if reason is None and demand(draft.config, group):
-            running = running or Usage.running(draft.config)
+            running = running or draft.outlook.running.copy()
             if group.id not in draft.outlook.reserved.nodes or running.excess(node, group):
                 reason = _awaited_room(draft, (draft.config.groups[each] for each in running.users[node]))
             else:
@@ -159,7 +159,9 @@ def _awaited_provider(draft: Draft, group: Group, node: NodeId) -> str | None:
             return describe_need(provider, state)
     since_ms = draft.now_ms if group.released else group.wait_since_ms
     for provider in () if resumes else named(config, group.soft_dependencies):
-        starts = outlook.best_offer(provider) in (Availability.MOVING, Availability.STARTING)
+        # An instance counts as moving when this plan assigns it, and will then start.
+        states = outlook.offers(provider).values()
+        starts = Availability.STARTING in states or Availability.MOVING in states
         if starts and draft.waits(since_ms, SOFT_WAIT_MS):
             return f"it waits up to {SOFT_WAIT_MS // 60_000} minutes for {provider.name} to come online"
     return None
