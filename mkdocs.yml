@@ -81,6 +81,7 @@ nav:
           - how-to/load-balancing.md
       - Groups and resources:
           - how-to/parallel-groups.md
+          - how-to/ocf-agents.md
           - how-to/health-checks.md
           - how-to/existing-services.md
           - how-to/shared-disks.md

@@ -132,6 +132,11 @@ GUIDES = (
     on_quickstart("how-to/checkpoints.md"),
     on_quickstart("how-to/parallel-groups.md"),
     on_quickstart(
+        "how-to/ocf-agents.md",
+        needs=("/usr/lib/ocf/resource.d/heartbeat",),
+        cleanup=run("NODE1", "cluster group delete LINKS --force"),
+    ),
+    on_quickstart(
         "how-to/health-checks.md",
         needs=("haproxy",),
         substitutions=HAPROXY,

@@ -16,7 +16,9 @@ class Role(StrEnum):
     PROMOTING = "promoting"
     PROMOTED = "promoted"
     DEMOTED = "demoted"
-    """Unpromoted, with the data of a former primary."""
+    """Unpromoted since a demotion in this run."""
+    RECOVERING = "recovering"
+    """Unpromoted, and the primary before its last stop or crash."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

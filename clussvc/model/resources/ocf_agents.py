@@ -25,7 +25,7 @@ NO_SCORE: Final = -1
 RANKED_BY_POSITION: Final = "mariadb"
 """The agent whose replicas are ranked by their GTID positions instead of their scores."""
 
-_READS_CIB: Final = "it reads Pacemaker's configuration database (CIB), which this cluster does not have"
+_UNTESTED: Final = "its replication has not been tested without Pacemaker"
 
 _PACEMAKER_ONLY: Final[Mapping[str, str]] = {
     "ClusterMon": "it shows the state of Pacemaker; use 'cluster group' for the state of this cluster",
@@ -33,9 +33,9 @@ _PACEMAKER_ONLY: Final[Mapping[str, str]] = {
     "clvm": "it needs the lock manager of Corosync",
     "controld": "it is the lock manager of Corosync",
     "o2cb": "it needs the lock manager of Corosync",
-    "rabbitmq-cluster": _READS_CIB,
-    "rabbitmq-server-ha": "it has not been tested without Pacemaker",
-    **dict.fromkeys(("SAPHana", "SAPHanaController", "SAPHanaFilesystem", "SAPHanaTopology"), _READS_CIB),
+    "rabbitmq-cluster": "it finds its peers in Pacemaker's configuration database (CIB)",
+    "rabbitmq-server-ha": _UNTESTED,
+    **dict.fromkeys(("SAPHana", "SAPHanaController", "SAPHanaFilesystem", "SAPHanaTopology"), _UNTESTED),
     "remote": "it is built into Pacemaker and has no program of its own",
 }
 """Agents that do not work without Pacemaker, with the reason."""
@@ -47,7 +47,7 @@ RUN_UNPROMOTED: Final = frozenset({"SAPInstance", "db2", "mysql", "pgsql"})
 def unsupported_reason(agent: str, parameters: Mapping[str, str]) -> str:
     """Return why the agent does not work without Pacemaker, or an empty string if it does."""
     if agent == "pgsql" and parameters.get("rep_mode", "none") not in ("", "none"):
-        return "with rep_mode it parses the text output of crm_mon; use the type PostgreSQL Replica, or pgsqlms"
+        return f"with rep_mode {_UNTESTED}; use the type PostgreSQL Replica, or pgsqlms"
     return _PACEMAKER_ONLY.get(agent, "")
 
 

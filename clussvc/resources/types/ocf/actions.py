@@ -29,6 +29,8 @@ TIMEOUT_SHARE: Final = 0.9
 """The share of a timeout that an agent gets, which leaves time to report an error."""
 POLL_TIMEOUT_MS: Final = 27_000
 """The default timeout of the monitor and notify actions."""
+WAIT_MS_MAX: Final = 2**31 - 1
+"""The longest timeout of poll(2), over 24 days."""
 MONITOR_INTERVAL_MS: Final = 10_000
 """The monitor interval passed to agents. They only test whether it is zero, which means a probe."""
 
@@ -75,7 +77,7 @@ class AgentActions:
     def timeout_ms(self, action: str, default_ms: int = 0) -> int:
         """Return the timeout of an action: its property, else ``default_ms``, else the usual one."""
         if chosen_ms := int(text_property(self._resource, TIMEOUTS[action]) or 0) or default_ms:
-            return chosen_ms
+            return min(chosen_ms, WAIT_MS_MAX)
         pending_ms = int(self._resource.pending_timeout_ms * TIMEOUT_SHARE)
         if action == "monitor":
             return min(POLL_TIMEOUT_MS, pending_ms)

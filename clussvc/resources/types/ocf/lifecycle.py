@@ -93,14 +93,19 @@ class Lifecycle:
             self._peers.activate(role, self._deliver if self._notifies else None)
 
     def _recover(self) -> Role:
-        """Recover a crashed server of pgsqlms, and return the role in which the instance starts."""
-        if self._peers is None or not self._actions.found_crash:
+        """Recover a crashed server of pgsqlms, and return the role in which the instance starts.
+
+        That agent elects by received WAL, of which a restarted primary has none, so it must know of a recovery.
+        """
+        actions = self._actions
+        if self._peers is None or actions.agent.type != paf.AGENT:
             return Role.UNPROMOTED
-        state, limit_ms = self._peers.state(), self._actions.timeout_ms("start")
+        state = self._peers.state()
         last = state.last_promoted
-        successor = "" if last is None or last == state.node else state.names[last]
-        was_primary = paf.recover(self._resource, self._actions.environment, limit_ms, successor=successor)
-        return Role.DEMOTED if was_primary else Role.UNPROMOTED
+        if actions.found_crash:
+            successor = "" if last is None or last == state.node else state.names[last]
+            paf.recover(self._resource, actions.environment, actions.timeout_ms("start"), successor=successor)
+        return Role.RECOVERING if last == state.node or paf.is_primary(actions.environment) else Role.UNPROMOTED
 
     # --- Roles --------------------------------------------------------------------------------------------------------
 
@@ -244,7 +249,7 @@ class Lifecycle:
         limit_ms = self._actions.timeout_ms("notify") + self._actions.timeout_ms("monitor")
         with reporting_progress(self._resource):
             state = self._peers.state()
-            notification = announcement(state, operation)
+            notification = announcement(state, operation, self._resource.instances)
             self._show_primary(_primary(state))
             self._peers.send(notification, limit_ms)
             yield self._lists(state, state.node, notification)

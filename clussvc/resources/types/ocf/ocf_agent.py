@@ -29,6 +29,7 @@ from clussvc.resources.types.needs import may_come_with_a_disk
 from clussvc.resources.types.ocf import paf
 from clussvc.resources.types.ocf import program as ocf
 from clussvc.resources.types.ocf.actions import (
+    WAIT_MS_MAX,
     AgentActions,
     describe_result,
     query_agent,
@@ -283,7 +284,7 @@ class OcfAgent(ResourceType):
         """Allow for every action of one health check, and for the notifications that may run between them."""
         calls = self._actions()
         notifications_ms = 2 * self.resource.instances * calls.timeout_ms("notify")
-        return (len(calls.metadata.depths) + 2) * calls.timeout_ms("monitor") + notifications_ms
+        return min((len(calls.metadata.depths) + 2) * calls.timeout_ms("monitor") + notifications_ms, WAIT_MS_MAX)
 
     def service_runs(self) -> bool:
         """Run the agent's monitor action, unless the service is known to be stopped."""

@@ -44,16 +44,21 @@ def reports_crash(environment: Mapping[str, str], output: str) -> bool:
     return environment.get("OCF_RESOURCE_TYPE") == AGENT and "the instance has probably crashed" in output
 
 
-def recover(resource: Resource, environment: Mapping[str, str], limit_ms: int, *, successor: str) -> bool:
-    """Start a crashed server as a standby, and return whether it was a primary.
+def is_primary(environment: Mapping[str, str]) -> bool:
+    """Return whether the stopped server's data directory is that of a primary."""
+    markers = "standby.signal", "recovery.conf", "backup_label"
+    return not any(os.path.lexists(_data_directory(environment) / each) for each in markers)
+
+
+def recover(resource: Resource, environment: Mapping[str, str], limit_ms: int, *, successor: str) -> None:
+    """Start a crashed server as a standby.
 
     ``successor`` names the node that was promoted last, if that is another one. Raises ClusterError(``agent-failed``).
     """
     data = _data_directory(environment)
     if float((data / "PG_VERSION").read_text()) < STANDBY_SIGNAL_SINCE:
         raise ClusterError("agent-failed", f"the server in {data} has crashed; recover it and shut it down cleanly")
-    was_primary = not os.path.lexists(data / "standby.signal")
-    if was_primary and successor:
+    if is_primary(environment) and successor:
         raise ClusterError(
             "agent-failed",
             f"the server in {data} crashed as a primary, and {successor} has been promoted since. Rebuild it as a "
@@ -67,7 +72,6 @@ def recover(resource: Resource, environment: Mapping[str, str], limit_ms: int, *
         result = resource.run(command, limit_ms=limit_ms, user=environment.get("OCF_RESKEY_system_user", "postgres"))
         if result.status:
             raise ClusterError("agent-failed", f"crash recovery of {data} failed: {result.output[-500:]}")
-    return was_primary
 
 
 def _pgdata(environment: Mapping[str, str]) -> str:

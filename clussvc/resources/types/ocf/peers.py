@@ -118,15 +118,19 @@ class Peers:
                 self._left.wait(RETRY_MS / 1000)
 
 
-def announcement(state: CloneState, operation: str) -> Notification:
+def announcement(state: CloneState, operation: str, instances: int = 0) -> Notification:
     """Return the pre-notification of an action.
 
     Pacemaker demotes the old primary and promotes the new one in one transition, and agents recognize a switchover by
-    that. Here they are separate steps, so a promotion names the previous primary if that is still active.
+    that. Here they are separate steps, so a promotion names the previous primary if that is still active. A
+    restarted primary names itself, as in Pacemaker's recovery. Before the first promotion, that needs all ``instances``
+    to be active, and no other to have been a primary.
     """
-    demoted = tuple(
-        each for each in state.having(Role.DEMOTED) if operation == "promote" if each == state.last_promoted
-    )
+    last, recovering = state.last_promoted, state.having(Role.RECOVERING)
+    if last is None and recovering == (state.node,) and len(state.having(*Role)) == instances:
+        last = state.node
+    former = (*state.having(Role.DEMOTED), *(each for each in recovering if each == state.node))
+    demoted = tuple(each for each in former if each == last and operation == "promote")
     promoted = (*state.having(Role.PROMOTED), *demoted)
     return Notification(
         id="", when="pre", operation=operation, active=state.having(*Role), promoted=promoted, demoted=demoted

@@ -143,3 +143,28 @@ def test_mariadb_is_ranked_by_its_gtid_position(tmp_path):
     assert 0 == clones.gtid_score(tmp_path, "db")
     (tmp_path / "attributes" / "db-gtid").write_text("0-1-100,7-2-11\n")
     assert 111 == clones.gtid_score(tmp_path, "db")
+
+
+@pytest.mark.parametrize(
+    ("given", "problem"),
+    [
+        ("notify", "write each as name=value"),
+        ("notify=maybe", "use true or false"),
+        ("promoted-max=0", "use a number from 1"),
+        ("promotable=true", "cannot be promoted"),
+    ],
+)
+def test_bad_meta_attributes_are_refused(agent, given, problem):
+    assert problem in call_check(TYPE, {**agent(), "MetaAttributes": (given,)})[0]
+
+
+def test_an_adopted_primary_is_neither_started_nor_promoted(agent, driven, tmp_path):
+    (tmp_path / "state").write_text("by Pacemaker")
+    values = agent(PROMOTABLE, monitor=MONITOR, start="exit 1")
+    assert ONLINE is driven.online(as_copy(spec("copy#1", "OCF Agent", **values, AdoptRunning=1))).state
+
+    start_leader(driven)
+    answer(driven)
+
+    assert ONLINE is driven.wait_state(LEAD, ONLINE, FAILED).state
+    assert "by Pacemaker" == (tmp_path / "state").read_text()
