@@ -22,7 +22,6 @@ def translate_dependencies(plan: ImportPlan, constraints: Constraints) -> None:
         links.colocate(each)
     for order in sorted(constraints.orders, key=lambda each: not each.mandatory):
         links.order(order)
-    _close_optional_orders(plan)
     for each in constraints.colocations:
         if each.score < 0:
             links.separate(each)
@@ -38,6 +37,25 @@ def translate_dependencies(plan: ImportPlan, constraints: Constraints) -> None:
             group.append("NodeConditions", condition)
         if resource.follows:
             group.settings["FailoverFollows"] = plan.group_of(resource.follows).name
+    _check_local_providers(plan)
+    _close_optional_orders(plan)
+
+
+def _check_local_providers(plan: ImportPlan) -> None:
+    """Tie each Leadership to replicas that cannot run everywhere, and report providers that may not meet."""
+    groups = {each.name: each for each in plan.groups}
+
+    def bases(name: str) -> set[str]:
+        local = reachable(name, lambda each: groups[each].lists.get(FIRM_LOCAL, ()))
+        return {each for each in local if not groups[each].parallel}
+
+    for group in plan.groups:
+        for replicas in (plan.group_of(each.replica) for each in group.resources if each.replica):
+            if replicas.lists:
+                group.append(FIRM_LOCAL, replicas.name)
+        for one, other in itertools.combinations(group.lists.get(FIRM_LOCAL, ()), 2):
+            if bases(one) and bases(other) and bases(one).isdisjoint(bases(other)):
+                plan.report(f"group {group.name}", f"nothing keeps {one} and {other} on one node; colocate them too")
 
 
 def _close_optional_orders(plan: ImportPlan) -> None:
@@ -106,6 +124,8 @@ class _Links:
         if groups[0] is groups[1]:
             self._plan.report(source, f"the resources that it separates are both in the group {groups[0].name}")
             return
+        if groups[0] in reachable(groups[1], self._providers.__getitem__):
+            self._plan.report(source, f"{groups[0].name} does not yield to {groups[1].name}, which depends on it")
         self._classes[source] += 1
         name = source.split()[-1] + (f"#{self._classes[source]}" if self._classes[source] > 1 else "")
         for group in groups:
@@ -119,14 +139,15 @@ class _Links:
             return
         if order.then[0].replica in order.first:
             return  # A replica is always started before it is promoted.
-        interleaved = group.interleave and provider.parallel and not order.any_instance
+        later, earlier = (plan.group_of(each[0].replica or each[0]) for each in (order.then, order.first))
+        interleaved = later.interleave and earlier.parallel and not order.any_instance
         kind = SOFT if not order.mandatory else FIRM_LOCAL if interleaved else FIRM
         if not self._depend(order.source, group, order.first, kind) or not order.mandatory:
             return
         if not order.symmetrical:
             plan.report(order.source, f"symmetrical=false: {group.name} also stops when {provider.name} stops")
         if provider.parallel and not (interleaved or order.any_instance):
-            plan.note(order.source, f"{group.name} needs one instance of {provider.name}, not all that are starting")
+            group.append(SOFT, provider.name)  # It needs one instance, but waits for all that are starting.
 
     def _order_within_group(self, order: Order) -> None:
         """Make the resources that start first in ``then`` depend on those that start last in ``first``."""

@@ -28,13 +28,16 @@ def translate_preferences(plan: ImportPlan, constraints: Constraints) -> None:
         weighed = [each for one in reachable(group, dependents.__getitem__) for each in one.resources if each.enabled]
         weighed = weighed or group.resources
         scores[group] = _total_scores(plan, group, weighed)
-        stickiness[group] = min(INFINITY, sum(each.stickiness for each in weighed))
+        sticky = (each for each in weighed if group.parallel or not plan.group_of(each).parallel)
+        stickiness[group] = min(INFINITY, sum(each.stickiness for each in sticky))
         if not _runs_everywhere(group, scores[group]):
             _set_owners(plan, group, scores[group], stickiness[group])
     if sum(not (each.parallel or stickiness[each] or each.preferred) for each in plan.groups) > 1:
         plan.note("resource-stickiness=0", "running groups are spread over equal nodes only by 'cluster rebalance'")
     for each in constraints.colocations:
         group, provider = plan.group_of(each.dependent[0]), plan.group_of(each.provider[0])
+        for clone in (one for one in (group, provider) if _has_spares(plan, one)):
+            plan.report(each.source, f"{clone.name} has spare nodes, and its instances do not move for a colocation")
         if group is provider or each.score == INFINITY:
             continue
         if problem := _ranking_problem(plan, each, scores[group], scores[provider], stickiness[group]):
@@ -43,6 +46,11 @@ def translate_preferences(plan: ImportPlan, constraints: Constraints) -> None:
 
 def _runs_everywhere(group: ImportedGroup, scores: _Scores) -> bool:
     return group.instances is not None and not 0 < group.instances < len(scores)
+
+
+def _has_spares(plan: ImportPlan, group: ImportedGroup) -> bool:
+    usable = {name for name, node in plan.nodes.items() if not node.paused}.difference(group.banned)
+    return 0 < (group.instances or 0) < len(usable)
 
 
 def _total_scores(plan: ImportPlan, group: ImportedGroup, weighed: list[ImportedResource]) -> _Scores:
@@ -63,7 +71,8 @@ def _set_owners(plan: ImportPlan, group: ImportedGroup, scores: _Scores, stickin
     levels, subject = sorted({*scores.values()}), f"group {group.name}"
     if len(levels) < 2:
         return
-    preferred = (node for node, score in scores.items() if node and (score > levels[0] or score > 0))
+    lists_last = levels[0] > 0 and [*scores.values()].count(levels[0]) == 1
+    preferred = (node for node, score in scores.items() if node and (score > levels[0] or lists_last))
     group.preferred = sorted(preferred, key=lambda node: -scores[node])
     if len(scores) > 2:
         group.settings["FailoverOrder"] = "best"
@@ -73,8 +82,10 @@ def _set_owners(plan: ImportPlan, group: ImportedGroup, scores: _Scores, stickin
         if not all(moves):
             plan.report(subject, "stickiness outweighs only some preferences; here it fails back to every better node")
         elif len({scores[node] for node in group.preferred}) < len(group.preferred):
-            plan.note(subject, "nodes with equal scores are preferred in the listed order, also for failback")
-    if any(each.replica for each in group.resources):
+            plan.report(subject, "it also fails back between nodes with equal scores; give them different scores")
+    for replicas in (plan.group_of(each.replica) for each in group.resources if each.replica):
+        if _has_spares(plan, replicas) and replicas.preferred != group.preferred:
+            plan.report(subject, f"its preferred nodes may have no replica; give {replicas.name} the same ones")
         tell = plan.report if levels[-1] == INFINITY else plan.note
         tell(subject, "preferred owners decide only between replicas with the same promotion score")
 
@@ -83,16 +94,18 @@ def _ranking_problem(plan: ImportPlan, colocation: Colocation, own: _Scores, oth
     """Return how an advisory colocation or an anti-colocation places its groups differently here, if it does."""
     group, provider = plan.group_of(colocation.dependent[0]), plan.group_of(colocation.provider[0])
     score, spread = colocation.score, max(own.values(), default=0) - min(own.values(), default=0)
+    if score > 0 and not provider.parallel:
+        return f"{group.name} prefers the node of {provider.name} when it is placed, but does not follow its moves"
     if score > -INFINITY and _runs_everywhere(group, own):
         return f"{group.name} runs on all its nodes here, even next to {provider.name}" if score < 0 else ""
     if score > -INFINITY and abs(score) <= spread + stickiness:
         return f"here it outweighs the location scores and the stickiness of {group.name}; in Pacemaker it does not"
-    if score > 0 and not provider.parallel:
-        return f"{group.name} prefers the node of {provider.name} when it is placed, but does not follow its moves"
     contested = [node for node in own if node in other and other[node] > min(other.values())]
     if score < 0 and contested:
         return (
             f"{provider.name} avoids its preferred node {contested[0]} while {group.name} runs there, "
             f"whereas Pacemaker may move {group.name} away"
         )
+    if score < 0 and any(own[node] > min(own.values()) for node in own if node in other):
+        return f"{provider.name} does not make way on the nodes that {group.name} prefers; in Pacemaker it may"
     return ""

@@ -172,7 +172,8 @@ class _ResourceTranslator:
                 self._plan.report(replica.name, "target-role=Unpromoted: it is disabled, or it would promote itself")
             return replica
         primary = ImportedResource(name=f"{replica.name}-leader", type="Leadership", private={"Of": replica.name})
-        primary.replica, primary.stickiness, primary.priority = replica, replica.stickiness, replica.priority
+        # Stickiness keeps an instance on its node, but does not keep it promoted.
+        primary.replica, primary.priority = replica, replica.priority
         if promoted < 1 or replica in self._unpromoted:
             primary.disable()
         self._plan.add(ImportedGroup(name=primary.name, resources=[primary]))

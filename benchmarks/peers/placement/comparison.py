@@ -56,9 +56,9 @@ class _Comparison:
     def step(self, name: str, before: Cluster, down: str | None) -> Cluster:
         """Let both schedulers react to one event from the same state, and return our cluster afterwards."""
         situation = Situation(before.placement(), down, self._attributes())
-        theirs, cluster = self._scheduler.run(situation), Cluster(before.config())
+        theirs, cluster = self._scheduler.run(situation), before.copy()
         cluster.set_nodes(down, situation.attributes)
-        unsettled = cluster.config()
+        unsettled = cluster.copy()
         cluster.settle()
         self.result.scenarios += 1
         if (ours := cluster.placement()) != theirs.placement:
@@ -68,7 +68,7 @@ class _Comparison:
                 self.result.disagreements.append(f"{name}: {_difference(theirs.placement, ours)}")
         for first in sorted({first for first, _ in theirs.orders}):
             # The order holds by design, not by chance, if the later ones wait for a start that never finishes.
-            held = Cluster(unsettled)
+            held = unsettled.copy()
             started = held.settle(slow=first)
             if not nodes_of(held.placement(), first):
                 later = {then for each, then in theirs.orders if each == first}

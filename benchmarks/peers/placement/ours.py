@@ -35,9 +35,13 @@ class Stuck(Exception):
 class Cluster:
     """A cluster that always has quorum. It implements the part of ClusterAccess that an import uses."""
 
-    def __init__(self, config: Config) -> None:
+    def __init__(self, config: Config, now_ms: int) -> None:
         self._config = config
-        self._now_ms = time.time_ns() // 1_000_000
+        self._now_ms = now_ms
+
+    def copy(self) -> Cluster:
+        """Return an independent cluster in the same state."""
+        return Cluster(self._config, self._now_ms)
 
     @classmethod
     def with_nodes(cls, names: Iterable[str], level: int = LEVEL_MAX) -> Cluster:
@@ -49,7 +53,8 @@ class Cluster:
             for n, name in enumerate(names, 1)
         }
         types = {each.name.casefold(): RegisteredType(declaration=each) for each in built_in_declarations()}
-        return cls(Config(cluster=ClusterId("import"), name="IMPORT", nodes=nodes, types=types, level=level))
+        config = Config(cluster=ClusterId("import"), name="IMPORT", nodes=nodes, types=types, level=level)
+        return cls(config, time.time_ns() // 1_000_000)
 
     def config(self) -> Config:
         """Return the current configuration."""
@@ -105,14 +110,17 @@ class Cluster:
         started = set()
         for _ in range(ROUNDS_MAX):
             before = self._config
-            for update in plan(before, now_ms=self._now_ms).updates:
+            planned = plan(before, now_ms=self._now_ms)
+            for update in planned.updates:
                 self.execute(update)
             active = self.placement()
             for report in [*self._owner_reports(slow)]:
                 self.execute(report)
             started |= {name for name, _ in self.placement() - active}
             if (self._config.groups, self._config.resources) == (before.groups, before.resources):
-                return started
+                if slow or planned.next_ms is None:
+                    return started
+                self._now_ms = max(self._now_ms, planned.next_ms)
         raise Stuck(f"the groups still move after {ROUNDS_MAX} rounds")
 
     def _owner_reports(self, slow: str) -> Iterator[updates.Update]:

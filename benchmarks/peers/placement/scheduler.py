@@ -86,12 +86,21 @@ class Scheduler:
             if (name := primitive.get("id")) in started:
                 values = SubElement(primitive, "meta_attributes", id=f"tie-{name}", score="INFINITY")
                 SubElement(values, "nvpair", id=f"tie-{name}-0", name="resource-stickiness", value="0")
-        # Pacemaker prefers the current node among equal scores only above 0, so raise both choices by one point.
+        providers = {each.get("with-rsc") for each in cib.iter("rsc_colocation") if "-" in each.get("score", "")}
+        # Pacemaker prefers the current node among equal scores only above 0, so raise both choices equally.
         for resource, section in itertools.product(cib.iterfind("*/resources/*"), cib.iterfind("*/constraints")):
             names = {each.get("id") for each in resource.iter("primitive")}
+            # An anti-colocation subtracts the dependent's points from its provider, which therefore needs more.
+            points = "100" if resource.get("id") in providers else "10"
+            score = points if any(name in names for name, _ in theirs ^ ours) else "1"
             for node in sorted({node for name, node in theirs | ours if name in names}):
                 SubElement(
-                    section, "rsc_location", id=f"tie-{len(section)}", rsc=resource.get("id", ""), node=node, score="1"
+                    section,
+                    "rsc_location",
+                    id=f"tie-{len(section)}",
+                    rsc=resource.get("id", ""),
+                    node=node,
+                    score=score,
                 )
         return self._simulate(cib).placement == ours
 

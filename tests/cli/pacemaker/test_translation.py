@@ -183,6 +183,10 @@ def test_negative_colocation_becomes_anti_affinity():
         (cib(ABC, rule("a", "pingd lte 0")), "allows a node without pingd"),
         (cib(ABC, rule("a", "pingd defined", score=5)), "PingTargets"),
         (cib(ABC, rule("a", "x eq 1", "y eq 1")), "several tests"),
+        (cib(ABC, location("a", 1, 5) + location("a", 2, 5)), "equal scores"),
+        (cib(ABC + clone("k", clone_max=2), colocation("a", "k-clone")), "spare nodes"),
+        (cib(ABC + clone("k"), colocation("k-clone", "a") + colocation("k-clone", "b")), "nothing keeps a and b"),
+        (cib(ABC, colocation("a", "b", "-INFINITY") + location("a", 1, 5)), "does not make way"),
         (cib(WEB, location("server", 1)), "(not on NODE1) also applies to ip"),
         (tag("resources", ABC), "without --scope"),
         (cib(ABC, more="<alerts><alert/></alerts>"), "NotifyProgram"),
@@ -252,8 +256,8 @@ def test_tracing_is_left_out_with_a_note():
 
 
 def test_the_ban_of_a_dependent_does_not_bind_its_provider():
-    found = groups(cib(ABC, colocation("b", "a") + location("b", 2)))
-    assert ([], ["NODE1", "NODE3"]) == (found["a"].banned, found["a"].preferred)
+    found = groups(cib(ABC, colocation("b", "a") + location("b", 2) + location("b", 3)))
+    assert ([], ["NODE1"]) == (found["a"].banned, found["a"].preferred)
     assert {"FirmLocalDependencies": "a"} == found["b"].common
 
 
@@ -262,6 +266,7 @@ def test_the_ban_of_a_dependent_does_not_bind_its_provider():
     [
         (order("b", "a"), {"FirmDependencies": "b"}),
         (order("b", "a", kind="Optional"), {"SoftDependencies": "b"}),
+        (order("d-clone", "a"), {"FirmDependencies": "d-clone", "SoftDependencies": "d-clone"}),
         (colocation("a", "d-clone"), {"FirmLocalDependencies": "d-clone"}),
         (colocation("a", "d-clone", with_rsc_role="Promoted"), {"FirmLocalDependencies": "d-clone"}),
         (colocation("a", "d-clone", 100), {"SoftLocalDependencies": "d-clone"}),
@@ -272,6 +277,11 @@ def test_the_ban_of_a_dependent_does_not_bind_its_provider():
 )
 def test_constraints_become_group_properties(constraint, expected):
     assert expected == groups(cib(ABC + clone("d", promotable="true", promoted_max=3), constraint))["a"].common
+
+
+def test_a_leadership_goes_where_a_constrained_replica_can_run():
+    found = groups(cib(ABC + clone("p", promotable="true"), colocation("p-clone", "a")))
+    assert {"FirmLocalDependencies": "p-clone"} == found["p-leader"].common
 
 
 def test_optional_orders_are_transitive():
