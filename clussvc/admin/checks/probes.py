@@ -80,6 +80,7 @@ def find_adoption(access: ClusterAccess, named: Sequence[Group]) -> Adoption:
         group
         for key in chosen
         if (group := config.groups.get(key))
+        and any(config.resources_of(key))
         and not any(is_wanted(config, each) for each in instances_or_self(config, group))
     ]
     unreachable: dict[str, str] = {}

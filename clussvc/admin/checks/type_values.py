@@ -21,6 +21,7 @@ from clussvc.global_update.object_values import secret_texts
 from clussvc.global_update.result import with_resources
 from clussvc.global_update.updates import Batch, CreateResource, SetResourceProperties, Update
 from clussvc.groups.config_checks import check_on, checking_node, interface_nodes
+from clussvc.groups.probing import ADOPT_RUNNING
 from clussvc.health.primary_address import REPLICA_TYPE
 from clussvc.model.config import Config, Resource
 from clussvc.model.errors import ClusterError
@@ -147,6 +148,8 @@ def _changed_resources(config: Config, update: Update) -> Iterator[tuple[Resourc
     if isinstance(update, CreateResource):
         resource = Resource(id=update.resource, name=update.name, type=update.type, group=update.group)
     elif isinstance(update, SetResourceProperties) and update.private and update.resource in config.resources:
+        if [name.casefold() for name in update.private] == [ADOPT_RUNNING.casefold()]:
+            return  # Only the resource monitor reads it, so there is nothing for the type to check or reload.
         resource = config.resources[update.resource]
     else:
         return
