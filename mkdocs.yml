@@ -82,6 +82,8 @@ nav:
       - Groups and resources:
           - how-to/parallel-groups.md
           - how-to/ocf-agents.md
+          - how-to/group-dependencies.md
+          - how-to/capacity.md
           - how-to/health-checks.md
           - how-to/existing-services.md
           - how-to/shared-disks.md

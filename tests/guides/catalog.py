@@ -131,6 +131,8 @@ GUIDES = (
     on_quickstart("how-to/failback.md"),
     on_quickstart("how-to/checkpoints.md"),
     on_quickstart("how-to/parallel-groups.md"),
+    on_quickstart("how-to/group-dependencies.md"),
+    on_quickstart("how-to/capacity.md"),
     on_quickstart(
         "how-to/ocf-agents.md",
         needs=("/usr/lib/ocf/resource.d/heartbeat",),
