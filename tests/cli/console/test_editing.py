@@ -227,3 +227,15 @@ def test_a_changed_address_is_shown_as_pending_beside_the_one_in_use(console, pa
     console.access.execute(SetResourceWarning(resource=address, node=NodeId(1), key=RESTART_PENDING_KEY, text=text))
     open_page(page, "Groups")
     expect_text(page, "10.0.0.50, 10.0.0.51 (pending)")
+
+
+def test_an_address_with_a_health_check_is_created(console, page):
+    press(page, "New group")
+    page.get_by_role("radio", name="checked-address").check()
+    page.get_by_label("Group name").fill("LB")
+    for name, text in {"address": "10.0.0.60/24", "check": "tcp", "target": "[::1]:80"}.items():
+        page.locator(f"[name={name}]").fill(text)
+    press(page, "Review")
+    confirm(page, "Create")
+    assert values(console, "Resource", "private", "LB Check")["Target"] == "[::1]:80"
+    assert [*values(console, "Group", "properties", "LB")["FirmLocalDependencies"]] == ["LB Health"]
