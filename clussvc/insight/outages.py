@@ -319,7 +319,7 @@ class GroupHistory:
 
 def _follows_failure(record: Record) -> bool:
     """Return whether a group stops for a constraint because something else has failed."""
-    return record.name == "group.stopping" and record.severity is Severity.WARNING and not record.author.who
+    return record.name == "group.stopping" and record.severity is Severity.WARNING
 
 
 def _is_return(entry: HistoryEntry) -> bool:
