@@ -45,6 +45,8 @@ KNOWN_SEEDS = {
     "status from the log alone": 1,
     "outage begins when recorded": 1,
     "stall is no outage": 1,
+    "provider stops first": 1,
+    "room is free when promised": 1,
 }
 """The seed that detects each mutation. If scenario generation changes, ``detect`` searches for another."""
 

@@ -45,7 +45,7 @@ def review_owner(draft: Draft, group: Group) -> None:
         draft.hosting.put(group, owner)
         await_start(draft, group)
     else:
-        because = choice.because if reason is None else f"{reason}; {choice.because}"
+        because = choice.because if reason is None or reason in choice.because else f"{reason}; {choice.because}"
         cause = MoveCause.FIRST_PLACEMENT if group.wait is StartWait.ANY_NODE else MoveCause.DEPENDENCY
         draft.move(group, choice.node, cause, because)
 
