@@ -25,9 +25,10 @@ skip_name_resolve
 wsrep_on=ON
 wsrep_provider=/usr/lib/galera/libgalera_smm.so
 wsrep_provider_options=gcache.size=8M
+wsrep_cluster_address=gcomm://NODE1,NODE2,NODE3
 wsrep_node_address={node.address}"""
     shell(node, f"mkdir {HOME}; echo '{settings}' >{HOME}/my.cnf")
-    shell(node, f"mariadb-install-db --defaults-file={HOME}/my.cnf --datadir={HOME}/data --skip-test-db --force")
+    shell(node, f"mariadb-install-db --no-defaults --datadir={HOME}/data --skip-test-db --force --user=mysql")
     shell(node, f"chown -R mysql {HOME}")
 
 
@@ -45,7 +46,6 @@ def cluster():
             f"cluster_host_map={';'.join(f'{node.name}:{node.address}' for node in nodes)}",
             *(f"config={HOME}/my.cnf", f"datadir={HOME}/data", f"log={HOME}/log"),
             *("socket=/run/mysqld/mysqld.sock", "pid=/run/mysqld/mysqld.pid"),
-            "MetaAttributes=promotable=true,promoted-max=3",
         )
         yield cluster
         print(*(node.run("tail", "-15", f"{HOME}/log").stdout for node in nodes if node.up), sep="\n")
@@ -97,3 +97,12 @@ def test_bootstrap_node_loss_rejoin_and_power_failure(cluster):
     cluster.command("group", "GALERA", "/offline", "/wait:180")
     cluster.command("group", "GALERA", "/online", "/wait:180")
     write(8, *nodes)
+
+    for node in nodes:
+        node.crash()
+    restart(cluster, first, second)
+    wait_until(lambda: "waiting for its instances" in first.cluster("status").stdout, "they wait", limit_s=120)
+    wait_until(lambda: attribute(cluster, second, "db-last-committed"), "the position is known")
+    for setting in ("db-bootstrap=true", "master-db=100"):
+        cluster.command("node", second.name, f"/setattribute:{setting}", "/transient")
+    write(9, first, second)

@@ -44,6 +44,7 @@ def prepare(first, *others):
         unix_socket_directories = '/srv/paf'
         dynamic_shared_memory_type = mmap
         wal_keep_size = 256MB
+        wal_sender_timeout = 10s
         wal_receiver_timeout = 5s
         wal_retrieve_retry_interval = 500ms"""
     as_postgres(first, f'initdb -N {DATA}; echo "{settings}" >>{DATA}/postgresql.conf')
@@ -67,7 +68,7 @@ def cluster():
             "group PRIMARY /create",
             "res Primary /create /group:PRIMARY /type:Leadership /priv Of=pgsqld",
             f"res IP /create /group:PRIMARY '/type:IP Address' /priv Address={VIP} SubnetMask=255.255.255.0",
-            "res IP /adddep:Primary",
+            "res Primary /adddep:IP",
             "group PGSQL /online /wait:90",
             "group PRIMARY /online /wait:90",
         ):
@@ -110,6 +111,17 @@ def test_switchover_and_crash_recovery(cluster):
 
     shell(second, f"kill -KILL $(head -1 {DATA}/postmaster.pid)")
     write(cluster, 5, second, first, third)
+
+    for group, action in (("PRIMARY", "/offline"), ("PGSQL", "/offline"), ("PGSQL", "/online"), ("PRIMARY", "/online")):
+        cluster.command("group", group, action, "/wait:90")
+    write(cluster, 6, second, first, third)
+
+    # Without the address the standbys miss the shutdown checkpoint, which the agent checks in a switchover.
+    cluster.command("res", "Primary", "/removedep:IP")
+    cluster.command("res", "IP", "/adddep:Primary")
+    assert first.cluster("group", "PRIMARY", f"/moveto:{first.name}", "/wait:90", timeout_s=100).returncode
+    assert "Switchover has been canceled" in cluster.command("events")
+    write(cluster, 7, second, first, third)
 
 
 def test_the_most_advanced_standby_wins_against_the_highest_score(cluster):

@@ -27,10 +27,10 @@ esac
 """
 
 
-def install(node):
+def install(node, agent=AGENT):
     """Mount the agent over the installed ones, inside the node's own mount namespace and until it reboots."""
     script = f'mount -t tmpfs agents {PROVIDER}; printf %s "$0" >{PROVIDER}/store; chmod +x {PROVIDER}/store'
-    assert not node.run("sh", "-ec", script, AGENT).returncode
+    assert not node.run("sh", "-ec", script, agent).returncode
 
 
 @pytest.fixture
