@@ -86,7 +86,8 @@ def run(invocation: Invocation, session: Session) -> Screen:
     elif creates:
         if plan.untranslated and session.on_risk == "refuse":
             session.accept_risks(["The translation is incomplete; --dry-run lists what is missing."])
-        session.change_many(changes)
+        # Without the empty keyword arguments, a last argument that is a dictionary would be taken for them.
+        session.change_many([(*each, {}) for each in changes])
         lines.append("The groups were created and are offline. Start one with: cluster group NAME /online")
         if isinstance(plan, ImportPlan):
             lines.append("To take over services that are still running, use instead: cluster /adopt")
@@ -105,7 +106,7 @@ def _target(session: Session, *, required: bool) -> _Target:
     try:
         version = session.call("Cluster", "version")
         nodes = [each["name"] for each in session.call("Node", "status")]
-    except ClusterError:
+    except (ClusterError, CommandRefused):
         if session.target == "config":
             session.note("'config' was read as the name of a cluster; did you mean 'cluster config import-from'?")
         if required:

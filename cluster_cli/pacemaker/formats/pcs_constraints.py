@@ -44,8 +44,9 @@ def read_constraint(document: Document, words: Words) -> None:
 def _add(document: Document, constraint: Element) -> None:
     """Add a constraint. A location replaces an earlier one for the same resource and node."""
     if "node" in constraint.attrib:
-        for each in [*document.section("constraints")]:
-            if all(each.get(key) == constraint.get(key) for key in ("node", "rsc", "rsc-pattern", "role")):
+        resource = constraint.get("rsc")
+        for each in [each for each in document.section("constraints") if each.get("rsc") == resource]:
+            if all(each.get(key) == constraint.get(key) for key in ("node", "rsc-pattern", "role")):
                 document.remove(each)
     for name in constraint.attrib.keys() & {"kind", "role"}:
         constraint.set(name, constraint.attrib[name].capitalize())

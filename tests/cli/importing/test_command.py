@@ -7,8 +7,10 @@ import json
 import click.testing
 import pytest
 
+from clussvc import codec
 from clussvc.admin.server import AdminServer
 from clussvc.insight.findings import FAIL, WARNING, disabled_device_findings
+from clussvc.model.resources.probes import Activity
 from cluster_cli.commands import importing
 from cluster_cli.lab.cluster import run_cli
 from cluster_cli.main import main
@@ -102,3 +104,23 @@ def test_a_keepalived_conf_is_recognized(cluster):
     text = b"vrrp_instance VI_1 {\nstate MASTER\ninterface eth0\nvirtual_ipaddress {\n192.0.2.10/24\n}\n}\n"
     assert "Group VI_1, preferably on NODE2" in cluster("import - /node:NODE2", text).stdout
     assert 87 == cluster("import - /node:NODE2", WEB).exit_code
+
+
+def test_node_attributes_are_imported(cluster, access):
+    assert 0 == cluster("import - /yes", WEB + b"node NODE2 attributes site=a").exit_code
+    assert {"site": "a"} == access.config().nodes[2].attributes
+
+
+def test_adoption_needs_maintenance_mode_and_leaves_no_property_behind(cluster, access):
+    cluster("import - /yes", WEB)
+    running = codec.to_plain(Activity(text="it runs", replaceable=True))
+    access.replies["NODE3"] = {"active": {access.config().resource_named("web").id: running}}
+    before = access.config()
+    assert "web runs on NODE3" in cluster("config adopt --dry-run").stdout
+    assert "not in maintenance mode" in cluster("config adopt").stderr
+    assert before == access.config()
+
+    cluster("maintenance on")
+    assert 0 == cluster("config adopt web").exit_code
+    assert ["web", "NODE3", "Online"] == cluster("group web").stdout.split()[-3:]
+    assert before.resource_named("web").private == access.config().resource_named("web").private
