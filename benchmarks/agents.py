@@ -43,7 +43,7 @@ def classify(agent: str) -> tuple[str, str]:
     if agent in KNOWN["never"]["agents"]:
         return "not tried", "it needs a cloud provider"
     known = Agent(provider="heartbeat", type=agent)
-    if refused := known.refusal({}) or ("it needs a Leadership" if known.needs_promotion else ""):
+    if refused := known.refusal({}) or ("it runs only as a promotable clone" if known.needs_promotion else ""):
         return "refused", refused.split(": ", 1)[-1]
     if agent in KNOWN["tried"]:
         needs = KNOWN["tried"][agent].get("needs", "sh")

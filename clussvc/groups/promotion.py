@@ -10,6 +10,7 @@ import re
 import shlex
 from collections.abc import Collection, Iterable
 
+from clussvc.constraints.availability import Availability, unmet_requirement
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.instances import possible_nodes, primary_resource_of, replicas_of
@@ -47,12 +48,23 @@ def promotion_obstacle(config: Config, leadership: Resource, node: NodeId) -> st
         return f"{name} is not a possible owner of {base.name}, which {leadership.name} promotes"
     if ban := node_options(config, leadership, node).promotion_ban:
         return f"the replica on {name} {ban}"
+    if leadership.persistent_state and (unmet := _blocked_replica(config, replicas, node)):
+        return f"the replica on {name} cannot start, because {unmet}"
     if not leadership.persistent_state or node in leadership.in_step:
         return None
     owners = {config.groups[each.group].owned for each in replicas}
     if None not in owners and node not in owners:
         return f"{name} has no instance of {base.name}, which {leadership.name} promotes"
     return not_a_candidate(config, leadership, node)
+
+
+def _blocked_replica(config: Config, replicas: Collection[Resource], node: NodeId) -> str | None:
+    """Return the dependency or node condition that holds back the node's replica while another one is online."""
+    if all(each.state is not ResourceState.ONLINE for each in replicas):
+        return None
+    groups = (config.groups[each.group] for each in replicas)
+    waiting = next((each for each in groups if each.owned == node and each.waiting), None)
+    return None if waiting is None else unmet_requirement(config, waiting, Availability.STARTING)
 
 
 def not_a_candidate(config: Config, leadership: Resource, node: NodeId) -> str | None:

@@ -8,6 +8,7 @@ from clussvc.global_update.result import Accepted, Result, event_records, find_n
 from clussvc.global_update.updates import SetNodeAttributes
 from clussvc.model.config import Config
 from clussvc.model.reports import Report, bad_argument, needs_level, node_is_down
+from clussvc.model.resources.clone_state import is_orphaned
 from clussvc.model.resources.node_attributes import (
     ATTRIBUTES_LEVEL,
     ATTRIBUTES_MAX,
@@ -33,6 +34,7 @@ def set_node_attributes(config: Config, update: SetNodeAttributes) -> Result:
     after = {name: value for name, value in sorted({**before, **update.values}.items()) if value is not None}
     if after == before:
         return Accepted(config=config)
+    after = {name: value for name, value in after.items() if not is_orphaned(name, config.resources)}
     lifetime = "transient" if update.transient else "permanent"
     if len(after) > ATTRIBUTES_MAX or sum(map(len, (*after, *after.values()))) > TOTAL_LENGTH_MAX:
         return bad_argument(

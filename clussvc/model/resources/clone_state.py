@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
 from dataclasses import dataclass
 from enum import StrEnum, unique
 
@@ -79,3 +80,9 @@ def member_attribute(resource: str) -> str:
 def promotion_attribute(resource: str) -> str:
     """Return the name of the permanent attribute for ``CloneState.promotions``."""
     return f"{INTERNAL_PREFIX}promotion-{resource}"
+
+
+def is_orphaned(attribute: str, resources: Container[str]) -> bool:
+    """Return whether the attribute holds the state of a clone that is not among these resource ids."""
+    resource = attribute.removeprefix(promotion_attribute("")).removeprefix(member_attribute(""))
+    return resource != attribute and resource not in resources

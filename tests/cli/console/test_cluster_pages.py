@@ -79,6 +79,12 @@ def test_a_node_is_drained_resumed_paused_and_edited(console, page):
     page.locator("[name=Site]").fill("<i>East</i>")
     save(page)
     expect(card(page, "Properties")).to_contain_text("<i>East</i>")
+    for value, shown in (("<b>7</b>, left", "<b>7</b>, left"), ("", "No attributes are set.")):
+        press(page, "Edit attributes")
+        page.get_by_label("Name", exact=True).fill("rack")
+        page.get_by_label("Value", exact=True).fill(value)
+        save(page)
+        expect(card(page, "Attributes")).to_contain_text(shown)
     choose(page, "NODE1", "Maintenance mode")
     confirm(page)
     title = page.locator(".page-title")

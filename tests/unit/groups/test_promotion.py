@@ -6,7 +6,12 @@ from dataclasses import replace
 
 from clussvc.admin.checks.promotion import target_refusal, with_best_placement
 from clussvc.global_update.apply.entry import apply
-from clussvc.global_update.updates import ForcePrimary, OnlineGroup, Proposal, SetSyncSet
+from clussvc.global_update.result import with_groups, with_resources
+from clussvc.global_update.updates import ForcePrimary, OnlineGroup, Proposal, SetNodeAttributes, SetSyncSet
+from clussvc.groups.promotion import owner_obstacle
+from clussvc.model.resources.clone_state import promotion_attribute
+from clussvc.model.resources.failures import NodeFailure
+from clussvc.model.states import StartWait
 from tests.scenarios.test_planner import World, happen
 
 
@@ -70,3 +75,33 @@ def test_online_of_an_idle_group_takes_the_highest_score():
     world.settle()
 
     assert (3, True) == (world.config.groups["MAIN"].owned, world.config.resources["LEAD"].persistent_state)
+
+
+def test_only_a_failed_promotion_yields_to_a_higher_score():
+    world = world_of({"NODE1": 1, "NODE2": 990, "NODE3": 1000}, state="Online Pending")
+    world.settle()
+    assert 1 == world.config.groups["MAIN"].owned
+
+    failure = NodeFailure(node=1, detail="online failed: NODE3 is ahead", first_ms=0, last_ms=0)
+    world.config = with_resources(world.config, [replace(world.config.resources["LEAD"], failures=(failure,))])
+    world.settle()
+
+    assert 3 == world.config.groups["MAIN"].owned
+
+
+def test_a_leadership_does_not_wait_for_a_replica_that_may_not_start():
+    config = world_of({}, state="Online Pending").config
+    here = next(each for each in config.instances_of("COPIES") if each.owned == 1)
+
+    def obstacle(condition):
+        waiting = replace(here, wait=StartWait.ANY_NODE, node_conditions=(condition,))
+        return owner_obstacle(with_groups(config, [waiting]), [config.resources["LEAD"]], 1)
+
+    assert "the replica on NODE1 cannot start" in obstacle("pingd>0")
+    assert None is obstacle("!pingd")
+
+
+def test_the_promotion_record_of_a_deleted_clone_takes_no_space():
+    world = world_of({})
+    world.do(SetNodeAttributes(node=1, values={promotion_attribute(each): "1" for each in ("DB", "GONE")}))
+    assert [promotion_attribute("DB")] == [*world.config.nodes[1].attributes]

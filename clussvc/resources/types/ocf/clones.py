@@ -44,8 +44,16 @@ def notify_lists(
     active, promoted = notification.active, notification.promoted
     unpromoted = tuple(node for node in active if node not in promoted)
     lists = {
-        "active": active, "promoted": promoted, "master": promoted, "unpromoted": unpromoted, "slave": unpromoted,
-        "start": (), "stop": (), "promote": (), "demote": notification.demoted, notification.operation: (sender,),
+        "active": active,
+        "promoted": promoted,
+        "master": promoted,
+        "unpromoted": unpromoted,
+        "slave": unpromoted,
+        "start": (),
+        "stop": (),
+        "promote": (),
+        "demote": notification.demoted,
+        notification.operation: (sender,),
     }
     numbers = {node: member.number for node, member in state.members.items()}
     inactive = sorted({*range(instances)} - {numbers.get(node) for node in active})
