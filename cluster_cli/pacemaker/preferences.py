@@ -58,13 +58,13 @@ def _total_scores(plan: ImportPlan, group: ImportedGroup, weighed: list[Imported
     replicas = [each.replica for each in group.resources if each.replica]
     banned = {node for each in (*group.resources, *replicas) for node in each.banned}
     nodes = [*plan.nodes] or [*(node for each in weighed for node in each.scores), ""]
-    return {
-        node: functools.reduce(
-            add_scores, (-INFINITY if node in each.banned else each.scores.get(node, 0) for each in weighed + replicas)
-        )
-        for node in nodes
-        if node not in banned
-    }
+    found = {}
+    for node in (each for each in nodes if each not in banned):
+        able = [each for each in weighed if node not in plan.group_of(each).banned]
+        found[node] = functools.reduce(add_scores, (each.scores.get(node, 0) for each in able + replicas), 0)
+        if len(able) < len(weighed):
+            found[node] -= 3 * INFINITY  # Nodes that a dependent cannot use come last, but keep their order.
+    return found
 
 
 def _set_owners(plan: ImportPlan, group: ImportedGroup, scores: _Scores, stickiness: int) -> None:
@@ -76,7 +76,7 @@ def _set_owners(plan: ImportPlan, group: ImportedGroup, scores: _Scores, stickin
     group.preferred = sorted(preferred, key=lambda node: -scores[node])
     if len(scores) > 2:
         group.settings["FailoverOrder"] = "best"
-    moves = [better > add_scores(worse, stickiness) for worse, better in itertools.combinations(levels, 2)]
+    moves = [better > min(INFINITY, worse + stickiness) for worse, better in itertools.combinations(levels, 2)]
     if any(moves):
         group.settings["AutoFailbackType"] = "1"
         if not all(moves):
@@ -100,6 +100,8 @@ def _ranking_problem(plan: ImportPlan, colocation: Colocation, own: _Scores, oth
         return f"{group.name} runs on all its nodes here, even next to {provider.name}" if score < 0 else ""
     if score > -INFINITY and abs(score) <= spread + stickiness:
         return f"here it outweighs the location scores and the stickiness of {group.name}; in Pacemaker it does not"
+    if -INFINITY < score < 0 and (provider.parallel or own.keys() != other.keys()):
+        return f"if {provider.name} has to join {group.name} on a node, they separate only when a node returns"
     contested = [node for node in own if node in other and other[node] > min(other.values())]
     if score < 0 and contested:
         return (

@@ -187,6 +187,7 @@ def test_negative_colocation_becomes_anti_affinity():
         (cib(ABC + clone("k", clone_max=2), colocation("a", "k-clone")), "spare nodes"),
         (cib(ABC + clone("k"), colocation("k-clone", "a") + colocation("k-clone", "b")), "nothing keeps a and b"),
         (cib(ABC, colocation("a", "b", "-INFINITY") + location("a", 1, 5)), "does not make way"),
+        (cib(ABC, colocation("a", "b", -50) + location("b", 1)), "separate only when"),
         (cib(WEB, location("server", 1)), "(not on NODE1) also applies to ip"),
         (tag("resources", ABC), "without --scope"),
         (cib(ABC, more="<alerts><alert/></alerts>"), "NotifyProgram"),
@@ -282,6 +283,11 @@ def test_constraints_become_group_properties(constraint, expected):
 def test_a_leadership_goes_where_a_constrained_replica_can_run():
     found = groups(cib(ABC + clone("p", promotable="true"), colocation("p-clone", "a")))
     assert {"FirmLocalDependencies": "p-clone"} == found["p-leader"].common
+
+
+def test_a_provider_keeps_its_preferences_among_nodes_that_its_dependent_cannot_use():
+    found = groups(cib(ABC, colocation("b", "a") + location("b", 2) + location("b", 3) + location("a", 3, 5)))
+    assert ["NODE1", "NODE3"] == found["a"].preferred
 
 
 def test_optional_orders_are_transitive():
