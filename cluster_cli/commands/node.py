@@ -11,7 +11,7 @@ from typing import Any
 
 from clussvc.model.errors import ClusterError
 from cluster_cli import render
-from cluster_cli.commands import common, maintenance, moving, network, node_attributes
+from cluster_cli.commands import common, maintenance, moving, network
 from cluster_cli.commands.lifecycle import hot_restart
 from cluster_cli.grammar.syntax import Invocation
 from cluster_cli.render import Screen
@@ -19,6 +19,7 @@ from cluster_cli.session import CommandFailed, Session, WaitState
 
 DRAIN_S = 20.0
 PROBLEMS_MAX = 10
+ATTRIBUTE_WIDTHS = {"node": 15, "lifetime": 10, "name": 30, "value": 20}
 START_COMMAND = "clussvc run"
 
 
@@ -68,7 +69,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             session.change("Node", "clear_quarantine", name)
             return _table(session, name)
         case "attributes" | "setattribute" | "deleteattribute":
-            return node_attributes.run(invocation, session)
+            return _attributes(invocation, session)
         case "listinterfaces":
             return network.interfaces(session, _node_name(session, name))
     raise CommandFailed(87, f"/{action.name} is not supported by 'cluster node'.", "bad-argument")
@@ -254,3 +255,29 @@ def _force_cleanup(invocation: Invocation, session: Session) -> Screen:
         args += ["--node", invocation.name]
     lines = common.service_program(args, quiet=True)
     return common.done("\n".join(lines), {"done": lines})
+
+
+def _attributes(invocation: Invocation, session: Session) -> Screen:
+    """Make the change, if any, and list the attributes."""
+    if not session.has_impact:
+        message = "The answering node runs an earlier release, which has no node attributes. Upgrade it first."
+        raise CommandFailed(50, message, "not-supported")
+    action, node = invocation.action, invocation.name
+    if action.name != "attributes":
+        values = _attribute_values(action.argument or "", delete=action.name == "deleteattribute")
+        session.change("Node", "set_attributes", node, values, transient=invocation.has("transient"))
+    rows = session.call("Node", "attributes", node)
+    table = render.Table(
+        columns=tuple(render.Column(header=key.capitalize(), width=width) for key, width in ATTRIBUTE_WIDTHS.items())
+    )
+    lines = table.lines([[row[key] for key in ATTRIBUTE_WIDTHS] for row in rows])
+    return Screen(text="\n".join(lines) if rows else "No attributes are set.", data=rows)
+
+
+def _attribute_values(argument: str, *, delete: bool) -> dict[str, str | None]:
+    if delete:
+        return {argument: None}
+    name, equals, value = argument.partition("=")
+    if not equals:
+        raise CommandFailed(87, f"The attribute {name!r} has no value; write it as NAME=VALUE.", "bad-argument")
+    return {name: value}

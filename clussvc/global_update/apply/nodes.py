@@ -27,6 +27,7 @@ from clussvc.global_update.updates import (
     PauseNode,
     ReportNodeFault,
     ResumeNode,
+    SetNodeAttributes,
     SetNodeProperties,
     StopNode,
 )
@@ -37,12 +38,22 @@ from clussvc.model.records import Record
 from clussvc.model.reports import (
     Report,
     Severity,
+    bad_argument,
+    needs_level,
     node_in_quarantine,
     node_is_down,
     node_not_paused,
     node_not_quarantined,
     stale,
     voters_changed,
+)
+from clussvc.model.resources.clone_state import is_orphaned
+from clussvc.model.resources.node_attributes import (
+    ATTRIBUTES_LEVEL,
+    ATTRIBUTES_MAX,
+    TOTAL_LENGTH_MAX,
+    attribute_problem,
+    attributes_of,
 )
 from clussvc.model.settings import QUARANTINE_THRESHOLD_MAX
 from clussvc.model.states import MoveCause
@@ -69,7 +80,29 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
             because = REJOINS_TOO_OFTEN.at_level(config.level, because)
             return _declare_down(config, node, at_ms, because=because, stopped=False)
         node = lost
-    admitted = replace(
+    admitted = _next_incarnation(node, update)
+    released = _release_all(
+        with_node(config, admitted),
+        admitted,
+        MoveCause.NODE_DOWN,
+        NODE_REJOINED.at_level(config.level, node.name),
+        at_ms,
+    )
+    if update.boot != node.boot:
+        ended = (each for each in released.groups.values() if each.may_resume and each.owner == node.id)
+        released = with_groups(released, (replace(each, may_resume=False) for each in ended))
+    released = _mark_for_failback(released, admitted)
+    message = f"Node {node.name} is up."
+    return Accepted(
+        config=released,
+        records=event_records(
+            "node.up", message, kind="node", subject=node.name, because=because, event_id=1062, node=node.name
+        ),
+    )
+
+
+def _next_incarnation(node: Node, update: NodeUp) -> Node:
+    return replace(
         node,
         losses=() if node.quarantined_until_ms else node.losses,
         quarantined_until_ms=0,
@@ -91,24 +124,6 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         unsettled=False,
         # A node that was only unreachable may resume suspended groups, which need its attributes.
         transient_attributes=node.transient_attributes if update.boot == node.boot else {},
-    )
-    released = _release_all(
-        with_node(config, admitted),
-        admitted,
-        MoveCause.NODE_DOWN,
-        NODE_REJOINED.at_level(config.level, node.name),
-        at_ms,
-    )
-    if update.boot != node.boot:
-        ended = (each for each in released.groups.values() if each.may_resume and each.owner == node.id)
-        released = with_groups(released, (replace(each, may_resume=False) for each in ended))
-    released = _mark_for_failback(released, admitted)
-    message = f"Node {node.name} is up."
-    return Accepted(
-        config=released,
-        records=event_records(
-            "node.up", message, kind="node", subject=node.name, because=because, event_id=1062, node=node.name
-        ),
     )
 
 
@@ -434,3 +449,32 @@ def set_node_properties(config: Config, update: SetNodeProperties) -> Result:
         config=with_node(config, changed),
         records=event_records("node.properties", message, kind="node", subject=node.name, node=node.name),
     )
+
+
+def set_node_attributes(config: Config, update: SetNodeAttributes) -> Result:
+    """Set and delete attributes of one node atomically."""
+    node = find_node(config, update.node)
+    if isinstance(node, Report):
+        return node
+    if config.level < ATTRIBUTES_LEVEL:
+        return needs_level(ATTRIBUTES_LEVEL, config.level)
+    if update.transient and not node.up:
+        return node_is_down(node.name, node.down_because)
+    for name in sorted(update.values):
+        if problem := attribute_problem(name, update.values[name]):
+            return bad_argument(problem)
+    before = attributes_of(node, transient=update.transient)
+    after = {name: value for name, value in sorted({**before, **update.values}.items()) if value is not None}
+    if after == before:
+        return Accepted(config=config)
+    after = {name: value for name, value in after.items() if not is_orphaned(name, config.resources)}
+    lifetime = "transient" if update.transient else "permanent"
+    if len(after) > ATTRIBUTES_MAX or sum(map(len, (*after, *after.values()))) > TOTAL_LENGTH_MAX:
+        return bad_argument(
+            f"Node {node.name} can have {ATTRIBUTES_MAX} {lifetime} attributes with {TOTAL_LENGTH_MAX} characters in "
+            "all. Delete those that are no longer needed."
+        )
+    changed = replace(node, transient_attributes=after) if update.transient else replace(node, attributes=after)
+    message = f"The {lifetime} attributes of node {node.name} were changed: {', '.join(sorted(update.values))}."
+    records = event_records("node.attributes", message, kind="node", subject=node.name, node=node.name)
+    return Accepted(config=with_node(config, changed), records=() if update.by_agent else records)
