@@ -37,7 +37,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
             return health.show(session)
         case "rebalance":
-            from cluster_cli.commands import rebalance
+            from cluster_cli.commands.placement import rebalance
 
             return rebalance.run(invocation, session)
         case "shutdown" | "startup":
@@ -60,12 +60,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
         case "version":
             return _version(session)
         case "console":
-            created = session.call("Insight", "console_link")
-            session.note(
-                "The link works once, within five minutes. The certificate's SHA-256 fingerprint is "
-                f"{created['fingerprint']}"
-            )
-            return Screen(text=created["link"], data=created)
+            return _console_link(session)
         case "sessions" | "endsession":
             from cluster_cli.commands import sessions
 
@@ -76,11 +71,8 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return _list(session)
         case "quorumresource":
             return _quorum(invocation, session)
-        case "listnetpriority":
-            return _network_priorities(session)
-        case "setnetpriority":
-            session.change("Network", "set_priorities", list(split_list(action.argument or "")))
-            return _network_priorities(session)
+        case "listnetpriority" | "setnetpriority":
+            return _network_priorities(invocation, session)
         case "export" | "apply" | "restore" | "undo":
             from cluster_cli.commands import configuration
 
@@ -90,7 +82,17 @@ def run(invocation: Invocation, session: Session) -> Screen:
     raise CommandFailed(87, f"/{action.name} is not supported by 'cluster'.", "bad-argument")
 
 
-def _network_priorities(session: Session) -> Screen:
+def _console_link(session: Session) -> Screen:
+    created = session.call("Insight", "console_link")
+    session.note(
+        f"The link works once, within five minutes. The certificate's SHA-256 fingerprint is {created['fingerprint']}"
+    )
+    return Screen(text=created["link"], data=created)
+
+
+def _network_priorities(invocation: Invocation, session: Session) -> Screen:
+    if invocation.action.name == "setnetpriority":
+        session.change("Network", "set_priorities", list(split_list(invocation.action.argument or "")))
     names = session.call("Network", "priorities")
     lines = render.owner_lines("Internal Networks", names)
     return Screen(text=render.titled("Listing the internal networks in order of priority:", lines), data=names)

@@ -61,7 +61,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
 
             return common.with_outcome(*restart(invocation, session, name), _table(session, name))
         case "adddependency" | "removedependency" | "listdependencies":
-            from cluster_cli.commands import group_dependencies
+            from cluster_cli.commands.placement import group_dependencies
 
             return group_dependencies.run(invocation, session, name)
         case "listowners":

@@ -70,15 +70,8 @@ def run(invocation: Invocation, session: Session) -> Screen:
             return common.with_outcome(*restart(invocation, session, name), _table(session, name))
         case "listowners":
             return _owners(session, name)
-        case "addowner" if argument == "*":
-            session.change("Resource", "set_all_owners", name)
-            return _owners(session, name)
-        case "addowner":
-            session.change("Resource", "add_owner", name, argument)
-            return _owners(session, name)
-        case "removeowner":
-            session.change("Resource", "remove_owner", name, argument)
-            return _owners(session, name)
+        case "addowner" | "removeowner":
+            return _change_owner(session, name, argument, add=action.name == "addowner")
         case doing if doing.endswith("checkpoints"):
             return _change_checkpoints(session, name, doing, argument)
     raise CommandFailed(87, f"/{action.name} is not supported by 'cluster resource'.", "bad-argument")
@@ -133,6 +126,14 @@ def _change_dependency(session: Session, name: str, provider: str, *, add: bool)
         session.progress(f"Removing the dependency of resource '{name}' on resource '{provider}'...\n")
         session.change("Resource", "remove_dependency", name, provider)
     return _dependencies(session, name)
+
+
+def _change_owner(session: Session, name: str, node: str, *, add: bool) -> Screen:
+    if add and node == "*":
+        session.change("Resource", "set_all_owners", name)
+    else:
+        session.change("Resource", "add_owner" if add else "remove_owner", name, node)
+    return _owners(session, name)
 
 
 def _change_checkpoints(session: Session, name: str, doing: str, paths: str) -> Screen:

@@ -195,7 +195,7 @@ def dependencies(call: Call, group: str) -> Screen:
 
 
 def _dependencies(call: Call, name: str, screen: Screen) -> Screen:
-    from cluster_cli.commands import group_dependencies
+    from cluster_cli.commands.placement import group_dependencies
 
     if call.dry_run:
         return screen

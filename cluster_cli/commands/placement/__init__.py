@@ -1,0 +1,1 @@
+"""Commands that decide where groups run: dependencies between groups, and rebalancing."""
