@@ -87,6 +87,6 @@ def run(seed):
     check_rest(world)
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", [*range(40), 469, 654, 693, 1575])
 def test_order_and_limits_hold_and_the_groups_come_to_rest(seed):
     run(seed)

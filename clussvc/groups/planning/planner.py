@@ -91,21 +91,22 @@ def plan(
     - ``holds_elapsed``: see :mod:`clussvc.groups.planning.maintenance_timers`.
     - ``max_decisions``: after this many decisions, the remaining groups are left to the next plan.
     """
-    draft = Draft.of(config, now_ms=now_ms, unfit=unfit)
-    draft.uptimes, draft.down_ms, draft.max_decisions = uptimes or {}, down_ms or {}, max_decisions
+
+    def new_draft() -> Draft:
+        empty = Draft.of(config, now_ms=now_ms, unfit=unfit)
+        return replace(empty, uptimes=uptimes or {}, down_ms=down_ms or {}, max_decisions=max_decisions)
+
+    draft = new_draft()
     networks_work = no_problems_reported(config)
     groups = _candidates(config) if networks_work else [*config.groups.values()]
     groups = [group for group in groups if group.id not in busy and _planned(config, group)]
-    # Place the groups that do not run first, because their placement limits where others can fail over to. Among the
-    # instances of a parallel group, those that can return to their last owner come first.
-    idle = [each for each in groups if each.released or (each.waiting and not each.move and is_wanted(config, each))]
-    idle.sort(key=lambda each: each.instance_of is not None and not _may_return(draft, each))
-    idle.sort(key=draft.outlook.precedence.key)
-    for group in takewhile(lambda _: not draft.full, idle):
-        if group.released:
-            _assign(draft, group)
-        elif group.id not in draft.moved:
-            starts.review_owner(draft, group)
+    # Place the groups that do not run first, because their placement limits where others can fail over to.
+    _place_idle(draft, groups)
+    if forfeited := draft.outlook.forfeited:
+        # Earlier groups may have been denied room that was reserved in vain.
+        draft = new_draft()
+        draft.outlook.forfeited = forfeited
+        _place_idle(draft, groups)
     for group in takewhile(lambda _: not draft.full, groups):
         if not group.released and group.id not in draft.moved:
             _review_owned(draft, group, networks_work=networks_work)
@@ -119,6 +120,19 @@ def plan(
     return Plan(
         updates=tuple(draft.updates), blocked=tuple(draft.blocked), waiting=draft.waiting, next_ms=draft.next_ms
     )
+
+
+def _place_idle(draft: Draft, groups: list[Group]) -> None:
+    """Place released and waiting groups. Among instances, those that can return to their last owner come first."""
+    config = draft.config
+    idle = [each for each in groups if each.released or (each.waiting and not each.move and is_wanted(config, each))]
+    idle.sort(key=lambda each: each.instance_of is not None and not _may_return(draft, each))
+    idle.sort(key=draft.outlook.precedence.key)
+    for group in takewhile(lambda _: not draft.full, idle):
+        if group.released:
+            _assign(draft, group)
+        elif group.id not in draft.moved:
+            starts.review_owner(draft, group)
 
 
 def _review_owned(draft: Draft, group: Group, *, networks_work: bool) -> None:

@@ -67,7 +67,7 @@ def _exceeds_limit(draft: Draft, group: Group, owner: NodeId) -> Improvement | N
 
 def _breaks_anti_affinity(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:
     other = draft.hosting.anti_affinity_conflict(group, owner, started_only=True)
-    if other is None:
+    if other is None or draft.config.groups[other] in _followers(draft, group):
         return None
     return f"it has anti-affinity with {draft.config.groups[other].name}", conflict_free_nodes(draft, group)
 

@@ -29,6 +29,8 @@ class Outlook:
         self._offers: dict[GroupId, dict[NodeId | None, Availability]] = {}
         self._load: dict[NodeId, list[int]] | None = None
         self._reserved: Usage | None = None
+        self.forfeited: set[GroupId] = set()
+        """The groups that turned out to be blocked after room had been reserved for them."""
 
     def node_of(self, group: Group) -> NodeId | None:
         """Return the group's expected node, or None if it is not known yet."""
@@ -55,8 +57,9 @@ class Outlook:
         if self.state_of(group) is not Availability.OFFLINE:
             self._states[group.id] = state
         self._offers.pop(group.instance_of or group.id, None)
-        if state is Availability.BLOCKED and demand(self.config, group):
+        if state is Availability.BLOCKED and demand(self.config, group) and group.id in self.reserved.nodes:
             self.reserved.remove(group)
+            self.forfeited.add(group.id)
 
     def state_of(self, group: Group) -> Availability:
         """Return the expected availability of a failover group or an instance."""
@@ -130,7 +133,7 @@ class Outlook:
                 if group.id not in wanted or not demand(self.config, group):
                     continue
                 if group.id not in self._nodes:
-                    tentative.append(group)
+                    tentative += [] if group.id in self.forfeited else [group]
                 elif (node := self._nodes[group.id]) is not None:
                     usage.add(group, node)
             for group, node in sorted(filter(None, map(self._claim, tentative)), key=self._claim_order):
@@ -154,13 +157,16 @@ class Outlook:
         )
         return None if Availability.OFFLINE in map(self.best_offer, needed) else (group, node)
 
-    def _claim_order(self, claim: tuple[Group, NodeId]) -> tuple[int, bool, int]:
+    def _claim_order(self, claim: tuple[Group, NodeId]) -> tuple[int, bool, int, int]:
         """Among equal priorities, groups that were running or were placed come before those that only seek room."""
         group, _ = claim
         priority, depth = self.precedence.key(group)
         if group.move is not None:
-            return priority, group.move.cause is MoveCause.DISPLACED, depth
-        return priority, not group.may_resume and (group.released or group.wait is StartWait.ANY_NODE), depth
+            seeks = group.move.cause is MoveCause.DISPLACED
+        else:
+            seeks = group.wait in (StartWait.ANY_NODE, StartWait.PINNED)
+        # Of two released groups, the later arrival is the one that the node may hold suspended.
+        return priority, seeks, -group.tenure if group.released and not seeks else 0, depth
 
 
 def is_tentative(group: Group) -> bool:

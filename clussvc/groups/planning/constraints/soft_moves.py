@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from clussvc.constraints.availability import Availability
-from clussvc.constraints.dependencies import is_wanted, named
+from clussvc.constraints.dependencies import colocated_dependents, is_wanted, named
 from clussvc.groups.networks import failed_network_nodes
 from clussvc.groups.planning.constraints.outlook import is_tentative
 from clussvc.groups.planning.constraints.preferences import avoided_nodes
@@ -89,6 +89,8 @@ def conflict_free_nodes(draft: Draft, group: Group) -> list[NodeId]:
 
 def _yields_to(draft: Draft, group: Group, other: Group) -> bool:
     if not other.separation_pending or other.owned != group.owned or group.failover_follows == other.name:
+        return False
+    if other in colocated_dependents(draft.config, group):
         return False
     busy = (Availability.MOVING, Availability.STARTING, Availability.UNSETTLED)
     if not is_wanted(draft.config, other) or any(draft.outlook.state_of(each) in busy for each in (group, other)):

@@ -8,7 +8,7 @@ from typing import Final
 
 from clussvc.constraints.availability import Availability, describe_need, may_be_running
 from clussvc.constraints.capacity import Usage, demand
-from clussvc.constraints.dependencies import dependents, named
+from clussvc.constraints.dependencies import all_firm_providers, dependents, instances_or_self, named
 from clussvc.global_update.apply.constraints import is_stoppable, without_resume_partners
 from clussvc.global_update.updates import AllowStart
 from clussvc.groups.planning.constraints.displacement import cheapest_displacements
@@ -157,6 +157,9 @@ def _awaited_provider(draft: Draft, group: Group, node: NodeId) -> str | None:
     for provider in named(config, group.firm_dependencies):
         if (state := outlook.best_offer(provider)) is not Availability.ONLINE:
             return describe_need(provider, state)
+    for provider in all_firm_providers(config, group) if draft.moved else ():
+        if any(each.id in draft.moved and not each.waiting for each in instances_or_self(config, provider)):
+            return describe_need(provider, Availability.MOVING)
     since_ms = draft.now_ms if group.released else group.wait_since_ms
     for provider in () if resumes else named(config, group.soft_dependencies):
         # An instance counts as moving when this plan assigns it, and will then start.
