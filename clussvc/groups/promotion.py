@@ -63,7 +63,7 @@ def _blocked_replica(config: Config, replicas: Collection[Resource], node: NodeI
     if all(each.state is not ResourceState.ONLINE for each in replicas):
         return None
     groups = (config.groups[each.group] for each in replicas)
-    waiting = next((each for each in groups if each.owned == node and each.waiting), None)
+    waiting = next((each for each in groups if each.owner == node and (each.waiting or each.released)), None)
     return None if waiting is None else unmet_requirement(config, waiting, Availability.STARTING)
 
 

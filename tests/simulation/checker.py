@@ -167,7 +167,7 @@ class InvariantChecker:
         """Until this time, clock drift exceeds the allowed rate or did so recently."""
         self.counts: Counter[str] = Counter()
         self.constraints = None
-        """The checker of :mod:`tests.simulation.constraints`, in the scenarios that have constraints."""
+        """The checker of :mod:`tests.simulation.groups.constraints`, in the scenarios that have constraints."""
 
     @property
     def strict(self) -> bool:

@@ -22,7 +22,6 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.settings import AUTO_START_MS, FAST, LAN, LOOPBACK, WAN, Timing, auto_timing
 from clussvc.model.states import ResourceState
-from tests.simulation import constraints
 from tests.simulation.checker import Violation
 from tests.simulation.components import administrator as admin
 from tests.simulation.components.replicas import MODES, SimDatabase
@@ -39,6 +38,7 @@ from tests.simulation.faults.steps import (
     draw_quorum_changes,
     draw_steps,
 )
+from tests.simulation.groups import constraints
 from tests.simulation.world import FenceAgent, World
 
 FAULT_PHASE_MS = 20_000

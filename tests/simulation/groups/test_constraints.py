@@ -3,7 +3,7 @@
 import pytest
 
 from clussvc.global_update.updates import Batch, OnlineGroup, RemovePossibleOwner, SetGroupProperties, StopNode
-from tests.simulation.constraints import ConstraintChecker, create_group
+from tests.simulation.groups.constraints import ConstraintChecker, create_group
 from tests.simulation.run import CONSTRAINTS, draw_scenario, run_scenario
 from tests.simulation.test_suspension import cut_off_n1, heal, starts
 from tests.simulation.world import World

@@ -1,4 +1,4 @@
-"""Planner benchmark. Run ``python -m benchmarks.planning``.
+"""Planner benchmark. Run ``python -m benchmarks.planning.placement``.
 
 The cluster has 8 nodes, 300 groups and 1000 resources. Every third group has anti-affinity with its neighbours, every
 second has preferred owners, and some resources have restricted possible owners. The target is 20 ms for any plan, so

@@ -1,4 +1,4 @@
-"""The cost of dependencies and limits in the planner. Run ``python -m benchmarks.constraints``.
+"""The cost of dependencies and limits in the planner. Run ``python -m benchmarks.planning.constraints``.
 
 The same 1,000 groups on 8 nodes are planned with and without constraints, alternately. With them, every group uses two
 limits that are about 80 % full, there are three priorities, and three of four groups have a dependency.
@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 
-from benchmarks.planning import NODES, NOW_MS, without_node
+from benchmarks.planning.placement import NODES, NOW_MS, without_node
 from clussvc.groups.planning.planner import plan
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import ClusterId, GroupId, NodeId, ResourceId
