@@ -14,7 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from unittest.mock import patch
 
-from benchmarks import planning
+from benchmarks.planning import placement
 from benchmarks.support.usage import usage_of
 from clussvc.admin.handlers.registry import make_handlers
 from clussvc.admin.roles import Caller, Role
@@ -104,7 +104,7 @@ def measure_large_cluster(page) -> None:
 def large() -> FakeAccess:
     access = FakeAccess()
     with patch.multiple(planning, NODES=64, GROUPS=1_000):
-        config = planning.cluster(placed=True)
+        config = placement.cluster(placed=True)
     at_rest = {key: replace(each, homecoming=False) for key, each in config.groups.items()}
     access._config = replace(config, groups=at_rest)
     return access

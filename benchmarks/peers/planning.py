@@ -1,7 +1,7 @@
 """Planning time compared with ``crm_simulate``. Run ``python -m benchmarks.peers.planning``.
 
 Both plan 1000 resources on 8 nodes in three situations: first placement, steady state, and one node lost. Ours are in
-300 groups with owners, preferences and anti-affinity (see ``benchmarks.planning.placement``). Pacemaker's are 1000 independent
+300 groups with owners, preferences and anti-affinity. Pacemaker's are 1000 independent
 primitives with a stickiness, and the status section of a running cluster. The time of ``crm_simulate`` includes
 starting the program and reading its file (a few hundredths of a second). Ours is only the planner, which runs
 in-process.

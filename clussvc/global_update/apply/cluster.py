@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from clussvc.global_update.apply.constraints import with_renamed_references
-from clussvc.global_update.apply.networks import find_network, with_network
+from clussvc.global_update.apply.network.networks import find_network, with_network
 from clussvc.global_update.apply.quorum.change import check_quorum
 from clussvc.global_update.apply.quorum.timing import with_timing_settings
 from clussvc.global_update.apply.resource_types import with_types

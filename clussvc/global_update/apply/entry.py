@@ -14,11 +14,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from clussvc.global_update.apply import cluster, networks
+from clussvc.global_update.apply import cluster
 from clussvc.global_update.apply.constraints import enforce_constraints
 from clussvc.global_update.apply.farm_events import farm_events
 from clussvc.global_update.apply.handlers import handle
-from clussvc.global_update.apply.network_outages import cut_off_events
+from clussvc.global_update.apply.network import networks
+from clussvc.global_update.apply.network.outages import cut_off_events
 from clussvc.global_update.audit_trail import number_changes, with_audit_details
 from clussvc.global_update.checks.names import with_existing_name
 from clussvc.global_update.instances import with_instances

@@ -16,7 +16,6 @@ from clussvc.global_update.apply import (
     groups,
     maintenance_mode,
     members,
-    networks,
     nodes,
     notices,
     outages,
@@ -28,6 +27,7 @@ from clussvc.global_update.apply import (
     states,
     suspension,
 )
+from clussvc.global_update.apply.network import networks
 from clussvc.global_update.apply.quorum import access, change, timing, witness
 from clussvc.global_update.apply.replicas import sync_set
 from clussvc.global_update.result import Result

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from clussvc.global_update.apply.cluster import check_endpoints
-from clussvc.global_update.apply.networks import check_on_internal_network
+from clussvc.global_update.apply.network.networks import check_on_internal_network
 from clussvc.global_update.apply.quorum.change import unsettled_nodes
 from clussvc.global_update.checks.names import check_new_name
 from clussvc.global_update.refusals import quorum_change_unfinished, still_voter

@@ -21,7 +21,7 @@ from clussvc.admin.checks.addresses import node_refusal
 from clussvc.comms.request import announce_addresses
 from clussvc.core.events import PeerMoved
 from clussvc.global_update.apply.cluster import check_endpoints
-from clussvc.global_update.apply.networks import check_on_internal_network
+from clussvc.global_update.apply.network.networks import check_on_internal_network
 from clussvc.membership.peer_addresses import Endpoint, PeerAddresses
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError

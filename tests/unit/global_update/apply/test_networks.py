@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from clussvc.global_update.apply.entry import Applied
-from clussvc.global_update.apply.networks import PING_TARGETS_MAX
+from clussvc.global_update.apply.network.networks import PING_TARGETS_MAX
 from clussvc.global_update.updates import (
     AddJoinToken,
     AdmitNode,

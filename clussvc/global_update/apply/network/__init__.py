@@ -1,0 +1,1 @@
+"""Handlers for cluster networks, and the events of their outages."""
