@@ -9,10 +9,10 @@ from typing import Final
 
 from clussvc.admin.views.dto import Plain
 from clussvc.global_update.updates import Batch, NodeFenced, RecordFencing, Update
+from clussvc.membership.fence_levels import disabled_devices, fence_levels
 from clussvc.membership.fencing import level_name
 from clussvc.model.config import Config, FenceDevice, Node
 from clussvc.model.errors import ClusterError
-from clussvc.model.fence_levels import disabled_devices, fence_levels
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.records import Author
 from clussvc.model.reports import Report, bad_property

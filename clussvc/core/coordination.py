@@ -21,11 +21,11 @@ from clussvc.groups.planning.maintenance_timers import MaintenanceTimers
 from clussvc.groups.planning.replanning import ReplanTrigger
 from clussvc.groups.planning.start_timeout import StartTimeouts
 from clussvc.membership.failure_quorum import FailureQuorum
+from clussvc.membership.fence_levels import is_fenced_when_lost
 from clussvc.membership.fencing import FenceCoordinator, declare_waiting_down
 from clussvc.membership.rate_limit import RateLimiter
 from clussvc.membership.stall_grace import StallGrace
 from clussvc.model.config import Config
-from clussvc.model.fence_levels import is_fenced_when_lost
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.states import NodePhase
 from clussvc.quorum.virtual_voter import is_virtual_voter

@@ -9,8 +9,8 @@ from typing import Any, Final
 
 from clussvc.groups.reporting.resilience import sites, tolerates_failure
 from clussvc.membership.connectivity import interface_states
+from clussvc.membership.fence_levels import disabled_devices, fence_levels
 from clussvc.model.config import Config
-from clussvc.model.fence_levels import disabled_devices, fence_levels
 from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.resources.failures import naming_node
 from clussvc.model.service_log.lines import format_duration, stamp

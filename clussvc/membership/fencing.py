@@ -33,10 +33,10 @@ from dataclasses import dataclass, field
 
 from clussvc.global_update.updates import FencingFailed, NodeDown, NodeFenced
 from clussvc.membership.failure_quorum import FailureQuorum
+from clussvc.membership.fence_levels import disabled_devices, fence_levels, is_fenced_when_lost
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.membership.regroup import RESTART_GRACE_MS, observed_silence_ms, requests_readmission, waiting_ms
 from clussvc.model.config import Config, FenceDevice, Node
-from clussvc.model.fence_levels import disabled_devices, fence_levels, is_fenced_when_lost
 from clussvc.model.ids import FenceDeviceId, NodeId
 from clussvc.model.states import NodePhase
 

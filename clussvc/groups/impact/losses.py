@@ -12,8 +12,8 @@ from clussvc.groups.impact.forecast import Forecast
 from clussvc.groups.impact.values import Caution
 from clussvc.groups.planning.placement import constraining_resources, rejection
 from clussvc.groups.reporting.what_if import quorum_outlook
+from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, FenceDevice, Resource
-from clussvc.model.fence_levels import fence_levels
 from clussvc.model.ids import GroupId
 
 NAMES_MAX: Final = 10

@@ -11,8 +11,8 @@ from clussvc.groups.providers import mount_point_of
 from clussvc.insight.host.facts import Needs, Port, ServerFile
 from clussvc.insight.host.server_files import CHECKED_SERVERS, server_files
 from clussvc.insight.host.servers import SERVERS
+from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, Node, Resource
-from clussvc.model.fence_levels import fence_levels
 from clussvc.model.resources.resource_type import claimed, complete_private
 from clussvc.resources.known_types import find_type
 
