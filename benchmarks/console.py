@@ -103,7 +103,7 @@ def measure_large_cluster(page) -> None:
 
 def large() -> FakeAccess:
     access = FakeAccess()
-    with patch.multiple(planning, NODES=64, GROUPS=1_000):
+    with patch.multiple(placement, NODES=64, GROUPS=1_000):
         config = placement.cluster(placed=True)
     at_rest = {key: replace(each, homecoming=False) for key, each in config.groups.items()}
     access._config = replace(config, groups=at_rest)

@@ -17,6 +17,7 @@ from clussvc.groups.planning.placement import NO_CANDIDATE
 from clussvc.groups.replica_users import replicas_used_by
 from clussvc.groups.reporting.what_if import NodesDie, Projection, failure_warnings, project, readiness_warnings
 from clussvc.membership.connectivity import interface_states
+from clussvc.membership.fence_levels import fence_levels, is_fenced_when_lost
 from clussvc.model.config import Config, Group, Network, Node
 from clussvc.model.ids import NodeId
 from clussvc.model.states import InterfaceState
@@ -160,6 +161,11 @@ def problems_after(config: Config, loss: NodesDie, now_ms: int, checked: Config 
     if not projection.what_if.holds:
         yield f"Without {loss.what}, {projection.what_if.quorum}"
         return
+    for node in loss.nodes:
+        if is_fenced_when_lost(config, node) and not fence_levels(config, node):
+            name = config.node_name(node)
+            cause = f"FencingRequired is 1, and {name} has a disabled fence device in every level"
+            yield f"Without {loss.what}, its groups would not fail over: {cause}."
     if checked is not None:
         nodes = {
             key: replace(each, unready=checked.nodes[key].unready) for key, each in projection.config.nodes.items()

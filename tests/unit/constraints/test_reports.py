@@ -99,3 +99,13 @@ def test_running_service_blocks_a_start_whose_node_is_not_certain():
         (conflict,) = probing.conflicts(world.config, world.config.resources.values(), answers)
 
         assert conflict.blocks is blocks
+
+
+def test_required_fencing_with_only_disabled_devices_tolerates_no_failure():
+    world = stack()
+    world.do(updates.CreateFenceDevice(device="f", name="F", node=1, agent="fence_dummy", common={"Enabled": 0}))
+    assert tolerates_node_failure(world.config, now_ms=0).safe
+
+    world.do(world.setting("cluster", {"FencingRequired": 1}))
+
+    assert "NODE1 has a disabled fence device" in tolerates_node_failure(world.config, now_ms=0).because[0]
