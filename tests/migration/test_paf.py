@@ -168,3 +168,19 @@ def test_a_primary_without_quorum_stops_and_is_replaced(cluster):
     write(cluster, 2, primary, *(node for node in others if node is not primary))
     first.heal()
     cluster.wait_all_up()
+
+
+def test_a_restart_in_place_and_a_clean_stop_of_the_primarys_node(cluster):
+    first, *others = cluster.lab.nodes
+    write(cluster, 1, first, *others)
+    cluster.command("node", first.name, "/restart")
+    write(cluster, 2, first, *others)
+
+    first.stop_service()
+    first.wait_service_exit()
+
+    wait_until(lambda: "Online" == cluster.group("PRIMARY", on=others[0]).state, "a standby is promoted", limit_s=120)
+    primary = cluster.lab.named(cluster.group("PRIMARY", on=others[0]).node)
+    first.start_service()
+    write(cluster, 3, primary, *(node for node in cluster.lab.nodes if node is not primary))
+    assert "failed" not in cluster.command("events", on=primary)

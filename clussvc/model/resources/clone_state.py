@@ -59,6 +59,8 @@ class CloneState:
     names: dict[int, str]
     addresses: dict[int, str]
     members: dict[int, Member]
+    stopping: tuple[int, ...]
+    """The members that are stopping or about to."""
     promotions: dict[int, int]
     """The sequence number of each node's latest promotion. It survives the loss of the node."""
 

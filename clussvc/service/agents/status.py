@@ -21,11 +21,13 @@ def clone_state(config: Config, local: NodeId, clone: ResourceId) -> CloneState:
     instances = resource_instances(config, config.resources[clone]) if clone in config.resources else []
     members = {node.id: _member(node, each) for each in instances if (node := _running_on(config, each)) is not None}
     promotions = {node.id: node.attributes.get(promotion_attribute(clone), "") for node in config.nodes.values()}
+    stopping = {config.groups[each.group].owned for each in instances if _is_stopping(config, each)}
     return CloneState(
         node=local,
         names={node.id: node.name for node in config.nodes.values()},
         addresses={node.id: node.addresses[0] for node in config.nodes.values()},
         members={node: member for node, member in sorted(members.items()) if member is not None},
+        stopping=tuple(node for node, member in members.items() if member is not None and node in stopping),
         promotions={node: int(number) for node, number in promotions.items() if number.isdecimal()},
     )
 
@@ -58,6 +60,11 @@ def _running_on(config: Config, resource: Resource) -> Node | None:
     owner = config.groups[resource.group].owned
     runs = resource.state is ResourceState.ONLINE or resource.state.pending
     return config.nodes[owner] if owner is not None and runs else None
+
+
+def _is_stopping(config: Config, resource: Resource) -> bool:
+    moves = config.groups[resource.group].move is not None
+    return moves or not resource.persistent_state or resource.state is ResourceState.OFFLINE_PENDING
 
 
 def _member(node: Node, resource: Resource) -> Member | None:

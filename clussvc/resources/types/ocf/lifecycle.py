@@ -23,6 +23,7 @@ FOLLOW_TIMEOUT_MS: Final = 10_000
 """Timeout for notifying a replica of a new primary. Some agents block until they have all data, and cannot be promoted
 meanwhile. A notification that times out is repeated.
 """
+ANNOUNCEMENTS_MAX: Final = 3
 SCORE_POLL_MS: Final = 1_000
 SCORE_WARNING_MS: Final = 30_000
 SCORE_WAIT_MS: Final = 86_400_000
@@ -248,10 +249,15 @@ class Lifecycle:
         # A peer first finishes the action that it is running.
         limit_ms = self._actions.timeout_ms("notify") + self._actions.timeout_ms("monitor")
         with reporting_progress(self._resource):
-            state = self._peers.state()
-            notification = announcement(state, operation, self._resource.instances)
-            self._show_primary(_primary(state))
-            self._peers.send(notification, limit_ms)
+            # An election in the promote action would wait in vain for an instance that has left since its announcement.
+            promotes = operation == "promote"
+            for _ in range(ANNOUNCEMENTS_MAX):
+                state = self._peers.await_stops(limit_ms if promotes else 0)
+                notification = announcement(state, operation, self._resource.instances)
+                self._show_primary(_primary(state))
+                self._peers.send(notification, limit_ms)
+                if not promotes or {*notification.active} <= {*self._peers.state().having(*Role)}:
+                    break
             yield self._lists(state, state.node, notification)
             if operation != "stop":
                 self._peers.send(replace(notification, when="post"), limit_ms)

@@ -83,6 +83,13 @@ class Peers:
         where = "", "forever", promotion_attribute(self._clone)
         self._link.request(*(("delete", *where) if number is None else ("set", *where, str(number), "")))
 
+    def await_stops(self, limit_ms: int) -> CloneState:
+        """Return the state once no other instance is stopping, or after the time limit."""
+        state, deadline_ms = self.state(), monotonic_ms() + limit_ms
+        while {*state.stopping} - {state.node} and monotonic_ms() < deadline_ms:
+            state = self.state(state, RETRY_MS)
+        return state
+
     def send(self, notification: Notification, limit_ms: int) -> None:
         """Notify the active instances, including this one, and wait until they have run their notify actions."""
         notification, deadline_ms = replace(notification, id=_new_id()), monotonic_ms() + limit_ms
