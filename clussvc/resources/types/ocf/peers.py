@@ -96,6 +96,8 @@ class Peers:
         self._publish(sent=notification)
         state = self.state()
         while late := [node for node in state.having(*Role) if notification.id not in state.members[node].handled]:
+            if self._left.is_set():
+                raise ClusterError("not-permitted", "the instance was terminated, and can no longer notify the others")
             if monotonic_ms() >= deadline_ms:
                 names, what = ", ".join(map(state.names.__getitem__, late)), notification.operation
                 self._resource.log_warning(f"{names} did not confirm the {notification.when}-{what} notification")
