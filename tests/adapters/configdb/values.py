@@ -29,7 +29,7 @@ from clussvc.model.reports import Report, Severity
 from clussvc.model.resources.failures import NodeFailure
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.settings import PROFILES
-from clussvc.model.states import MoveCause, ResourceState
+from clussvc.model.states import MoveCause, ResourceState, StartWait
 
 NUMBERS = st.integers(-(2**63) + 1, 2**63 - 1)
 TEXTS = st.text(st.characters(codec="utf-8"), max_size=6)
@@ -65,6 +65,7 @@ _BY_TYPE: dict[str, st.SearchStrategy[Any]] = {
     "Mapping[str, PropertyValue]": PRIVATE,
     "Mapping[ResourceId, str]": st.dictionaries(KEYS, TEXTS, max_size=2),
     "MoveCause": st.sampled_from(MoveCause),
+    "StartWait": st.sampled_from(StartWait),
     "ResourceState": st.sampled_from(ResourceState),
     "Severity": st.sampled_from(Severity),
     "QuorumKind": st.sampled_from(QuorumKind),
