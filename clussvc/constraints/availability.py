@@ -124,7 +124,7 @@ def unmet_requirement(
             if best is Availability.MOVING and not provider.parallel:
                 return f"it depends on {provider.name}, which {_interruption(provider)}"
             if best is None or best < needed:
-                return describe_need(provider, best, owner.name if local else "")
+                return describe_need(config, provider, best, owner.name if local else "")
     return unmet_condition(group, owner)
 
 
@@ -134,10 +134,14 @@ def _interruption(provider: Group) -> str:
     return "has to stop" if provider.move.cause in CONSTRAINT_CAUSES else "is moving"
 
 
-def describe_need(provider: Group, state: Availability | None, node: str = "") -> str:
+def describe_need(config: Config, provider: Group, state: Availability | None, node: str = "") -> str:
     """Describe a provider that is not available on a node, or anywhere. The state None means that it is absent."""
-    if state is Availability.OFFLINE and provider.persistent_state and not provider.parallel:
-        return f"it depends on {provider.name}, not all of whose resources are set to online"
+    if state is Availability.OFFLINE and provider.persistent_state:
+        members = essential_resources(config, provider)
+        if not members:
+            return f"it depends on {provider.name}, which has no enabled resource to run"
+        if stopped := next((each for each in members if not each.persistent_state), None):
+            return f"it depends on {provider.name}, whose resource {stopped.name} is set to offline"
     if not node or (state is not None and not provider.parallel):
         return f"it depends on {provider.name}, which {(state or Availability.OFFLINE).phrase}"
     return f"it depends on {provider.name}, which {'does not run' if state is None else state.phrase} on {node}"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from clussvc.constraints.capacity import CLASS_PREFIX, Usage, demand
+from clussvc.constraints.capacity import CLASS_PREFIX, Usage, amounts, demand
 from clussvc.constraints.dependencies import closure, named
 from clussvc.model.config import Config, Group
 
@@ -26,5 +26,13 @@ def infeasibility(config: Config, group: Group, empty: Usage) -> str | None:
         if name.startswith(CLASS_PREFIX):
             return f"{company}the strict anti-affinity {name} keeps them apart"
         needed = sum(demand(config, each).get(name, 0) for each in together)
-        shortages.append(f"{config.node_name(node)} has {name}={empty.limits[node][name]} of the {needed} needed")
-    return f"{company}no possible owner is large enough ({', '.join(shortages)})"
+        shortages.append(f"{config.node_name(node)} has {name}={empty.limits[node][name]}, but {needed} is needed")
+    return f"{company}no possible owner is large enough ({'; '.join(shortages)})"
+
+
+def unlimited_uses(config: Config, group: Group) -> str | None:
+    """Describe the names in the group's Uses that no node limits, which are probably misspelled, or return None."""
+    known = {name for node in config.nodes.values() for name in amounts(node.limits)} if group.uses else set()
+    unknown = ", ".join(name for name in amounts(group.uses) if name not in known)
+    others = f" (the nodes limit {', '.join(sorted(known))})" if known else ""
+    return f"no node has a limit named {unknown}{others}" if unknown else None

@@ -123,6 +123,12 @@ class Assessment:
         wanted = [each for each in self.groups if self.is_wanted(each)]
         troubled = [(each, self.group_health(each)) for each in self.groups if each.name in self._by_group]
         if failed := [each.name for each, health in troubled if health is Health.FAILED]:
+            causes = {
+                each.group for each in self.problems if each.health is Health.FAILED and each.code != "group-blocked"
+            }
+            if causes.isdisjoint(failed):
+                return f"{_names(failed)} cannot start."
+            failed = [each for each in failed if each in causes]
             return f"{_names(failed)} {'has' if len(failed) == 1 else 'have'} failed."
         if unknown := [each for each in self.problems if each.health is Health.UNKNOWN]:
             others = len({each.group for each in unknown}) - 1

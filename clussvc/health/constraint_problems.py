@@ -7,8 +7,8 @@ from functools import partial
 
 from clussvc.constraints.availability import Availability, availability, may_be_running
 from clussvc.constraints.capacity import CLASS_PREFIX, Usage
-from clussvc.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted
-from clussvc.constraints.feasibility import infeasibility
+from clussvc.constraints.dependencies import all_firm_providers, instances_or_self, is_wanted, named
+from clussvc.constraints.feasibility import infeasibility, unlimited_uses
 from clussvc.groups.reporting.waits import wait_of
 from clussvc.health.model import Health, Problem, Situation, command
 from clussvc.health.observed import is_current
@@ -70,7 +70,7 @@ def constraint_problems(situation: Situation) -> Iterator[Problem]:
             if group.instance_of is None and (reason := infeasibility(config, group, empty)):
                 summary, step = (
                     f"{group.name} could not start on any node",
-                    "Change its constraints or the nodes' Limits.",
+                    f"Change one of these settings. See: {command('explain', group.name)}",
                 )
                 yield _degraded(config, group, "constraints-unsatisfiable", summary, reason, step)
         elif group.owned is not None and group.move is None and may_be_running(config, group):
@@ -80,6 +80,26 @@ def constraint_problems(situation: Situation) -> Iterator[Problem]:
     for (node, name), groups in sharing.items():
         yield from _shared_node(config, node, groups, f"anti-affinity class {name}")
     yield from _exceeded_limits(config, usage)
+
+
+def ineffective_constraints(situation: Situation) -> Iterator[Problem]:
+    """Report constraints that have no effect: a use that no node limits, and a check that is not running."""
+    config = situation.config
+    for group in config.groups.values() if is_current(situation.view) else ():
+        if group.instance_of is not None or not (group.uses or group.soft_local_dependencies):
+            continue
+        if reason := unlimited_uses(config, group):
+            summary, step = (
+                f"{group.name} uses an unknown limit",
+                "Correct its Uses, or add the name to the nodes' Limits.",
+            )
+            yield _degraded(config, group, "limit-unknown", summary, reason, step)
+        for provider in named(config, group.soft_local_dependencies):
+            if provider.parallel and not is_wanted(config, provider) and is_wanted(config, group):
+                summary, cause = f"{group.name} does not follow {provider.name}", f"{provider.name} is set to offline"
+                yield _degraded(
+                    config, group, "provider-offline", summary, cause, command("group", provider.name, "/online")
+                )
 
 
 def _exceeded_limits(config: Config, usage: Usage) -> Iterator[Problem]:

@@ -24,6 +24,7 @@ SOURCES: Final[tuple[Source, ...]] = (
     replication.replication_problems,
     load_balancing.farm_problems,
     constraint_problems.constraint_problems,
+    constraint_problems.ineffective_constraints,
     group_problems.warning_problems,
     group_problems.restart_problems,
     group_problems.readiness_problems,

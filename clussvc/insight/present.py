@@ -9,9 +9,10 @@ from clussvc.global_update.instances import resource_instances
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.impact.losses import listed
 from clussvc.groups.networks import failed_network_nodes
-from clussvc.groups.planning.failover_policy import better_owners, failback
+from clussvc.groups.planning.constraints.preferences import avoided_nodes
+from clussvc.groups.planning.failover_policy import better_owners, failback, local_hour
 from clussvc.groups.planning.hosting import Hosting
-from clussvc.groups.planning.placement import rejection
+from clussvc.groups.planning.placement import obstacle
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.resilience import problems_after, second_failure_problems
@@ -19,7 +20,7 @@ from clussvc.groups.reporting.what_if import NodesDie, failure_warnings, project
 from clussvc.health.assessment import Assessment
 from clussvc.health.model import Problem, command
 from clussvc.health.replication import stale_replicas
-from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.config import Config, Group, Node, Resource, failback_window_open
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.states import ResourceState
 from clussvc.resources.dependency import is_blocked_by
@@ -86,7 +87,14 @@ def _describe_failback(config: Config, group: Group, now_ms: int) -> Iterator[st
     """Explain why a group stays away from the nodes that it prefers to its owner."""
     resources, better = list(config.resources_of(group.id)), better_owners(group)
     unready = {**unready_nodes(config, resources), **failed_network_nodes(config, resources)}
-    obstacles = {node: rejection(config, resources, node) or unready.get(node) for node in better}
+    assert group.owned is not None
+    hosting = Hosting.of(config)
+    obstacles = {
+        node: obstacle(config, group, node, resources=resources, hosting=hosting)
+        or unready.get(node)
+        or avoided_nodes(hosting.outlook, group, (group.owned, node)).get(node)
+        for node in better
+    }
     failed = unresolved_failures(config, resources, now_ms)
     able = [node for node, reason in obstacles.items() if not reason]
     target = next((config.node_name(node) for node in able if node not in failed), None)
@@ -117,6 +125,8 @@ def _failback_wait(config: Config, group: Group, resources: list[Resource], now_
     if planned is None:
         broken = group.halted or group.failover or any(each.state is ResourceState.FAILED for each in resources)
         return "a failed group does not fail back" if broken else "a group there has anti-affinity with it"
+    if planned.opens_ms is not None and failback_window_open(group, local_hour(config, now_ms)):
+        return f"its providers must stay healthy there for another {-((now_ms - planned.opens_ms) // 1000)} s"
     if planned.opens_ms is not None:
         return f"its failback window opens only at {group.failback_window_start_h:02}:00"
     return "it fails back only after that node has been up for long enough (FailbackDelay)"

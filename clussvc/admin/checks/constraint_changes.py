@@ -9,7 +9,7 @@ from typing import Final
 from clussvc.admin.values import Assigned
 from clussvc.constraints.capacity import Usage
 from clussvc.constraints.dependencies import KINDS, all_firm_providers, is_wanted
-from clussvc.constraints.feasibility import infeasibility
+from clussvc.constraints.feasibility import infeasibility, unlimited_uses
 from clussvc.global_update.apply.entry import apply
 from clussvc.global_update.updates import (
     Batch,
@@ -57,7 +57,9 @@ def _infeasible(config: Config) -> Iterator[str]:
     empty = Usage(config)
     for group in config.groups.values():
         if group.instance_of is None and (reason := infeasibility(config, group, empty)):
-            yield f"Group {group.name} cannot start on any node: {reason}. Change its constraints or the nodes' Limits."
+            yield f"Group {group.name} cannot start on any node: {reason}. Change one of these settings."
+        if group.instance_of is None and (reason := unlimited_uses(config, group)):
+            yield f"Group {group.name} uses an unknown limit: {reason}. Correct the name, or set the nodes' Limits."
 
 
 def with_whole_group_name(config: Config, one: Assigned) -> Assigned:

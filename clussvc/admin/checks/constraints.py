@@ -6,6 +6,7 @@ from clussvc.constraints.capacity import needs_permission
 from clussvc.constraints.dependencies import all_firm_providers, colocated_dependents, is_wanted, named
 from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.updates import Batch, OnlineGroup, Update
+from clussvc.groups.planning.constraints.displacement import cheapest_displacements
 from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.groups.planning.placement import constraint_obstacle
 from clussvc.model.config import Config, Group
@@ -21,6 +22,12 @@ def move_refusal(config: Config, group: Group, target: NodeId | None) -> Report 
     nodes = (each for each in (config.nodes if target is None else [target]) if each != group.owned)
     reasons = [constraint_obstacle(outlook, group, each) for each in nodes if not check_can_own(config, group, each)]
     if not reasons or not all(reasons):
+        return None
+    if (
+        target is not None
+        and not outlook.local_obstacle(group, target)
+        and cheapest_displacements(outlook, group, [target])
+    ):
         return None
     where = "another node" if target is None else config.node_name(target)
     leader = next((each for each in named(config, group.firm_local_dependencies) if not each.parallel), None)

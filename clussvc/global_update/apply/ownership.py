@@ -185,9 +185,9 @@ def _with_constraint_state(config: Config, before: Group, assigned: Group, at_ms
     # A constraint may have kept it off a preferred owner, and its end is no event that would trigger the failback.
     diverted = wait is StartWait.PLACED and cause not in (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
     diverted = diverted and assigned.auto_failback and assigned.preferred_owners[:1] not in ((), (assigned.owner,))
-    moves = (
-        (*before.dependency_moves, at_ms) if cause is MoveCause.DEPENDENCY and not stays else before.dependency_moves
-    )
+    tracks = before.firm_local_dependencies or before.soft_local_dependencies or before.node_conditions
+    counted = tracks and not stays and cause in (MoveCause.DEPENDENCY, MoveCause.FAILBACK)
+    moves = (*before.dependency_moves, at_ms) if counted else before.dependency_moves
     followed = [each for each in named(config, [assigned.failover_follows]) if each.owned == assigned.owner]
     assigned = replace(
         assigned,

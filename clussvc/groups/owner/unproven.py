@@ -72,3 +72,13 @@ def failover_would_interrupt(failed: Resource, resources: Sequence[Resource], lo
 def _ran_before(other: LocalResource, local: LocalResource) -> bool:
     """Return whether ``other`` is online, and the failed resource was online here too before it was changed."""
     return other.state is ResourceState.ONLINE and local.was_changed_running
+
+
+def describe_unproven(resource: Resource) -> str:
+    """Return the sentence that qualifies a predicted failover, if the resource has failed with unproven values."""
+    if not resource.unproven or resource.state is not ResourceState.FAILED:
+        return ""
+    return (
+        f"{resource.name} is new or changed and has not yet run for {STABLE_AFTER_MS // 1000} s, so its failure causes "
+        "no failover while other resources of its group serve clients."
+    )

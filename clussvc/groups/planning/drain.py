@@ -57,6 +57,8 @@ def drain(config: Config, node: Node, avoid: Avoided | None = None) -> Drain:
         )
         if choice.node is not None:
             hosting.put(group, choice.node)
+            for each in choice.displaced:
+                hosting.remove(each)
         elif group.instance_of is None or not has_balancer(resources[group.id]):
             stay.append((group.id, _on_every_node(config, group, hosting) or choice.because))
             continue

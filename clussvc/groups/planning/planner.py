@@ -242,11 +242,14 @@ def _requested_target(draft: Draft, group: Group) -> Choice | None:
     ):
         # Its constraints are checked while it waits there.
         return Choice(node=pinned, because=group.placed_because if move is None else move.because)
-    if move is None or move.to is None or _obstacle(draft, group, move.to) is not None:
+    if move is None or move.to is None or move.to in failed_network_nodes(draft.config, draft.resources[group.id]):
         return None
-    if move.to in failed_network_nodes(draft.config, draft.resources[group.id]):
+    if _obstacle(draft, group, move.to) is None:
+        return Choice(node=move.to, because=move.because)
+    if move.cause not in (MoveCause.ADMIN, MoveCause.NODE_STOPPING):
         return None
-    return Choice(node=move.to, because=move.because)
+    there = draft.choose(group, move.cause, exclude=frozenset(draft.config.nodes.keys() - {move.to}))
+    return replace(there, because=move.because) if there.displaced else None
 
 
 def _previous_owner(draft: Draft, group: Group) -> Choice | None:
@@ -260,7 +263,9 @@ def _previous_owner(draft: Draft, group: Group) -> Choice | None:
         return None
     name = draft.config.node_name(group.owner)
     because = f"{name} was also its previous owner"
-    if group.move is not None and group.move.cause is MoveCause.FAILBACK and group.move.to is not None:
+    if group.move is not None and group.move.cause in CONSTRAINT_CAUSES:
+        because = "it only had to stop, and will start there again"
+    if group.move is not None and group.move.to not in (None, group.owner):
         because = f"{_lost_target(draft, group, group.move)}; it returns to {name}"
     return Choice(node=group.owner, because=because)
 

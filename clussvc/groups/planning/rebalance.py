@@ -57,7 +57,7 @@ def _followers(draft: Draft, group: Group) -> list[Group]:
 
 def _prefers_another_node(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:
     better = set(better_owners(group)).intersection(conflict_free_nodes(draft, group))
-    return (f"the target is preferred to {draft.config.node_name(owner)}", better) if better else None
+    return ("it is not on its best available preferred owner", better) if better else None
 
 
 def _exceeds_limit(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:
@@ -86,4 +86,4 @@ def _is_crowded(draft: Draft, group: Group, owner: NodeId) -> Improvement | None
         return None
     load, size = draft.outlook.load, 1 + len(_followers(draft, group))
     lighter = [each for each in conflict_free_nodes(draft, group) if load[each][0] + size < load[owner][0]]
-    return (f"the target runs fewer groups than {draft.config.node_name(owner)}", lighter) if lighter else None
+    return (f"{draft.config.node_name(owner)} runs more groups than the new node", lighter) if lighter else None

@@ -12,6 +12,7 @@ from clussvc.global_update.instances import possible_nodes
 from clussvc.global_update.updates import AssignGroup
 from clussvc.groups.networks import failed_network_nodes
 from clussvc.groups.owner.suspension import suspension_limit_ms
+from clussvc.groups.owner.unproven import describe_unproven
 from clussvc.groups.planning.failover_delay import describe_delay
 from clussvc.groups.planning.failover_policy import FailoverAllowance, clock_text, failback, failover_allowance
 from clussvc.groups.planning.hosting import Hosting
@@ -214,6 +215,7 @@ def _policies(
     uptimes: Mapping[NodeId, NodeUptime] | None,
 ) -> Iterator[str]:
     yield from describe_constraints(hosting.outlook, group, now_ms)
+    yield from filter(None, map(describe_unproven, resources if resources[1:] else ()))
     yield from _failover_order(config, group)
     allowance = failover_allowance(group, now_ms)
     due = allowance.allows(now_ms)

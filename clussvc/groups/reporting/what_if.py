@@ -31,6 +31,7 @@ from clussvc.global_update.updates import (
     ResumeNode,
     Update,
 )
+from clussvc.groups.owner.unproven import describe_unproven
 from clussvc.groups.planning.failover_delay import describe_delay, failover_delay_ms
 from clussvc.groups.planning.failover_policy import failback
 from clussvc.groups.planning.hosting import Hosting
@@ -429,6 +430,8 @@ def _fail(simulation: _Simulation, resource: Resource) -> str | None:
         now_ms=simulation.now_ms,
     )
     simulation.steps.append(f"Resource {resource.name} would fail on {owner}: {decision.because}.")
+    if exception := describe_unproven(simulation.config.resources[resource.id]):
+        simulation.steps.append(exception)
     _interrupt_dependents(simulation, resource, ResourceState.FAILED)
     if decision.verdict is not RestartVerdict.FAIL_OVER:
         return None

@@ -52,7 +52,7 @@ def test_a_rebalance_is_previewed_and_uses_capacity(console, page):
     console.command("group", "DB", "/online")
     open_page(page, "Groups")
     press(page, "Rebalance")
-    expect_text(page, "Because the target runs fewer groups than NODE1.", "dialog")
+    expect_text(page, "Because NODE1 runs more groups than the new node.", "dialog")
     confirm(page, "Move")
     open_object(page, "Nodes", "NODE2")
     expect_text(page, "4,800")

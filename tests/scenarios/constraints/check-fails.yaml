@@ -21,6 +21,6 @@ steps:
   - stop CHECK#1 on NODE1
   - stop VIP on NODE1, because it depends on CHECK, which has failed on NODE1
 then:
-  VIP: blocked, because it depends on CHECK, which has failed on NODE1; it depends on CHECK, which has failed on NODE2
+  VIP: blocked, because its provider CHECK has failed on NODE1; its provider CHECK has failed on NODE2
   CHECK#1: down
   CHECK#2: down

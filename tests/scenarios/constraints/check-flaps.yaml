@@ -38,6 +38,6 @@ steps:
   - stop CHECK#1 on NODE1
   - stop VIP on NODE1, because it depends on CHECK, which has failed on NODE1
 then:
-  VIP: blocked, because it depends on CHECK, which has failed on NODE1; it has moved 4 times in 10 minutes, so NODE2 must stay healthy for another 20 s
+  VIP: blocked, because its provider CHECK has failed on NODE1; it has moved 4 times in 10 minutes, so NODE2 must stay healthy for another 20 s
   CHECK#1: down
   CHECK#2: NODE2

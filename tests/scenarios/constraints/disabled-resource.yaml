@@ -12,7 +12,7 @@ steps:
 - old gets Enabled 1: []
 - DB is started: []
 - old is wanted offline:
-  - stop APP on NODE2, because it depends on DB, not all of whose resources are set to online
+  - stop APP on NODE2, because it depends on DB, whose resource old is set to offline
 then:
-  APP: blocked, because it depends on DB, not all of whose resources are set to online
+  APP: blocked, because it depends on DB, whose resource old is set to offline
   DB: NODE1

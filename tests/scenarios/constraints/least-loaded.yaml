@@ -18,8 +18,8 @@ steps:
   - start C on NODE3
 - NODE1 returns: []
 - rebalance:
-  - 'stop C on NODE3, because rebalance: the target runs fewer groups than NODE3'
-  - 'stop D on NODE2, because rebalance: the target runs fewer groups than NODE2'
+  - 'stop C on NODE3, because rebalance: NODE3 runs more groups than the new node'
+  - 'stop D on NODE2, because rebalance: NODE2 runs more groups than the new node'
   - start C on NODE1
   - start D on NODE1
 - rebalance: []

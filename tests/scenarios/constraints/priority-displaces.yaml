@@ -16,7 +16,7 @@ steps:
 - TEST hangs, NODE1 dies:
   - stop PROD on NODE1
 - TEST continues:
-  - stop TEST on NODE3, because PROD needs its place and has a higher priority (3000 against 1000)
+  - stop TEST on NODE3, because it is displaced by PROD, whose priority 3000 is higher than 1000
   - start PROD on NODE3
 - NODE1 returns:
   - start TEST on NODE1

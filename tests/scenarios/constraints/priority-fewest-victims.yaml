@@ -16,7 +16,7 @@ event: [NODE1 dies]
 steps:
 - NODE1 dies:
   - stop PROD on NODE1
-  - stop BIG on NODE2, because PROD needs its place and has a higher priority (3000 against 2000)
+  - stop BIG on NODE2, because it is displaced by PROD, whose priority 3000 is higher than 2000
   - start PROD on NODE2
 then:
   PROD: NODE2

@@ -16,7 +16,7 @@ steps:
 - NODE1 dies:
   - stop DB on NODE1
   - stop APP on NODE2, because it depends on DB, which has lost its node
-  - stop MAIL on NODE3, because APP needs its place and has a higher priority (3000 against 2000)
+  - stop MAIL on NODE3, because it is displaced by APP, whose priority 3000 is higher than 2000
   - start DB on NODE2
   - start APP on NODE3
 then:

@@ -9,7 +9,7 @@ event: [rebalance, rebalance]
 steps:
 - rebalance:
   - 'stop BACKUP on NODE2, because rebalance: it must run together with DB'
-  - 'stop DB on NODE2, because rebalance: the target is preferred to NODE2'
+  - 'stop DB on NODE2, because rebalance: it is not on its best available preferred owner'
   - start DB on NODE1
   - start BACKUP on NODE1
 - rebalance: []

@@ -6,8 +6,9 @@ from clussvc.groups import probing, progress
 from clussvc.groups.impact.assessment import Comparison, assess
 from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.resilience import tolerates_node_failure
-from clussvc.groups.reporting.what_if import Changed, NodeDies, project, simulate
+from clussvc.groups.reporting.what_if import Changed, NodeDies, ResourceFails, project, simulate
 from clussvc.health.assessment import Assessment
+from clussvc.insight import present
 from clussvc.model.resources.probes import Activity
 from tests.scenarios.test_constraints import World
 from tests.unit.health.samples import MEMBER
@@ -34,6 +35,7 @@ def test_blocked_dependent_is_explained_everywhere():
     world.settle()
     cause, config = "it depends on DB, which is set to offline", world.config
 
+    assert Assessment(config, MEMBER, world.now_ms).headline == "APP cannot start."
     problem = problems(world)["group-blocked"]
     assert (problem.cause, problem.next_step) == (cause, "It starts by itself after: cluster group DB /online")
     assert explain_group(config, "APP", now_ms=world.now_ms).next == f"It cannot start: {cause}."
@@ -66,7 +68,8 @@ def test_failure_analysis_counts_dependents_and_displaced_groups():
     world.do(world.setting("C", {"Uses": "slots=1", "Priority": 1000}))
     assert "Without NODE1, no node could take C" in tolerates_node_failure(world.config, now_ms=0).because[0]
     assert "by displacing C" in explain_group(world.config, "A", now_ms=0).candidates[2].words
-    assert "0 of 1 slots free" in move_refusal(world.config, world.config.groups["B"], 3).message
+    assert "0 of 1 slots free" in move_refusal(world.config, world.config.groups["B"], 1).message
+    assert move_refusal(world.config, world.config.groups["B"], 3) is None
 
 
 def test_broken_and_unsatisfiable_constraints_are_problems():
@@ -76,7 +79,7 @@ def test_broken_and_unsatisfiable_constraints_are_problems():
 
     assert found["anti-affinity-broken"].summary == "A and B share NODE1"
     assert found["limit-exceeded"].summary == "NODE1 exceeds its limit slots=1"
-    assert "NODE1 has slots=1 of the 2 needed" in found["constraints-unsatisfiable"].cause
+    assert "NODE1 has slots=1, but 2 is needed" in found["constraints-unsatisfiable"].cause
 
 
 def test_start_on_a_node_takes_the_local_provider_along():
@@ -109,3 +112,34 @@ def test_required_fencing_with_only_disabled_devices_tolerates_no_failure():
     world.do(world.setting("cluster", {"FencingRequired": 1}))
 
     assert "NODE1 has a disabled fence device" in tolerates_node_failure(world.config, now_ms=0).because[0]
+
+
+def checked_address(**properties):
+    vip = {"owner": "NODE1", "preferred": ["NODE1"], "failback": True}
+    return World(3, {"VIP": vip, "CHECK": {"parallel": 0, "at": list(SLOTS)}}, SLOTS | {"VIP": properties})
+
+
+def test_constraints_without_effect_are_problems():
+    world = checked_address(SoftLocalDependencies="CHECK", Uses="slot=1")
+    world.happen("CHECK is wanted offline")
+
+    assert problems(world)["limit-unknown"].cause == "no node has a limit named slot (the nodes limit slots)"
+    assert problems(world)["provider-offline"].summary == "VIP does not follow CHECK"
+
+
+def test_delayed_failback_names_the_provider():
+    world = checked_address(FirmLocalDependencies="CHECK")
+    for event, text in (("is down", "CHECK has failed on NODE1"), ("recovers", "stay healthy there for another 10 s")):
+        world.happen(f"check#1 {event}")
+        world.settle()
+
+        assert text in next(present._describe_failback(world.config, world.config.groups["VIP"], world.now_ms))
+
+
+def test_predicted_failover_names_the_exception_for_a_changed_resource():
+    world = World(3, {"A": {"owner": "NODE1", "resources": {"old": {}, "new": {}}}})
+    world.do(updates.SetResourceProperties(resource="new", private={"CommandLine": "nope"}))
+    world.happen("new is down")
+
+    assert "causes no failover" in explain_group(world.config, "A", now_ms=0).policies[0]
+    assert "causes no failover" in simulate(world.config, ResourceFails(resource="new"), now_ms=0).steps[1]

@@ -88,10 +88,14 @@ class Outlook:
             if state is None and not provider.parallel:
                 ((where, state),) = offers.items()
                 if where is None or state < Availability.MOVING:
-                    return describe_need(provider, state)
+                    return describe_need(self.config, provider, state)
                 return f"it must run together with {provider.name}, which is on {self.config.node_name(where)}"
             if state is None or state < Availability.MOVING:
-                return describe_need(provider, state, member.name)
+                if not provider.parallel:
+                    return describe_need(self.config, provider, state)
+                return (
+                    f"its provider {provider.name} {'does not run' if state is None else state.phrase} on {member.name}"
+                )
         return unmet_condition(group, member) if group.node_conditions else None
 
     @property

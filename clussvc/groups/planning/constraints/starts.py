@@ -84,7 +84,7 @@ def block(draft: Draft, group: Group, choice: Choice) -> None:
     """Record that no node can take the group. It only waits if a local provider has yet to get its next node."""
     for provider in named(draft.config, group.firm_local_dependencies):
         if draft.outlook.offers(provider) == {None: Availability.MOVING}:
-            draft.waiting[group.id] = describe_need(provider, Availability.MOVING)
+            draft.waiting[group.id] = describe_need(draft.config, provider, Availability.MOVING)
             return
     draft.blocked.append(Blocked(group=group.id, because=choice.because, rejected=choice.rejected))
     draft.outlook.stall(group, Availability.BLOCKED)
@@ -96,7 +96,7 @@ def stop_dependents(draft: Draft, provider: Group) -> None:
     if provider.may_resume and draft.outlook.best_offer(parent) < Availability.UNSETTLED:
         for each, kind in dependents(draft.config, provider):
             if kind.firm and each.id not in draft.moved and is_stoppable(draft.config, each):
-                draft.move(each, None, MoveCause.DEPENDENCY, describe_need(parent, Availability.BLOCKED))
+                draft.move(each, None, MoveCause.DEPENDENCY, describe_need(draft.config, parent, Availability.BLOCKED))
 
 
 def displace(draft: Draft, group: Group, choice: Choice) -> None:
@@ -105,7 +105,7 @@ def displace(draft: Draft, group: Group, choice: Choice) -> None:
         draft.outlook.reserved.remove(victim)
         if victim.move is None and victim.id not in draft.moved and may_be_running(draft.config, victim):
             theirs, own = map(draft.outlook.precedence.priority, (group, victim))
-            because = f"{group.name} needs its place and has a higher priority ({theirs} against {own})"
+            because = f"it is displaced by {group.name}, whose priority {theirs} is higher than {own}"
             draft.move(victim, None, MoveCause.DISPLACED, because)
 
 
@@ -113,7 +113,9 @@ def await_start(draft: Draft, group: Group) -> None:
     """Queue a group that has found its node for :func:`allow_starts`, unless a firm provider is down."""
     for provider in named(draft.config, group.firm_dependencies):
         if (state := draft.outlook.best_offer(provider)) < Availability.MOVING:
-            draft.blocked.append(Blocked(group=group.id, because=describe_need(provider, state), rejected=()))
+            draft.blocked.append(
+                Blocked(group=group.id, because=describe_need(draft.config, provider, state), rejected=())
+            )
             # A failed provider is usually restarted, so its dependents keep their room.
             draft.outlook.stall(group, Availability.STALLED if state > Availability.BLOCKED else Availability.BLOCKED)
             return
@@ -144,7 +146,7 @@ def allow_starts(draft: Draft, limit: int | None) -> None:
 
 def _awaited_room(draft: Draft, users: Iterable[Group]) -> str:
     leaving = [each.name for each in users if draft.outlook.reserved.nodes.get(each.id) != each.owner]
-    return f"it needs the place of {', '.join(leaving[:5]) or 'another group'}, which has not stopped yet"
+    return f"its node has no room until {', '.join(leaving[:5]) or 'another group'} has stopped"
 
 
 def _awaited_provider(draft: Draft, group: Group, node: NodeId) -> str | None:
@@ -153,13 +155,13 @@ def _awaited_provider(draft: Draft, group: Group, node: NodeId) -> str | None:
     group = without_resume_partners(config, group) if resumes else group
     for provider in named(config, group.firm_local_dependencies):
         if (state := outlook.offers(provider).get(node)) is not Availability.ONLINE:
-            return describe_need(provider, state, config.node_name(node))
+            return describe_need(draft.config, provider, state, config.node_name(node))
     for provider in named(config, group.firm_dependencies):
         if (state := outlook.best_offer(provider)) is not Availability.ONLINE:
-            return describe_need(provider, state)
+            return describe_need(draft.config, provider, state)
     for provider in all_firm_providers(config, group) if draft.moved else ():
         if any(each.id in draft.moved and not each.waiting for each in instances_or_self(config, provider)):
-            return describe_need(provider, Availability.MOVING)
+            return describe_need(draft.config, provider, Availability.MOVING)
     since_ms = draft.now_ms if group.released else group.wait_since_ms
     for provider in () if resumes else named(config, group.soft_dependencies):
         # An instance counts as moving when this plan assigns it, and will then start.
