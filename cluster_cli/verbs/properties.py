@@ -318,10 +318,11 @@ def is_common_name(kind: str, name: str) -> bool:
 WRITABLE: Final = {
     "group": "Description PersistentState FailoverThreshold FailoverPeriod AutoFailbackType FailbackWindowStart "
     "FailbackWindowEnd AntiAffinityClassNames GroupType MaxInstances FailbackDelay FailoverDelay SuspendTimeout "
-    "SecretProperties",
+    "FailoverOrder FailoverFollows Priority Uses StrictAntiAffinity FirmDependencies FirmLocalDependencies "
+    "SoftDependencies SoftLocalDependencies NodeConditions SecretProperties",
     "resource": "Description SeparateMonitor PersistentState LooksAlivePollInterval IsAlivePollInterval RestartAction "
-    "RestartThreshold RestartPeriod RetryPeriodOnFailure PendingTimeout MaintenanceMode SecretProperties",
-    "fence": "Description Action Order Timeout Verify SecretProperties",
+    "RestartThreshold RestartPeriod RetryPeriodOnFailure PendingTimeout MaintenanceMode Enabled SecretProperties",
+    "fence": "Description Action Order Timeout Verify Enabled SecretProperties",
 }
 """The common properties that can be given at creation, when there is no object to query yet.
 

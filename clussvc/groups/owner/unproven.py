@@ -76,7 +76,7 @@ def _ran_before(other: LocalResource, local: LocalResource) -> bool:
 
 def describe_unproven(resource: Resource) -> str:
     """Return the sentence that qualifies a predicted failover, if the resource has failed with unproven values."""
-    if not resource.unproven or resource.state is not ResourceState.FAILED:
+    if not resource.unproven or resource.state is not ResourceState.FAILED or not resource.failures:
         return ""
     return (
         f"{resource.name} is new or changed and has not yet run for {STABLE_AFTER_MS // 1000} s, so its failure causes "

@@ -63,7 +63,7 @@ def test_built_in_types_declare_the_units_of_their_durations_and_sizes():
         for each in info.private
         if each.kind == "D"
     }
-    measured = ("Interval", "Timeout", "Period", "Time", "TimeLimit", "TTL", "Seconds", "Lag", "MB")
+    measured = ("Interval", "Timeout", "Period", "Time", "TimeLimit", "TTL", "Seconds", "Lag", "MB", "StartDelay")
 
     assert ("s", "ms", "MiB") == (found["LeaseTime"], found["AliveMsgPeriod"], found["MemoryMB"])
     assert {name for name in found if name.endswith(measured)} == {name for name, unit in found.items() if unit}
