@@ -47,3 +47,12 @@ def _holds(value: str | None, relation: str | None, expected: str) -> bool:
     if relation in _ORDERINGS:
         return bool(value and _NUMBER.fullmatch(value) and _ORDERINGS[relation](float(value), float(expected)))
     return (value is not None and value.casefold() == expected.casefold()) == (relation == "=")
+
+
+def missing_attribute(group: Group, node: Node) -> str | None:
+    """Return the name of an attribute that a condition needs and that the node does not have."""
+    for found in filter(None, map(_CONDITION.fullmatch, group.node_conditions)):
+        negated, name, relation, _ = found.groups()
+        if not negated and relation != "!=" and name not in node.transient_attributes and name not in node.attributes:
+            return str(name)
+    return None

@@ -117,7 +117,9 @@ def _held_by_constraint(config: Config, group: Group, *, starting: bool) -> Prog
         first = ", ".join(dict.fromkeys(one.name for each in running for one in stopping_dependents(config, each)))
         why = f"Group '{group.name}' stops after its dependent groups: {first}."
         return Progress(stage=Stage.PENDING, why=why, waits_for=f"{first} to stop") if first else None
-    waits = [wait for each in members if (wait := wait_of(config, each)) is not None]
+    # There is no clock here, so the wait for a node attribute counts as having just begun.
+    found = (wait_of(config, each, each.wait_since_ms if each.node_conditions else 0) for each in members)
+    waits = [each for each in found if each is not None]
     if not waits or len(waits) < len(members):
         return None
     if all(each.blocked for each in waits):

@@ -8,6 +8,7 @@ from typing import Final
 
 from clussvc.constraints.availability import Availability, describe_need, may_be_running
 from clussvc.constraints.capacity import Usage, demand
+from clussvc.constraints.conditions import missing_attribute
 from clussvc.constraints.dependencies import all_firm_providers, dependents, instances_or_self, named
 from clussvc.global_update.apply.constraints import is_stoppable, without_resume_partners
 from clussvc.global_update.updates import AllowStart
@@ -23,7 +24,7 @@ from clussvc.model.states import MoveCause, StartWait
 SOFT_WAIT_MS: Final = 300_000
 """How long a group waits for a soft provider that is starting."""
 LOCAL_START_WAIT_MS: Final = 10_000
-"""How long a group waits for the instance on its own node to start, although one on another node is online."""
+"""How long a group waits for a provider's instance or an attribute on its own node, although another node has it."""
 
 
 def review_owner(draft: Draft, group: Group) -> None:
@@ -31,6 +32,11 @@ def review_owner(draft: Draft, group: Group) -> None:
     owner = group.owned
     assert owner is not None
     reason = constraint_obstacle(draft.outlook, group, owner)
+    missing = missing_attribute(group, draft.config.nodes[owner]) if owner in group.preferred_owners else None
+    if missing and draft.waits(group.wait_since_ms, LOCAL_START_WAIT_MS):
+        # The agent that sets it may have been started at the same time, and finish on another node first.
+        draft.waiting[group.id] = f"its preferred owner {draft.config.node_name(owner)} has no attribute {missing} yet"
+        return
     if group.wait is StartWait.PINNED or maintenance_reason(draft.config, group):
         choice = _stay_pinned(draft, group, owner, reason)
     elif reason is not None:
