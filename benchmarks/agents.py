@@ -89,7 +89,7 @@ def run_lifecycle(agent: str) -> tuple[str, str]:
     values = {name: expand_placeholders(text, directory) for name, text in given.items()}
     outcome = resource_tester.run_resource_test("OCF Agent", agent, values)
     # Ignore the steps after the agent's processes were killed, because Pacemaker does not require them of an agent.
-    steps = [step for step in outcome.steps if step.name not in ("terminate at last", "end of the monitor")]
+    steps = [step for step in outcome.steps if step.name not in ("final terminate", "cleanup")]
     problems = [f"{step.name}: {step.trouble}" for step in steps if step.trouble]
     if not problems:
         took = {step.name: step.took_ms for step in outcome.steps}

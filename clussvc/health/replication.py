@@ -48,6 +48,8 @@ class Replica:
     """``primary``, ``replica``, or empty if nothing runs on the node."""
     in_sync: bool | None
     """Whether it may be promoted without losing commits; None if the service keeps no synchronous set."""
+    candidate: bool | None = None
+    """Whether its OCF agent's promotion score permits a promotion; None if no score is known."""
     lag_bytes: int | None
     """How much the primary has written that the replica has not received; None if unknown."""
     lag_ms: int | None
@@ -145,6 +147,10 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
     outdated = NOT_CAUGHT_UP.at_level(config.level)
     current = own is not None and own.words != outdated
     in_sync = node.id in primary.in_step if primary.in_step and not uses_scores(config, primary) else None
+    candidate = None
+    if uses_scores(config, primary):
+        ruled_out = not_a_candidate(config, primary, node.id) is not None
+        candidate = running and not ruled_out if ruled_out or own is not None else None
     lag_bytes = lag_ms = None
     if own and own.until_ms and newest and newest.until_ms and newest.words != outdated and (current or not in_sync):
         lag_bytes = max(newest.fitness - own.fitness, 0)
@@ -155,6 +161,7 @@ def _replica(config: Config, primary: Resource, node: Node, resource: Resource |
         resource=resource,
         role=PRIMARY if node.id == owner else REPLICA if running else "",
         in_sync=in_sync,
+        candidate=candidate,
         lag_bytes=lag_bytes,
         lag_ms=lag_ms,
         status=own.words if own is not None and current else "",
@@ -205,6 +212,7 @@ def replication_problems(situation: Situation) -> Iterator[Problem]:
             yield _lost_redundancy(situation, service, behind)
         for each in behind:
             if each.resource is not None and each.role == REPLICA:
+                state = "not a candidate for promotion" if each.in_sync is None else "out of sync"
                 yield Problem(
                     code="replica-out-of-sync",
                     health=Health.DEGRADED,
@@ -212,7 +220,7 @@ def replication_problems(situation: Situation) -> Iterator[Problem]:
                     object=each.resource.name,
                     group=service.group.name,
                     node=each.node.name,
-                    summary=f"{each.resource.name} on {each.node.name} is out of sync",
+                    summary=f"{each.resource.name} on {each.node.name} is {state}",
                     cause=_cause(situation, service, each),
                     next_step=_next_step(config, service, each),
                 )
@@ -296,6 +304,7 @@ def _lost_redundancy(situation: Situation, service: Replication, behind: list[Re
     group = config.groups[service.primary.group]
     others = service.wanted_in_sync
     alone = len(behind) >= others
+    ready = "to promote" if service.sync_replicas is None else "in sync"
     causes = dict.fromkeys(_cause(situation, service, each) for each in behind[:CAUSES_MAX])
     return Problem(
         code="no-sync-replica" if alone else "replication-degraded",
@@ -304,9 +313,9 @@ def _lost_redundancy(situation: Situation, service: Replication, behind: list[Re
         object=service.primary.name,
         group=group.name,
         node=config.node_name(group.owned),
-        summary=f"{group.name} has no replica in sync and cannot fail over"
+        summary=f"{group.name} has no replica {ready} and cannot fail over"
         if alone
-        else f"{group.name} has only {others - len(behind)} of {others} replicas in sync",
+        else f"{group.name} has only {others - len(behind)} of {others} replicas {ready}",
         cause="; ".join([*causes, *([f"and {len(behind) - CAUSES_MAX} more"] if behind[CAUSES_MAX:] else [])]),
         next_step=_next_step(config, service, behind[0]),
     )

@@ -19,6 +19,7 @@ from clussvc.health.group_problems import is_serving
 from clussvc.health.model import RESTART_PENDING, Health, Problem, worst
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.resources.ocf_agents import ADDRESS_PARAMETERS, OCF_TYPE, agent_type
 from clussvc.model.resources.resource_type import claimed
 from clussvc.model.states import GroupState
 from clussvc.resources.known_types import find_type
@@ -147,6 +148,7 @@ def _instance_row(found: Assessment, instance: Group) -> Plain:
         "in_sync": replica.in_sync if replica is not None else None,
         "lag_bytes": replica.lag_bytes if replica is not None else None,
         "lag_ms": replica.lag_ms if replica is not None else None,
+        **({"candidate": replica.candidate} if replica is not None and replica.candidate is not None else {}),
         **({"exclusion": replica.exclusion} if replica is not None and replica.exclusion else {}),
     }
 
@@ -204,15 +206,25 @@ def _addresses(found: Assessment, group: Group) -> Plain:
     config = found.config
     configured, in_use = [], []
     for resource in config.resources_of(group.id):
+        parameter = ADDRESS_PARAMETERS.get(agent_type(resource.private)) if resource.type == OCF_TYPE else None
+        for name in (name for name in resource.private if name.casefold() == parameter):
+            configured.append(str(resource.private[name]))
+            in_use.append(str(_values_in_use(found, resource, [name])[name]))
         info = find_type(config, resource.type)
         if info is None or not info.claims:
             continue
         configured += [text for claim, text in claimed(info, resource.private) if claim.kind == "address"]
-        values = dict(resource.private)
-        for name in (name for claim in info.claims if claim.kind == "address" for name in claim.properties):
-            members = resource_instances(config, resource) or [resource]
-            if waiting := next((each for each in members if each.awaits_restart_for(name)), None):
-                values[name] = found.situation.history.value_in_use(waiting, name) or ""
+        names = (name for claim in info.claims if claim.kind == "address" for name in claim.properties)
+        values = _values_in_use(found, resource, names)
         in_use += [text for claim, text in claimed(info, values) if claim.kind == "address"]
     pending = [each for each in dict.fromkeys(configured) if each not in in_use]
-    return {"addresses": list(dict.fromkeys(in_use)), "pending_addresses": pending}
+    return {"addresses": list(dict.fromkeys(filter(None, in_use))), "pending_addresses": pending}
+
+
+def _values_in_use(found: Assessment, resource: Resource, names: Iterable[str]) -> Plain:
+    """Return the private properties, with the previous value for each of ``names`` that awaits a restart."""
+    values, members = dict(resource.private), resource_instances(found.config, resource) or [resource]
+    for name in names:
+        if waiting := next((each for each in members if each.awaits_restart_for(name)), None):
+            values[name] = found.situation.history.value_in_use(waiting, name) or ""
+    return values

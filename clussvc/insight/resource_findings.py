@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from clussvc.global_update.instances import replicas_of
 from clussvc.insight.findings import FAIL, WARNING, Finding
-from clussvc.model.config import Config
+from clussvc.model.config import Config, Resource
 from clussvc.model.ids import GroupId
 from clussvc.model.properties import kind_of
+from clussvc.model.resources.ocf_agents import OCF_TYPE, needs_leadership, notification_problem
 from clussvc.model.user_input.known_settings import PropertyOwner
 from clussvc.resources.checkpoints import unsaved_warnings
 from clussvc.resources.mistakes import mistakes_of
@@ -26,7 +28,23 @@ def property_findings(config: Config, groups: Collection[GroupId] = ()) -> Itera
             remedy = f"Correct it, or remove it: cluster{whose} /priv:{mistake.name} /usedefault"
             private = mistake.name.casefold() in map(str.casefold, owner.private)
             yield Finding(FAIL if mistake.certain else WARNING, "configuration", text, remedy if private else "")
+    yield from _of_agents(config, [each for each in owners if isinstance(each, Resource) and each.type == OCF_TYPE])
     yield from _reported(config, groups)
+
+
+def _of_agents(config: Config, agents: Collection[Resource]) -> Iterator[Finding]:
+    """Report OCF agents that cannot replicate as they are configured."""
+    promoted = {one.instance_of for each in config.resources.values() if agents for one in replicas_of(config, each)}
+    for resource in agents:
+        name = resource.name
+        if problem := notification_problem(resource.private):
+            yield Finding(FAIL, "configuration", f"{name}: {problem}.")
+        if needs_leadership(resource.private) and resource.id not in promoted:
+            remedy = (
+                "Keep it in a parallel group, and add a Leadership to an ordinary group: "
+                f'cluster res NAME /create /group:GROUP /type:Leadership /priv Of="{name}"'
+            )
+            yield Finding(WARNING, "configuration", f"{name} cannot start, because no Leadership promotes it.", remedy)
 
 
 def _reported(config: Config, groups: Collection[GroupId]) -> Iterator[Finding]:

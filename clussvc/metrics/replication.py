@@ -21,6 +21,9 @@ def replication_families(found: Assessment, *, known: bool) -> Iterator[Metric]:
     in_sync = [(*labels, known and one.in_sync) for labels, one in replicas if one.in_sync is not None]
     text = "Whether the replica on the node may be promoted without losing commits."
     yield build.gauge("replica_in_sync", text, "group resource node", in_sync)
+    candidates = [(*labels, known and one.candidate) for labels, one in replicas if one.candidate is not None]
+    text = "Whether the promotion score of the node's OCF agent permits a promotion."
+    yield build.gauge("replica_candidate", text, "group resource node", candidates)
     lag = [(*labels, one.lag_bytes) for labels, one in replicas if known and one.lag_bytes is not None]
     text = "How much the primary has written that the replica has not received."
     yield build.gauge("replica_lag_bytes", text, "group resource node", lag)

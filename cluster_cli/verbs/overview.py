@@ -159,6 +159,9 @@ def replication_of(group: Data) -> str:
         if not one.get("role"):
             return f"{one['node']} not running" if one["node"] else "a replica has no node"
         lag = f" (lag {units.rounded(one['lag_bytes'], 'B')})" if one.get("lag_bytes") else ""
+        if one["in_sync"] is None:
+            known = {True: " (candidate)", False: " (not a candidate)", None: ""}[one.get("candidate")]
+            return f"{one['node']} replica{known}{lag}"
         return f"{one['node']} {'in sync' if one['in_sync'] else 'out of sync'}{lag}"
 
     if "database" in group and group["parallel"]:

@@ -37,6 +37,14 @@ def clone(node, source):
     configure(node)
 
 
+def rebuild(cluster, node, source):
+    """Follow the steps of the guide."""
+    cluster.command("group", "PGSQL", "/offline", f"/node:{node.name}", "/wait:120")
+    as_postgres(node, f"pg_ctl status -D {DATA} | grep 'no server running'")
+    clone(node, source)
+    cluster.command("group", "PGSQL", f"/online:{node.name}", "/wait:120")
+
+
 def prepare(first, *others):
     for node in (first, *others):
         shell(node, "install -d -o postgres /srv/paf")
@@ -147,10 +155,13 @@ def test_the_most_advanced_standby_wins_against_the_highest_score(cluster):
     restart(cluster, first)
     wait_until(lambda: "Rebuild it as a standby" in cluster.command("explain", "PGSQL"), "the old primary is refused")
     assert "" == sql(first, "select 1")
-    cluster.command("res", "pgsqld", f"/removeowner:{first.name}")
-    clone(first, ahead)
-    cluster.command("res", "pgsqld", f"/addowner:{first.name}")
+    rebuild(cluster, first, ahead)
     write(cluster, 4, ahead, behind, first)
+
+    rebuild(cluster, behind, ahead)  # This server is still running.
+    write(cluster, 5, ahead, behind, first)
+    status = " ".join(ahead.cluster("status", "PGSQL").stdout.split())
+    assert f"{first.name} replica (candidate)" in status and "out of sync" not in status
 
 
 def test_a_primary_without_quorum_stops_and_is_replaced(cluster):

@@ -9,6 +9,7 @@ Together with :mod:`.property_mistakes`, this is the config validation that runs
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -28,6 +29,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.reports import Report, bad_property
 from clussvc.model.resources.config_check import INTERFACE_PROPERTIES, Remark, split_remarks
+from clussvc.model.resources.ocf_agents import INSTANCE
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.security.redaction import without_secrets
 from clussvc.ports import ClusterAccess
@@ -81,10 +83,19 @@ def _first_objection(
             problems or _server_problems(access, config, resource, names, notes)
         )
         if problems:
-            named = ", ".join(names)[:255]
+            named = ", ".join(_wrong_names(names, problems))[:255]
             reason = "; ".join(each.removeprefix(f"{named}: ") for each in problems)
             return bad_property(owner, named, reason + _quoting_hint(resource, names))
     return None
+
+
+def _wrong_names(names: Sequence[str], problems: Sequence[str]) -> Sequence[str]:
+    """Return the properties with which the problems begin, or all given ones if a problem begins otherwise."""
+    subjects = {re.split("[ :]", each, maxsplit=1)[0].casefold() for each in problems}
+    if subjects <= {*map(str.casefold, names)}:
+        return [name for name in names if name.casefold() in subjects]
+    # The cluster adds an agent's instance name by itself.
+    return [name for name in names if name != INSTANCE] or names
 
 
 def _quoting_hint(resource: Resource, names: tuple[str, ...]) -> str:

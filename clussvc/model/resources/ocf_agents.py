@@ -43,6 +43,49 @@ _PACEMAKER_ONLY: Final[Mapping[str, str]] = {
 RUN_UNPROMOTED: Final = frozenset({"SAPInstance", "db2", "mysql", "pgsql"})
 """Promotable agents that this cluster starts but never promotes. Their replication is untested without Pacemaker."""
 
+NEED_NOTIFICATIONS: Final = frozenset({"conntrackd", "drbd", "mariadb", "mysql", "pgsqlms", "redis"})
+"""Promotable agents that set up or protect their replication in the notify action."""
+ADDRESS_PARAMETERS: Final = {"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
+"""Agents that add an IP address to their node, with the parameter that holds it."""
+TRUE_WORDS: Final = ("true", "yes", "on", "y", "1")
+FALSE_WORDS: Final = ("false", "no", "off", "n", "0")
+
+
+def agent_type(private: Mapping[str, object]) -> str:
+    """Return the name of a resource's agent without its class and provider."""
+    return re.split("[:/]", str(private.get("Agent", "")).strip())[-1]
+
+
+def meta_items(given: object) -> list[str]:
+    """Return the items in a value of MetaAttributes."""
+    return [*filter(None, given if isinstance(given, (tuple, list)) else str(given or "").split(","))]
+
+
+def _meta_values(private: Mapping[str, object]) -> dict[str, str]:
+    items = (each.partition("=") for each in meta_items(private.get(META_ATTRIBUTES)))
+    return {name.replace("-", "_"): value.casefold() for name, _, value in items}
+
+
+def notification_problem(private: Mapping[str, object]) -> str:
+    """Return the problem and its remedy if notifications are disabled for an agent that needs them."""
+    agent, meta = agent_type(private), _meta_values(private)
+    if agent in NEED_NOTIFICATIONS and meta.get("notify") in FALSE_WORDS and meta.get("promotable") not in FALSE_WORDS:
+        return (
+            f"{META_ATTRIBUTES} has notify={meta['notify']}, but the agent {agent} needs notifications to replicate, "
+            "so a change of the primary could lose data; set notify=true (for an import, on the Pacemaker clone)"
+        )
+    return ""
+
+
+def needs_leadership(private: Mapping[str, object]) -> bool:
+    """Return whether the properties show, without the agent's metadata, that a Leadership must promote it."""
+    agent, meta = agent_type(private), _meta_values(private)
+    if agent in RUN_UNPROMOTED or meta.get("promotable") in FALSE_WORDS:
+        return False
+    maximum = meta.get("promoted_max", meta.get("master_max"))
+    has_one_primary = maximum == "1" or (maximum is None and agent != "galera")
+    return has_one_primary and (agent in NEED_NOTIFICATIONS or meta.get("promotable") in TRUE_WORDS)
+
 
 def unsupported_reason(agent: str, parameters: Mapping[str, str]) -> str:
     """Return why the agent does not work without Pacemaker, or an empty string if it does."""

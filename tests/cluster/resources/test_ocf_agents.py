@@ -60,3 +60,18 @@ def test_a_group_of_agents_moves_and_fails_over(cluster: Cluster) -> None:
             for resource in resources:
                 cluster.command("res", resource, "/delete")
             cluster.delete_group(group)
+
+
+def test_refusals_name_only_the_wrong_property(cluster: Cluster) -> None:
+    node, file = cluster.lab.nodes[0], cluster.lab.directory / "redis.xml"
+    file.write_text(
+        '<cib><configuration><resources><master id="m"><meta_attributes id="a">'
+        '<nvpair id="b" name="notify" value="false"/></meta_attributes>'
+        '<primitive id="r" class="ocf" provider="heartbeat" type="redis"/></master></resources></configuration></cib>'
+    )
+    assert "would refuse the import: Property MetaAttributes of" in cluster.command("import", str(file))
+
+    create = "res", "B", "/create", "/group:Cluster Group", "/type:OCF Agent", "/priv"
+    for given, name in (("bogus=1", "bogus"), ("MetaAttributes=notify=false", "MetaAttributes")):
+        done = node.cluster(*create, "Agent=redis", given)
+        assert f"Property {name} of resource 'B'" in done.stdout + done.stderr

@@ -5,14 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.ocf_agents import FALSE_WORDS, TRUE_WORDS, meta_items
 from clussvc.resources.types.ocf.program import Agent
-
-_TRUE: Final = ("true", "yes", "on", "y", "1")
-_FALSE: Final = ("false", "no", "off", "n", "0")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,7 +32,7 @@ class MetaAttributes:
 def parse_meta_attributes(agent: Agent, given: PropertyValue | None, instances: int = 0) -> MetaAttributes:
     """Parse the property for an installed agent. Raises ClusterError(``bad-property``)."""
     values = {"notify": "true"} if agent.type == "pgsqlms" else {}
-    for item in filter(None, given if isinstance(given, (tuple, list)) else str(given or "").split(",")):
+    for item in meta_items(given):
         name, equals, value = item.partition("=")
         if not equals or not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_.-]*", name):
             raise ClusterError("bad-property", f"MetaAttributes has the item {item!r}; write each as name=value")
@@ -59,6 +56,6 @@ def parse_meta_attributes(agent: Agent, given: PropertyValue | None, instances: 
 def _flag(values: Mapping[str, str], name: str) -> bool | None:
     if name not in values:
         return None
-    if values[name].casefold() not in (*_TRUE, *_FALSE):
+    if values[name].casefold() not in (*TRUE_WORDS, *FALSE_WORDS):
         raise ClusterError("bad-property", f"{name} in MetaAttributes is {values[name]!r}; use true or false")
-    return values[name].casefold() in _TRUE
+    return values[name].casefold() in TRUE_WORDS

@@ -19,7 +19,14 @@ from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.config_check import Remark
-from clussvc.model.resources.ocf_agents import INSTANCE, META_ATTRIBUTES, START_DELAY, TIMEOUTS, instance_name
+from clussvc.model.resources.ocf_agents import (
+    INSTANCE,
+    META_ATTRIBUTES,
+    START_DELAY,
+    TIMEOUTS,
+    instance_name,
+    notification_problem,
+)
 from clussvc.model.resources.probes import Activity, Evidence
 from clussvc.model.resources.replicas import Primary
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
@@ -128,6 +135,8 @@ class OcfAgent(ResourceType):
         agent, parameters = ocf.find_agent(str(values.get("Agent") or "")), _agent_parameters(values)
         if (instance := _instance(values)) != instance_name(instance):
             return (f"{INSTANCE} is {instance!r}; use ASCII letters, digits, '_', and after the first also '.' or '-'",)
+        if problem := notification_problem(values):
+            return (problem,)
         if not agent.is_installed():
             return ()
         parse_meta_attributes(agent, values.get(META_ATTRIBUTES))
@@ -186,8 +195,10 @@ class OcfAgent(ResourceType):
         resource = self.resource
         meta = parse_meta_attributes(self._agent(), resource.properties.get(META_ATTRIBUTES), resource.instances)
         if meta.promotes_all and (resource.copies or not 0 < resource.instances <= meta.promoted_max):
-            remedy = f"put it in a parallel group of at most {meta.promoted_max} instances, without a Leadership"
-            raise ClusterError("bad-property", f"with promoted-max above 1 every instance is promoted: {remedy}")
+            remedy = "put it in a parallel group, without a Leadership"
+            if resource.instances > meta.promoted_max:
+                remedy = f"raise promoted-max to {resource.instances}, or lower MaxInstances to {meta.promoted_max}"
+            raise ClusterError("bad-property", f"every instance of the agent {self._agent()} is promoted: {remedy}")
         if meta.promotable and not meta.promotes_all and not resource.copies:
             remedy = "put it in a parallel group, and promote it with a resource of type Leadership"
             raise ClusterError("bad-property", f"the agent {self._agent()} works only when it is promoted: {remedy}")

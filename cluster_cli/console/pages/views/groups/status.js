@@ -41,11 +41,12 @@ export function nodesOf({ node, instances }) {
 }
 
 // Describes a replica, such as "Replica, in sync, lag 0 B". Empty for an instance that does not replicate.
-export function replicationOf({ role, in_sync: inSync, lag_bytes: lagBytes, lag_ms: lagMs, exclusion }) {
+export function replicationOf({ role, in_sync: inSync, lag_bytes: lagBytes, lag_ms: lagMs, exclusion, candidate }) {
   if (role !== "replica") return capitalized(role);
   const lag = lagBytes !== null && `lag ${bytes(lagBytes)}${lagBytes && lagMs ? ` (${duration(lagMs)})` : ""}`;
   const sync = inSync ? "in sync" : (exclusion?.replace(/^is /, "") ?? "not in sync");
-  return ["Replica", inSync !== null && sync, lag].filter(Boolean).join(", ");
+  const promotion = candidate !== undefined && (candidate ? "candidate" : "not a candidate");
+  return ["Replica", inSync === null ? promotion : sync, lag].filter(Boolean).join(", ");
 }
 
 function subjectHref({ kind, object, group }) {

@@ -168,3 +168,23 @@ def test_an_adopted_primary_is_neither_started_nor_promoted(agent, driven, tmp_p
 
     assert ONLINE is driven.wait_state(LEAD, ONLINE, FAILED).state
     assert "by Pacemaker" == (tmp_path / "state").read_text()
+
+
+@pytest.mark.parametrize("name", ["redis", "heartbeat/mariadb", "mysql", "ocf:linbit:drbd", "pgsqlms", "conntrackd"])
+def test_needed_notifications_cannot_be_disabled_even_where_the_agent_is_missing(name, monkeypatch, tmp_path):
+    monkeypatch.setenv("OCF_ROOT", str(tmp_path))
+
+    def problems(*meta):
+        return "".join(call_check(TYPE, {"Agent": name, "MetaAttributes": meta}))
+
+    assert "set notify=true" in problems("notify=false")
+    assert "set notify=true" in problems("notify=true", "notify=Off")
+    assert "" == problems() == problems("notify=true") == problems("notify=false", "promotable=false")
+
+
+@pytest.mark.parametrize(
+    ("instances", "remedy"), [(0, "a parallel group, without a Leadership"), (3, "raise promoted-max to 3")]
+)
+def test_an_instance_limit_is_named_only_if_it_is_exceeded(agent, driven, instances, remedy):
+    resource = spec("db", "OCF Agent", **agent(PROMOTABLE), MetaAttributes=("promoted-max=2",))
+    assert remedy in driven.online(replace(resource, instances=instances)).detail
