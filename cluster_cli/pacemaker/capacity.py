@@ -32,7 +32,9 @@ def read_utilization(cib: Cib, plan: ImportPlan, subject: str, values: Values) -
 
 def translate_capacity(cib: Cib, plan: ImportPlan) -> None:
     """Set what each group uses. A capacity that a node does not list is 0 in Pacemaker, but unlimited here."""
-    if (strategy := _strategy(cib)) not in ("default", "utilization"):
+    strategy = _strategy(cib)
+    nothing_to_balance = strategy == "balanced" and not any(node.capacity for node in plan.nodes.values())
+    if strategy not in ("default", "utilization") and not nothing_to_balance:
         problem = "limits hold, but among equal nodes the one with the fewest groups is chosen"
         plan.report("cluster property", f"placement-strategy={strategy}: {problem}")
     for group in plan.groups:

@@ -158,7 +158,9 @@ def _add_order(
         target = found.handovers
     elif any(stops):
         raise Untranslated("a start and another resource's stop cannot be ordered here")
-    if not {first.name, then.name} <= plan.fences:
+    if then.name in plan.fences and first.name not in plan.fences and not any(stops):
+        plan.note(label(element), f"{then.name} needs no start here; Pacemaker also uses a device that has not started")
+    elif not {first.name, then.name} <= plan.fences:
         later, earlier = _resolve_pair(plan, then, first, required=mandatory and target is found.orders)
         any_instance = not flag(element, "require-all", default=True)
         target.append(Order(label(element), earlier, later, mandatory, symmetrical, any_instance))

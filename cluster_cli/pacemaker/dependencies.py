@@ -42,7 +42,7 @@ def translate_dependencies(plan: ImportPlan, constraints: Constraints) -> None:
 
 
 def _check_local_providers(plan: ImportPlan) -> None:
-    """Tie each Leadership to replicas that cannot run everywhere, and report providers that may not meet."""
+    """Tie each Leadership to replicas that have constraints, and report providers that may not meet."""
     groups = {each.name: each for each in plan.groups}
 
     def bases(name: str) -> set[str]:
@@ -52,6 +52,7 @@ def _check_local_providers(plan: ImportPlan) -> None:
     for group in plan.groups:
         for replicas in (plan.group_of(each.replica) for each in group.resources if each.replica):
             if replicas.lists:
+                # This also makes a promotion wait for the providers of the replicas.
                 group.append(FIRM_LOCAL, replicas.name)
         for one, other in itertools.combinations(group.lists.get(FIRM_LOCAL, ()), 2):
             if bases(one) and bases(other) and bases(one).isdisjoint(bases(other)):
@@ -80,6 +81,7 @@ class _Links:
             group: [plan.group_of(each.replica) for each in group.resources if each.replica] for group in plan.groups
         }
         self._ordered = {self._groups(each.then, each.first) for each in constraints.orders if each.mandatory}
+        self._colocated = {self._groups(each.dependent, each.provider) for each in constraints.together}
         self._classes: Counter[str] = Counter()
 
     def _groups(
@@ -146,6 +148,10 @@ class _Links:
             return
         if not order.symmetrical:
             plan.report(order.source, f"symmetrical=false: {group.name} also stops when {provider.name} stops")
+        may_miss = not provider.parallel or plan.has_spares(provider) or plan.has_spares(later)
+        if interleaved and may_miss and (group, provider) not in self._colocated:
+            problem = f"{group.name} is placed with {provider.name} here, whereas Pacemaker may leave it stopped"
+            plan.report(order.source, f"{problem} on another node; colocate them or turn off interleave")
         if provider.parallel and not (interleaved or order.any_instance):
             group.append(SOFT, provider.name)  # It needs one instance, but waits for all that are starting.
 

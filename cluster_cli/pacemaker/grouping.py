@@ -26,6 +26,7 @@ def form_groups(plan: ImportPlan, constraints: Constraints) -> None:
         providers[each.dependent[0]] += each.provider
     _disable_dependents(plan, constraints, providers)
     required = _requirements(plan, constraints, providers)
+    _check_independent_providers(plan, providers)
     inseparable = _inseparable(plan, constraints, providers)
     for each in constraints.colocations:
         dependent, provider = each.dependent[0], each.provider[0]
@@ -96,6 +97,42 @@ def _requirements(plan: ImportPlan, constraints: Constraints, providers: _Edges)
         else:
             own[order.then[0]].add(f"after {plan.group_of(order.first[0]).name}")
     return {each: set().union(*(own[one] for one in reachable(each, inherits.__getitem__))) for each in own}
+
+
+def _check_independent_providers(plan: ImportPlan, providers: _Edges) -> None:
+    """Report providers of one dependent that are kept together here, but that Pacemaker may separate."""
+
+    def bases(resource: ImportedResource) -> set[ImportedResource]:
+        return {*reachable(resource, providers.__getitem__)}
+
+    def movable(resource: ImportedResource) -> set[ImportedResource]:
+        return {each for each in bases(resource) if not plan.group_of(each).parallel}
+
+    def banned(resource: ImportedResource) -> set[str]:
+        return {node for each in bases(resource) for node in each.banned}
+
+    def scores(resource: ImportedResource) -> set[tuple[str, int]]:
+        return {(node, score) for each in bases(resource) for node, score in each.scores.items() if score > 0}
+
+    for dependent in (each for each in plan.resources if each.enabled and not plan.group_of(each).parallel):
+        for one, other in itertools.permutations(providers[dependent], 2):
+            differ = banned(other) != banned(one) or scores(other) != scores(one)
+            differ = differ or not _is_placed_between(plan, dependent, one, other)
+            restricts = differ if movable(other) else banned(other) - banned(one) - dependent.banned
+            if movable(one) and restricts and movable(one).isdisjoint(movable(other)):
+                problem = f"{one.name} is placed with {other.name} here, whereas Pacemaker may separate them"
+                plan.report(dependent.name, f"{problem} and stop {dependent.name}; colocate them too")
+                break
+
+
+def _is_placed_between(plan: ImportPlan, dependent: ImportedResource, *providers: ImportedResource) -> bool:
+    """Return whether all are plain primitives, and a provider is listed after the dependent.
+
+    Pacemaker then knows the dependent's node when it places that provider.
+    """
+    if any(each.replica or len(plan.group_of(each).resources) > 1 for each in (dependent, *providers)):
+        return False
+    return plan.resources.index(dependent) < max(map(plan.resources.index, providers))
 
 
 def _inseparable(plan: ImportPlan, constraints: Constraints, providers: _Edges) -> set[ImportedResource]:

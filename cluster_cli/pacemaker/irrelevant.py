@@ -49,6 +49,9 @@ IRRELEVANT: Final = (
         "crmd-integration-timeout crmd-transition-delay pe-error-series-max pe-input-series-max pe-warn-series-max",
         "it tunes Pacemaker's own daemons",
     ),
+    Irrelevant("property", "transition-idle-timeout require_quorum", "it is obsolete, and Pacemaker ignores it"),
+    Irrelevant("property", "shutdown-lock-limit", "it acts only through shutdown-lock, which is reported"),
+    Irrelevant("property", "node-pending-timeout", _DEFAULT, ("0", "0s")),
     Irrelevant(
         "property",
         "batch-limit node-action-limit load-threshold migration-limit",

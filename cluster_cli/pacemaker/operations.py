@@ -37,6 +37,7 @@ def translate_operations(cib: Cib, plan: ImportPlan, layers: list[Element], reso
     configured = {action for action, _ in operations}
     operations += [(action, defaults) for action in ("start", "stop", "monitor") if action not in configured]
     fencing = all(flag(cib.properties, f"{each}-enabled", default=True) for each in ("stonith", "fencing"))
+    _translate_on_fail_stop(resource, operations)
     timings_ms: dict[str, int] = {}
     for action, values in operations:
         subject = f"{resource.name}, op {action}"
@@ -44,6 +45,7 @@ def translate_operations(cib: Cib, plan: ImportPlan, layers: list[Element], reso
             read_duration_ms(plan, subject, values, name) for name in ("timeout", "interval", "start-delay")
         )
         if action in _AUXILIARY and not interval_ms:
+            values.get("on-fail")
             continue
         if action not in _TIMEOUTS or (interval_ms and action in _AUXILIARY):
             plan.report(subject, "this action is never run here")
@@ -51,7 +53,7 @@ def translate_operations(cib: Cib, plan: ImportPlan, layers: list[Element], reso
         if role_of(values.get("role")) == "stopped":
             plan.report(subject, "role=Stopped: other nodes are probed only before a start and by 'cluster validate'")
             continue
-        _check_on_fail(plan, resource.name, action, values, fencing=fencing)
+        _check_on_fail(plan, resource, action, values, fencing=fencing)
         timings_ms[_TIMEOUTS[action]] = max(timeout_ms, timings_ms.get(_TIMEOUTS[action], 0))
         if action == "monitor" and interval_ms:
             _translate_monitor(resource, values, interval_ms)
@@ -103,8 +105,17 @@ def _translate_monitor(resource: ImportedResource, values: Values, interval_ms: 
         )
 
 
-def _check_on_fail(plan: ImportPlan, name: str, action: str, values: Values, *, fencing: bool) -> None:
-    here = "block" if action == "stop" else "restart"
+def _translate_on_fail_stop(resource: ImportedResource, operations: list[tuple[str, Values]]) -> None:
+    """Turn off restarts if a failed start and every failed monitor leave the resource stopped."""
+    policies = (values.get("on-fail", "") for action, values in operations if action in ("start", "monitor"))
+    if all(each.casefold() == "stop" for each in policies):
+        resource.common["RestartAction"] = "0"
+
+
+def _check_on_fail(plan: ImportPlan, resource: ImportedResource, action: str, values: Values, *, fencing: bool) -> None:
+    name, here = resource.name, "block" if action == "stop" else "restart"
+    if action in ("start", "monitor") and "RestartAction" in resource.common:
+        return
     wanted = values.get("on-fail", "fence" if action == "stop" and fencing else here).casefold()
     if action == "stop" and wanted == "fence":
         plan.note(

@@ -202,6 +202,11 @@ class ImportPlan:
         """Return the group that currently contains the resource."""
         return self._group_of[resource]
 
+    def has_spares(self, group: ImportedGroup) -> bool:
+        """Return whether a parallel group has fewer instances than usable nodes."""
+        usable = {name for name, node in self.nodes.items() if not node.paused}.difference(group.banned)
+        return 0 < (group.instances or 0) < len(usable)
+
     def changes(self) -> Iterator[Sequence[Any]]:
         """Yield the changes to request. Everything is created offline, and before anything refers to it."""
         for node in self.nodes.values():

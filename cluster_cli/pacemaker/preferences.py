@@ -32,25 +32,35 @@ def translate_preferences(plan: ImportPlan, constraints: Constraints) -> None:
         stickiness[group] = min(INFINITY, sum(each.stickiness for each in sticky))
         if not _runs_everywhere(group, scores[group]):
             _set_owners(plan, group, scores[group], stickiness[group])
+        _check_replica_scores(plan, group, scores[group])
     if sum(not (each.parallel or stickiness[each] or each.preferred) for each in plan.groups) > 1:
         plan.note("resource-stickiness=0", "running groups are spread over equal nodes only by 'cluster rebalance'")
     for each in constraints.colocations:
         group, provider = plan.group_of(each.dependent[0]), plan.group_of(each.provider[0])
-        for clone in (one for one in (group, provider) if _has_spares(plan, one)):
+        for clone in (one for one in (group, provider) if plan.has_spares(one)):
             plan.report(each.source, f"{clone.name} has spare nodes, and its instances do not move for a colocation")
-        if group is provider or each.score == INFINITY:
+        if group is provider:
             continue
-        if problem := _ranking_problem(plan, each, scores[group], scores[provider], stickiness[group]):
+        if each.score == INFINITY:
+            problem = _influence_problem(constraints, group, provider)
+        else:
+            problem = _ranking_problem(plan, each, scores[group], scores[provider], stickiness[group])
+        if problem:
             plan.report(each.source, problem)
+
+
+def _check_replica_scores(plan: ImportPlan, group: ImportedGroup, total: _Scores) -> None:
+    """Report location scores of replicas that contradict the other preferences for their primary."""
+    for replica in (each.replica for each in group.resources if each.replica):
+        own = {node: replica.scores.get(node, 0) for node in total}
+        rest = {node: total[node] - own[node] for node in total}
+        if any(own[one] > own[other] and rest[one] < rest[other] for one, other in itertools.permutations(total, 2)):
+            problem = f"{replica.name} prefers other nodes than its primary or a dependent, and the sum decides here"
+            plan.report(f"group {group.name}", f"{problem}; check the preferred owners")
 
 
 def _runs_everywhere(group: ImportedGroup, scores: _Scores) -> bool:
     return group.instances is not None and not 0 < group.instances < len(scores)
-
-
-def _has_spares(plan: ImportPlan, group: ImportedGroup) -> bool:
-    usable = {name for name, node in plan.nodes.items() if not node.paused}.difference(group.banned)
-    return 0 < (group.instances or 0) < len(usable)
 
 
 def _total_scores(plan: ImportPlan, group: ImportedGroup, weighed: list[ImportedResource]) -> _Scores:
@@ -84,10 +94,21 @@ def _set_owners(plan: ImportPlan, group: ImportedGroup, scores: _Scores, stickin
         elif len({scores[node] for node in group.preferred}) < len(group.preferred):
             plan.report(subject, "it also fails back between nodes with equal scores; give them different scores")
     for replicas in (plan.group_of(each.replica) for each in group.resources if each.replica):
-        if _has_spares(plan, replicas) and replicas.preferred != group.preferred:
+        if plan.has_spares(replicas) and replicas.preferred != group.preferred:
             plan.report(subject, f"its preferred nodes may have no replica; give {replicas.name} the same ones")
         tell = plan.report if levels[-1] == INFINITY else plan.note
         tell(subject, "preferred owners decide only between replicas with the same promotion score")
+
+
+def _influence_problem(constraints: Constraints, group: ImportedGroup, provider: ImportedGroup) -> str:
+    """Return how the dependent of a mandatory colocation influences its provider differently here, if it does."""
+    if provider.parallel:
+        return ""
+    if group.parallel and any(score > 0 for each in group.resources for score in each.scores.values()):
+        return f"{provider.name} takes on the preferred nodes of the clone {group.name}; in Pacemaker it may not"
+    if any(each.score < 0 and each.dependent[0] in group.resources for each in constraints.colocations):
+        return f"the anti-colocation of {group.name} may place {provider.name} differently than in Pacemaker"
+    return ""
 
 
 def _ranking_problem(plan: ImportPlan, colocation: Colocation, own: _Scores, other: _Scores, stickiness: int) -> str:
@@ -100,8 +121,13 @@ def _ranking_problem(plan: ImportPlan, colocation: Colocation, own: _Scores, oth
         return f"{group.name} runs on all its nodes here, even next to {provider.name}" if score < 0 else ""
     if score > -INFINITY and abs(score) <= spread + stickiness:
         return f"here it outweighs the location scores and the stickiness of {group.name}; in Pacemaker it does not"
-    if -INFINITY < score < 0 and (provider.parallel or own.keys() != other.keys()):
+    classes = [
+        each for name in ("AntiAffinityClassNames", "StrictAntiAffinity") for each in provider.lists.get(name, ())
+    ]
+    if -INFINITY < score < 0 and (provider.parallel or len(classes) > 1 or own.keys() != other.keys()):
         return f"if {provider.name} has to join {group.name} on a node, they separate only when a node returns"
+    if score > 0 and (missing := sorted(own.keys() - other.keys())):
+        return f"{group.name} may run on {missing[0]}, where {provider.name} is banned; Pacemaker may stop it instead"
     contested = [node for node in own if node in other and other[node] > min(other.values())]
     if score < 0 and contested:
         return (
@@ -110,4 +136,11 @@ def _ranking_problem(plan: ImportPlan, colocation: Colocation, own: _Scores, oth
         )
     if score < 0 and any(own[node] > min(own.values()) for node in own if node in other):
         return f"{provider.name} does not make way on the nodes that {group.name} prefers; in Pacemaker it may"
+    pairs = itertools.product(other.keys() - own.keys(), other.keys() & own.keys())
+    if (
+        score < 0
+        and any(other[free] <= other[shared] for free, shared in pairs)
+        and not _runs_everywhere(provider, other)
+    ):
+        return f"{provider.name} does not prefer the nodes that {group.name} cannot use; in Pacemaker it may"
     return ""

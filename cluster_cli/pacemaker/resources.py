@@ -165,6 +165,8 @@ class _ResourceTranslator:
     def _primary(self, replica: ImportedResource, promoted: int) -> ImportedResource:
         """Return the resource that represents the promoted role."""
         replica.meta.append("promotable=true")
+        if "RestartAction" in replica.common:
+            self._plan.report(replica.name, "on-fail=stop: it is not restarted after a failed promotion either")
         if promoted > 1:
             replica.meta.append(f"promoted-max={promoted}")
             if replica in self._unpromoted:
@@ -223,6 +225,8 @@ class _ResourceTranslator:
             resource.common["RestartThreshold"] = str(failures - 1)
         if period_ms := read_duration_ms(self._plan, name, meta, "failure-timeout"):
             resource.common["RestartPeriod"] = str(period_ms)
+            if "RestartAction" in resource.common:
+                resource.common["RetryPeriodOnFailure"] = str(period_ms)
         resource.priority = self._number(name, meta, "priority")
         resource.stickiness = self._number(name, meta, "resource-stickiness")
         if resource.stickiness < 0:

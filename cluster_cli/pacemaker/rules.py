@@ -19,6 +19,9 @@ _COMPARISONS: Final = {
     "gt": operator.gt,
     "gte": operator.ge,
 }
+_TYPES: Final = ("", "string", "integer", "number", "version")
+_NUMBER_START: Final = re.compile(r"\s*[+-]?(\.?[0-9]|inf|nan)", re.IGNORECASE)
+"""Pacemaker compares two values as strings unless both begin like a number."""
 _NEGATED: Final = {"eq": "!=", "ne": "=", "lt": ">=", "lte": ">", "gt": "<=", "gte": "<"}
 _MAINTAINED_BY_PACEMAKER: Final = ("#", "fail-count-", "last-failure-", "master-")
 
@@ -31,6 +34,7 @@ class Expression:
     operation: str
     value: str
     type: str
+    """Empty if the values decide between ``integer`` and ``number``."""
 
     def holds(self, attributes: Mapping[str, str]) -> bool:
         """Evaluate the test for a node."""
@@ -40,17 +44,21 @@ class Expression:
         if self.operation not in _COMPARISONS:
             return self.operation == "defined"
         compare = _COMPARISONS[self.operation]
+        kind = self.type or ("number" if "." in actual + self.value else "integer")
+        if kind != "version" and not (_NUMBER_START.match(actual) and _NUMBER_START.match(self.value)):
+            kind = "string"
         try:
-            return bool(compare(self._typed(actual), self._typed(self.value)))
+            return bool(compare(_typed(actual, kind), _typed(self.value, kind)))
         except (ValueError, OverflowError):
-            raise Untranslated(f"its rule compares {self.attribute} as {self.type}, but a value is not one") from None
+            raise Untranslated(f"its rule compares {self.attribute} as {kind}, but a value is not one") from None
 
-    def _typed(self, text: str) -> Any:
-        if self.type == "version":
-            return [int(each) for each in re.sub(r"(\.0+)+$", "", text).split(".")]
-        if self.type == "string":
-            return text.casefold()
-        return int(float(text)) if self.type == "integer" else float(text)
+
+def _typed(text: str, kind: str) -> Any:
+    if kind == "version":
+        return [int(each) for each in re.sub(r"(\.0+)+$", "", text).split(".")]
+    if kind == "string":
+        return text.casefold()
+    return int(float(text)) if kind == "integer" else float(text)
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,13 +102,8 @@ def read_rule(element: Element) -> Rule:
 
 def _read_expression(element: Element) -> Expression:
     operation, value = element.get("operation", "").casefold(), element.get("value", "")
-    kind = element.get("type") or ("string" if operation in ("eq", "ne") else "number" if "." in value else "integer")
-    if operation not in (*_COMPARISONS, "defined", "not_defined") or kind not in (
-        "string",
-        "integer",
-        "number",
-        "version",
-    ):
+    kind = element.get("type") or ("string" if operation in ("eq", "ne") else "")
+    if operation not in (*_COMPARISONS, "defined", "not_defined") or kind not in _TYPES:
         raise Untranslated(f"its rule has the unknown comparison {kind}:{operation}")
     if element.get("value-source", "literal") != "literal" or "%" in element.get("attribute", ""):
         raise Untranslated("its rule depends on the resource's name or settings; write it with literal values")

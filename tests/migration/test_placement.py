@@ -46,6 +46,18 @@ FAULTS = {
         *(cib(clone("p", clone_max=1), location("p-clone", node, 5), STICKY) for node in (1, 2)),
         "up: p on NODE2",
     ),
+    "instance that fails back": (
+        *(
+            cib(clone("p", clone_max=2), location("p-clone", 1, 900) + location("p-clone", node, 500), STICKY)
+            for node in (2, 3)
+        ),
+        "NODE1 returns: p on NODE1 NODE3",
+    ),
+    "soft anti-affinity": (
+        cib(ABC, colocation("c", "a", -500), STICKY),
+        cib(ABC, colocation("c", "a"), STICKY),
+        "in Pacemaker on",
+    ),
     "promotion": (
         *(cib(PROMOTABLE, rule("p-clone", f"#uname eq NODE{node}", score=5, role="Promoted")) for node in (1, 2)),
         "up: p:promoted on NODE2",

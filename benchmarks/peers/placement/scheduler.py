@@ -17,6 +17,7 @@ from xml.etree import ElementTree
 from xml.etree.ElementTree import Element, SubElement
 
 from benchmarks.peers.placement.situation import PROMOTED, Placement, Situation
+from cluster_cli.pacemaker.cib import is_true
 from cluster_cli.pacemaker.plan import reachable
 
 PROMOTION_SCORE: Final = "10"
@@ -71,14 +72,14 @@ class Scheduler:
 
         Both must run the same resources. Ours must not move more of them, nor other ones if any is sticky. Pacemaker is
         given our placement, without stickiness for everything that we started. Without stickiness it keeps a resource
-        on its node only if no other node has a higher score.
+        on its node only if no other node has a higher score. The instances of a clone are interchangeable.
         """
-        if Counter(name for name, _ in theirs) != Counter(name for name, _ in ours):
+        if _instances(theirs) != _instances(ours):
             return False
         pairs = self._configuration.iterfind(".//nvpair[@name='resource-stickiness']")
         is_sticky = any(each.get("value") != "0" for each in pairs)
-        kept, they_kept = situation.active & ours, situation.active & theirs
-        if not (kept >= they_kept if is_sticky else len(kept) >= len(they_kept)):
+        kept, they_kept = _instances(situation.active & ours), _instances(situation.active & theirs)
+        if not (kept >= they_kept if is_sticky else kept.total() >= they_kept.total()):
             return False
         cib = self._cib(replace(situation, active=ours))
         started = {name.removesuffix(PROMOTED) for name, _ in ours - situation.active}
@@ -86,22 +87,7 @@ class Scheduler:
             if (name := primitive.get("id")) in started:
                 values = SubElement(primitive, "meta_attributes", id=f"tie-{name}", score="INFINITY")
                 SubElement(values, "nvpair", id=f"tie-{name}-0", name="resource-stickiness", value="0")
-        providers = {each.get("with-rsc") for each in cib.iter("rsc_colocation") if "-" in each.get("score", "")}
-        # Pacemaker prefers the current node among equal scores only above 0, so raise both choices equally.
-        for resource, section in itertools.product(cib.iterfind("*/resources/*"), cib.iterfind("*/constraints")):
-            names = {each.get("id") for each in resource.iter("primitive")}
-            # An anti-colocation subtracts the dependent's points from its provider, which therefore needs more.
-            points = "100" if resource.get("id") in providers else "10"
-            score = points if any(name in names for name, _ in theirs ^ ours) else "1"
-            for node in sorted({node for name, node in theirs | ours if name in names}):
-                SubElement(
-                    section,
-                    "rsc_location",
-                    id=f"tie-{len(section)}",
-                    rsc=resource.get("id", ""),
-                    node=node,
-                    score=score,
-                )
+        _raise_scores(cib, theirs, ours)
         return self._simulate(cib).placement == ours
 
     def _cib(self, situation: Situation) -> Element:
@@ -137,6 +123,28 @@ class Scheduler:
             saved.write_text(json.dumps(answer))
         devices = {name for name, agent in self._agents.items() if agent.get("class") == "stonith"}
         return Outcome(*(frozenset((a, b) for a, b in pairs if a not in devices) for pairs in answer))
+
+
+def _instances(placement: Placement) -> Counter[str]:
+    return Counter(name for name, _ in placement)
+
+
+def _raise_scores(cib: Element, theirs: Placement, ours: Placement) -> None:
+    """Add equal points for both choices, because Pacemaker prefers the current node among equal scores only above 0.
+
+    Colocations pass the points on. To favour no node, all nodes get them, unless that could allow a forbidden one.
+    """
+    providers = {each.get("with-rsc") for each in cib.iter("rsc_colocation") if "-" in each.get("score", "")}
+    symmetric = all(is_true(each.get("value")) for each in cib.iterfind(".//nvpair[@name='symmetric-cluster']"))
+    nodes = {each.get("uname", "") for each in cib.iterfind("*/nodes/node")}
+    for resource, section in itertools.product(cib.iterfind("*/resources/*"), cib.iterfind("*/constraints")):
+        key, names = resource.get("id", ""), {each.get("id") for each in resource.iter("primitive")}
+        # An anti-colocation subtracts the dependent's points from its provider, which therefore needs more.
+        points = 10 if any(name in names for name, _ in theirs ^ ours) else 1
+        score = str(points * 10 if key in providers else points)
+        used = {node for name, node in theirs | ours if name in names}
+        for node in sorted(nodes if used and symmetric and resource.tag in ("primitive", "group") else used):
+            SubElement(section, "rsc_location", id=f"tie-{len(section)}", rsc=key, node=node, score=score)
 
 
 def _turn_off(configuration: Element, properties: tuple[str, ...]) -> None:

@@ -188,6 +188,26 @@ def test_negative_colocation_becomes_anti_affinity():
         (cib(ABC + clone("k"), colocation("k-clone", "a") + colocation("k-clone", "b")), "nothing keeps a and b"),
         (cib(ABC, colocation("a", "b", "-INFINITY") + location("a", 1, 5)), "does not make way"),
         (cib(ABC, colocation("a", "b", -50) + location("b", 1)), "separate only when"),
+        (cib(ABC, colocation("a", "b", "-INFINITY") + location("a", 1)), "nodes that a cannot use"),
+        (cib(ABC, colocation("c", "a") + colocation("c", "b")), "may separate them"),
+        (cib(ABC, colocation("b", "a") + colocation("b", "c") + location("c", 1, 5)), "may separate them"),
+        (cib(ABC, colocation("a", "b") + colocation("a", "c", "-INFINITY")), "may place b differently"),
+        (cib(ABC + clone("k"), colocation("k-clone", "a") + location("k-clone", 1, 5)), "nodes of the clone"),
+        (cib(ABC + clone("k"), colocation("a", "k-clone", 50) + location("k-clone", 1)), "may stop it instead"),
+        (cib(clone("a", clone_max=2) + clone("b", interleave="true"), order("a-clone", "b-clone")), "interleave"),
+        (
+            cib(
+                ABC + clone("p", promotable="true"),
+                colocation("a", "p-clone", with_rsc_role="Promoted") + location("a", 1, 5) + location("p-clone", 2, 9),
+            ),
+            "the sum decides",
+        ),
+        (cib(agent("a", operations(name="monitor", interval=5, on_fail="stop"))), "on-fail=stop"),
+        (
+            with_node(cib(ABC, more=properties(placement_strategy="balanced")), 1, values("utilization", cpu=1)),
+            "balanced",
+        ),
+        (cib(ABC, colocation("a", "b", -50) + colocation("b", "c", -50)), "if b has to join a"),
         (cib(WEB, location("server", 1)), "(not on NODE1) also applies to ip"),
         (tag("resources", ABC), "without --scope"),
         (cib(ABC, more="<alerts><alert/></alerts>"), "NotifyProgram"),
@@ -248,6 +268,29 @@ def test_long_monitor_timeouts_and_iso_durations_are_kept():
 def test_on_fail_in_the_defaults_is_reported():
     plan = translate(cib(agent("a"), more=tag("op_defaults", values(on_fail="block"))))
     assert any("on-fail=block of monitor" in each for each in plan.untranslated)
+
+
+def test_on_fail_stop_turns_off_restarts_until_the_failure_expires():
+    stops = tag("op", name="start", on_fail="stop") + tag("op", name="monitor", interval=5, on_fail="stop")
+    (resource,) = groups(cib(agent("a", tag("operations", stops) + values(failure_timeout=60))))["a"].resources
+    assert ("0", "60000") == (resource.common["RestartAction"], resource.common["RetryPeriodOnFailure"])
+
+
+def test_settings_without_an_effect_leave_the_import_complete():
+    unused = properties(placement_strategy="balanced", transition_idle_timeout=60)
+    assert [] == translate(cib(agent("a", operations(name="migrate_to", on_fail="block")), more=unused)).untranslated
+
+
+@pytest.mark.parametrize(("pair", "reported"), [(("a", "fence"), False), (("fence", "a"), True)])
+def test_an_order_matters_only_if_a_resource_waits_for_the_fence_device(pair, reported):
+    plan = translate(cib(ABC + '<primitive id="fence" class="stonith" type="fence_xvm"/>', order(*pair)))
+    assert reported == any(each.startswith("rsc_order") for each in plan.untranslated)
+
+
+@pytest.mark.parametrize(("value", "banned"), [("2.5", ["NODE1"]), ("10", ["NODE1"]), ("many", ["NODE1"]), ("2", [])])
+def test_both_values_decide_the_type_of_a_comparison(value, banned):
+    text = with_node(cib(ABC, rule("a", "cores gt 2")), 1, values("instance_attributes", cores=value))
+    assert banned == groups(text)["a"].banned
 
 
 def test_tracing_is_left_out_with_a_note():
