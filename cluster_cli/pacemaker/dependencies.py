@@ -128,6 +128,8 @@ class _Links:
             return
         if groups[0] in reachable(groups[1], self._providers.__getitem__):
             self._plan.report(source, f"{groups[0].name} does not yield to {groups[1].name}, which depends on it")
+        if colocation.score == -INFINITY and any(each.replica in groups[0].resources for each in self._plan.resources):
+            self._plan.report(source, f"{groups[1].name} may displace the primary of {groups[0].name}, not a standby")
         self._classes[source] += 1
         name = source.split()[-1] + (f"#{self._classes[source]}" if self._classes[source] > 1 else "")
         for group in groups:

@@ -42,7 +42,7 @@ def translate_preferences(plan: ImportPlan, constraints: Constraints) -> None:
         if group is provider:
             continue
         if each.score == INFINITY:
-            problem = _influence_problem(constraints, group, provider)
+            problem = _influence_problem(plan, constraints, group, provider)
         else:
             problem = _ranking_problem(plan, each, scores[group], scores[provider], stickiness[group])
         if problem:
@@ -100,12 +100,16 @@ def _set_owners(plan: ImportPlan, group: ImportedGroup, scores: _Scores, stickin
         tell(subject, "preferred owners decide only between replicas with the same promotion score")
 
 
-def _influence_problem(constraints: Constraints, group: ImportedGroup, provider: ImportedGroup) -> str:
+def _influence_problem(
+    plan: ImportPlan, constraints: Constraints, group: ImportedGroup, provider: ImportedGroup
+) -> str:
     """Return how the dependent of a mandatory colocation influences its provider differently here, if it does."""
     if provider.parallel:
         return ""
     if group.parallel and any(score > 0 for each in group.resources for score in each.scores.values()):
         return f"{provider.name} takes on the preferred nodes of the clone {group.name}; in Pacemaker it may not"
+    if any(each.replica in group.resources and plan.group_of(each).preferred for each in plan.resources):
+        return f"{provider.name} ignores the preferred nodes of the primary of {group.name}; in Pacemaker it may not"
     if any(each.score < 0 and each.dependent[0] in group.resources for each in constraints.colocations):
         return f"the anti-colocation of {group.name} may place {provider.name} differently than in Pacemaker"
     return ""

@@ -208,6 +208,14 @@ def test_negative_colocation_becomes_anti_affinity():
             "balanced",
         ),
         (cib(ABC, colocation("a", "b", -50) + colocation("b", "c", -50)), "if b has to join a"),
+        (cib(ABC + clone("p", promotable="true"), colocation("p-clone", "a", "-INFINITY")), "displace the primary"),
+        (
+            cib(
+                ABC + clone("p", promotable="true"),
+                colocation("p-clone", "a") + colocation("b", "p-clone", with_rsc_role="Promoted") + location("b", 1, 5),
+            ),
+            "a ignores the preferred nodes",
+        ),
         (cib(WEB, location("server", 1)), "(not on NODE1) also applies to ip"),
         (tag("resources", ABC), "without --scope"),
         (cib(ABC, more="<alerts><alert/></alerts>"), "NotifyProgram"),
