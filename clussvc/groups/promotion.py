@@ -9,8 +9,10 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Collection, Iterable
+from dataclasses import replace
 
 from clussvc.constraints.availability import Availability, unmet_requirement
+from clussvc.constraints.capacity import Usage, demand
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.instances import possible_nodes, primary_resource_of, replicas_of
@@ -59,12 +61,16 @@ def promotion_obstacle(config: Config, leadership: Resource, node: NodeId) -> st
 
 
 def _blocked_replica(config: Config, replicas: Collection[Resource], node: NodeId) -> str | None:
-    """Return the dependency or node condition that holds back the node's replica while another one is online."""
+    """Return the dependency, condition or limit that holds back the node's replica while another one is online."""
     if all(each.state is not ResourceState.ONLINE for each in replicas):
         return None
-    groups = (config.groups[each.group] for each in replicas)
-    waiting = next((each for each in groups if each.owner == node and (each.waiting or each.released)), None)
-    return None if waiting is None else unmet_requirement(config, waiting, Availability.STARTING)
+    groups = [config.groups[each.group] for each in replicas]
+    idle = [each for each in groups if each.waiting or each.released]
+    if not idle or any(each.owned == node and not each.waiting for each in groups):
+        return None
+    there = replace(idle[0], owner=node)
+    reason = unmet_requirement(config, there, Availability.STARTING)
+    return Usage.running(config, node).shortage(there, node) if reason is None and demand(config, there) else reason
 
 
 def not_a_candidate(config: Config, leadership: Resource, node: NodeId) -> str | None:
