@@ -6,7 +6,7 @@ A check runs no service, so there is nothing to restart and no crash loop to slo
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from clussvc.model.config import Resource
@@ -63,3 +63,9 @@ def decide(resource: Resource, *, alone: bool) -> RestartDecision:
     if alone:
         return RestartDecision(verdict=RestartVerdict.RESTART, because=FAILS_ALONE)
     return RestartDecision(verdict=RestartVerdict.FAIL_OVER, because="its group should fail over")
+
+
+def needs_trial(old: Mapping[str, object], new: Mapping[str, object]) -> bool:
+    """Return whether a change of a check's complete properties could make a passing attempt fail."""
+    names = {*old, *new} - {"Interval", "Fall", "Rise", "StartPeriod", "Timeout"}
+    return any(old.get(name) != new.get(name) for name in names) or int(str(new["Timeout"])) < int(str(old["Timeout"]))

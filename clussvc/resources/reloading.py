@@ -17,8 +17,10 @@ _RELOADS_ONLY: Final[Mapping[str, tuple[str, ...]]] = {
 _RELOADS_ALL_BUT: Final[Mapping[str, tuple[str, ...]]] = {
     "DHCP Service": ("DatabasePath",),
     "File Share": ("ShareName", "Path", "StateFolder"),
+    "Health Check": (),
     "Network Name": ("Name", "DnsSuffix"),
     "NFS Share": ("GracePeriod", "StateFolder"),
+    "Notify Command": (),
     "PgBouncer Control": (),
     "PostgreSQL Reader": ("Folder", "Port", "User"),
     "PostgreSQL Copy": ("Folder", "Port", "User", "KeepMB", "ProgramFolder", "LogFile"),

@@ -13,11 +13,11 @@ from clussvc.model.resources.config_check import Remark
 from clussvc.model.resources.resource_type import complete_private
 from clussvc.model.states import ResourceState
 from clussvc.nlb.config.properties import TYPE_NAME as BALANCING
+from clussvc.resources.check_policy import HEALTH_CHECK, needs_trial
 from clussvc.resources.known_types import find_type
 from clussvc.resources.reloading import needing_restart
 
-_AGENT: Final = "OCF Agent"
-_DECIDED_BY: Final = {"Generic Script": "script", _AGENT: "agent"}
+_DECIDED_BY: Final = {"Generic Script": "script", "OCF Agent": "agent"}
 """The built-in types whose ability to reload depends on a program of the administrator."""
 
 
@@ -39,8 +39,7 @@ def effect_notes(config: Config, desired: Resource, remarks: Mapping[Remark, str
     subject, names = f"Resource {resource.name!r}", ", ".join(changed)
     restart = restart_command(config, resource)
     decider = _DECIDED_BY.get(resource.type, "type" if info.package else "")
-    promoted_agent = resource.type == _AGENT and any(primary_resources_of(config, resource))
-    if Remark.CANNOT_RELOAD in remarks or promoted_agent or (not decider and needing_restart(resource.type, changed)):
+    if Remark.CANNOT_RELOAD in remarks or (not decider and needing_restart(resource.type, changed)):
         undone = all(any(each.awaits_restart_for(name) for each in running) for name in changed)
         unless = " No restart is needed if you have changed it back to the value in use." if undone else ""
         step = "" if Remark.WARNING in remarks else f" To restart it: {restart}"
@@ -52,6 +51,11 @@ def effect_notes(config: Config, desired: Resource, remarks: Mapping[Remark, str
         )
     elif resource.type == REPLICA_TYPE and "Settings" in changed and Remark.RELOADS not in remarks:
         yield from _server_restart_notes(config, resource, remarks)
+    elif resource.type == HEALTH_CHECK and needs_trial(old, new):
+        yield (
+            f"{subject} applies {names} now where the changed check passes. Where it does not, an online check keeps "
+            "the previous values, and status reports that."
+        )
     else:
         yield f"{subject} applies {names} now, without a restart."
 

@@ -15,7 +15,7 @@ from typing import ClassVar, Final
 
 from clussvc.model.errors import ClusterError
 from clussvc.model.states import StateChangeReason
-from clussvc.resources.check_policy import HEALTH_CHECK, INTERVAL_MS
+from clussvc.resources.check_policy import HEALTH_CHECK, INTERVAL_MS, needs_trial
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
 from clussvc.resources.types.base import Resource, ResourceType
 from clussvc.resources.types.health.check import Check, Values
@@ -34,6 +34,8 @@ KINDS: Final[Mapping[str, type[Check]]] = {
 }
 START_PERIOD_MS: Final = 30_000
 HOUR_MS: Final = 3_600_000
+TRIAL_MS_MAX: Final = 20_000
+"""The limit for the first attempt with changed properties, which must end before the reload times out."""
 PROGRESS_S: Final = 0.25
 RESUME_POLL_S: Final = 0.05
 
@@ -91,6 +93,7 @@ class HealthCheck(ResourceType):
         self._decided = threading.Event()
         self._failure = ""
         self._resumes = 0
+        self._in_use: Values = {}
 
     @classmethod
     def check(cls, values: Values) -> Sequence[str]:
@@ -130,8 +133,20 @@ class HealthCheck(ResourceType):
         self.is_alive()
 
     def reload(self, changed: Sequence[str]) -> None:
-        """Continue with the new properties, and count from zero."""
+        """Continue with the new properties, and count from zero.
+
+        A passing check is replaced only by one that passes too, so that a mistake does not fail all nodes at once.
+        """
         self.check_again()
+        values = self._current_values()
+        if values == self._in_use:
+            return  # The rollback of a rejected change.
+        if not self._failure and needs_trial(self._in_use, values):
+            limit_ms = min(int(str(values["Timeout"])), self.resource.pending_timeout_ms // 2, TRIAL_MS_MAX)
+            if failure := self._attempt(_configured({**values, "Timeout": limit_ms})):
+                raise ClusterError("not-alive", f"the changed check does not pass: {failure}")
+        if self._stopping.is_set():
+            return  # Terminated during the attempt.
         self._stopping.set()
         self._stopping = threading.Event()
         self._start_thread()
@@ -157,9 +172,13 @@ class HealthCheck(ResourceType):
     def looks_alive(self) -> bool:
         return not self._failure
 
-    def _start_thread(self) -> None:
+    def _current_values(self) -> Values:
         properties = self.resource.properties
-        check = _configured(complete_private(self.info, {name: properties[name] for name in properties}))
+        return complete_private(self.info, {name: properties[name] for name in properties})
+
+    def _start_thread(self) -> None:
+        self._in_use = self._current_values()
+        check = _configured(self._in_use)
         threading.Thread(target=self._count, args=(check, self._stopping), name="check", daemon=True).start()
 
     def _count(self, check: Check, stopping: threading.Event) -> None:

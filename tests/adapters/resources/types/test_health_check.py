@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from clussvc.model.monitor_messages import BringOnline, OpenResource
+from clussvc.model.monitor_messages import BringOnline, OpenResource, ReloadFailed
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.resources.sdk.probing import can_probe
 from clussvc.resources.types.health.health_check import HealthCheck
@@ -108,7 +108,24 @@ def test_a_hanging_command_is_killed_and_fails(site, invert):
 def test_user_invert_and_reload(site):
     resource = site.online(check(site, "command", "test -w /etc/passwd", User="nobody", Invert=1))
     site.driver.send(OpenResource(spec=replace(resource, private={**resource.private, "User": "root"})))
-    assert "Invert is 1" in site.failure(resource)
+    assert "Invert is 1" in site.driver.wait(ReloadFailed).text
+
+
+@pytest.mark.parametrize("target", ["/nope", "sleep 600"])
+def test_a_changed_check_that_does_not_pass_leaves_the_old_one_running(site, target):
+    broken = site.disk / "broken"
+    resource = site.online(replace(check(site, "command", f"test ! -e {broken}"), pending_timeout_ms=4_000))
+    site.driver.send(OpenResource(spec=replace(resource, private={**resource.private, "Target": target})))
+    assert site.driver.wait(ReloadFailed).last_good == {"Target": resource.private["Target"]}
+    broken.touch()
+    assert site.failure(resource) == "test exited with status 1"
+
+
+def test_a_changed_check_that_passes_replaces_the_old_one(site):
+    resource = scripted(site, "001")
+    site.online(replace(resource, private={**resource.private, "Target": "true"}))
+    site.driver.send(OpenResource(spec=resource))
+    assert site.failure(resource).endswith("attempt 3")
 
 
 @needs(openssl="openssl")
