@@ -26,6 +26,7 @@ _ASSESSED: Final = _DESTRUCTIVE | {
     ("Group", "rebalance"),
     ("Group", "add_dependency"),
     ("Resource", "disable"),
+    ("Node", "set_attributes"),
     ("Group", "offline"),
     ("Resource", "offline"),
     ("Nlb", "control"),

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Set
+from dataclasses import replace
 from typing import Final
 
+from clussvc.constraints.dependencies import all_firm_providers
 from clussvc.global_update.instances import replicas_of, resource_instances
+from clussvc.global_update.object_values import ATTRIBUTE
 from clussvc.insight.outages import Outage
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.records import HistoryEntry
@@ -27,6 +30,7 @@ _VERBS: Final = {
     "node.stopping": "stopped",
 }
 EVENTS: Final = tuple(_VERBS)
+ATTRIBUTES_EVENT: Final = "node.attributes"
 MAINTENANCE_EVENTS: Final = ("cluster.hold", "node.hold", "group.hold")
 _MAINTENANCE_ENDED: Final = " is no longer in maintenance mode"
 _PLACES: Final = re.compile(
@@ -35,8 +39,10 @@ _PLACES: Final = re.compile(
 
 
 def describe_operation(entry: HistoryEntry) -> str:
-    """Describe who requested one of ``EVENTS``, when and why."""
+    """Describe who requested one of ``EVENTS`` or a change of attributes, when and why."""
     record = entry.record
+    if record.name == ATTRIBUTES_EVENT:
+        return f"{format_time(entry.at_ms)}: {record.message}"
     found = _PLACES.match(record.message.removeprefix(f"Group {record.object}"))
     where = found[1] or found[2] if found else ""
     what = f"{_VERBS[record.name]} {record.kind} {record.object}{where}"
@@ -85,3 +91,20 @@ def related_names(config: Config, target: Group | Resource) -> tuple[str, ...]:
     members += [one for each in members for one in (*resource_instances(config, each), *replicas_of(config, each))]
     members += [config.resources[each.instance_of] for each in members if each.instance_of is not None]
     return tuple(dict.fromkeys(name for each in members for name in (each.name, config.groups[each.group].name)))
+
+
+def tested_attributes(config: Config, target: Group | Resource) -> set[str]:
+    """Return the node attributes in the NodeConditions of the target's group and of its firm providers."""
+    group = target if isinstance(target, Group) else config.groups[target.group]
+    conditions = (text for each in (group, *all_firm_providers(config, group)) for text in each.node_conditions)
+    return {re.split("[ !=<>]", text.removeprefix("!"))[0] for text in conditions}
+
+
+def about_attributes(entries: Iterable[HistoryEntry], names: Set[str]) -> Iterator[HistoryEntry]:
+    """Narrow attribute events to these names. Transient attributes are named only in the message."""
+    for entry in entries:
+        record = entry.record
+        changes = tuple(each for each in record.changes if each.name.removeprefix(ATTRIBUTE) in names)
+        listed = record.message.partition(": ")[2].partition(" (")[0].removesuffix(".").split(", ")
+        if changes or (not record.changes and not names.isdisjoint(listed)):
+            yield replace(entry, record=replace(record, changes=changes))

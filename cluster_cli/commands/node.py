@@ -265,6 +265,7 @@ def _attributes(invocation: Invocation, session: Session) -> Screen:
     action, node = invocation.action, invocation.name
     if action.name != "attributes":
         values = _attribute_values(action.argument or "", delete=action.name == "deleteattribute")
+        session.refuse_unconfirmed_risks()
         session.change("Node", "set_attributes", node, values, transient=invocation.has("transient"))
     rows = session.call("Node", "attributes", node)
     table = render.Table(

@@ -38,7 +38,7 @@ from clussvc.insight.timing_findings import timing_findings
 from clussvc.model import reports
 from clussvc.model.config import Group, Network, Node, Resource
 from clussvc.model.errors import ClusterError
-from clussvc.model.records import Selection
+from clussvc.model.records import HistoryEntry, Selection
 from clussvc.model.resources.resource_type import claimed
 from clussvc.model.service_log.lines import format_time
 from clussvc.model.states import ResourceState
@@ -212,6 +212,8 @@ class InsightHandler(Handler):
         names = self._evidence.names(tag_of(type(target)).lower(), [target.name]) if target else ()
         names += tuple(each.name for each in self.config.resources_of(target.id)) if isinstance(target, Group) else ()
         entries = self._evidence.newest(Selection(objects=names, numbered=True, until_ms=at_ms))
+        attributes = self._attribute_events(target, at_ms) if isinstance(target, Group | Resource) else []
+        entries = sorted([*entries, *attributes], key=lambda each: each.cursor)
         failing = [] if at_ms else self._failing(target)
         suspects = self._evidence.suspects(failing[:SHOWN_MAX])
         others = past.by_relevance(past.settings_changed(entries, creations=True), failing, suspects)
@@ -223,11 +225,19 @@ class InsightHandler(Handler):
         if isinstance(target, Group | Resource):
             names += operations.related_names(self.config, target)
         requests = self._evidence.newest(Selection(objects=names, names=operations.EVENTS, until_ms=at_ms))
+        transient = [each for each in attributes if not each.record.changes]
+        requests = sorted([*requests, *transient], key=lambda each: each.cursor)
         requested = [operations.describe_operation(each) for each in reversed(requests) if each.record.author.who]
         return [
             ("", changes or ["The event history records no matching changes."]),
             ("Operations, newest first:", requested[:SHOWN_MAX]),
         ]
+
+    def _attribute_events(self, target: Group | Resource, at_ms: int) -> list[HistoryEntry]:
+        """Return the changes of the node attributes that decide where the target may run."""
+        names = operations.tested_attributes(self.config, target)
+        events = self._evidence.newest(Selection(names=(operations.ATTRIBUTES_EVENT,), until_ms=at_ms)) if names else ()
+        return [*operations.about_attributes(events, names)]
 
     def _failing(self, target: Group | Resource | Node | Network | None) -> list[str]:
         """Return the names of the target's resources that have failed and are not online again."""

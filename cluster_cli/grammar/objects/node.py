@@ -49,7 +49,7 @@ NODE = ObjectSpec(
             "setattribute", "deleteattribute"
         ),
         WAIT.of("drain", "pause", "resume", "start", "stop", "forcecleanup"),
-        YES.of("stop"),
+        YES.of("stop", "setattribute", "deleteattribute"),
         *secret_options(),
         *COMMON,
     ),

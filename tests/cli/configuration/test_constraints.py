@@ -16,7 +16,7 @@ from clussvc.insight.outages import GroupHistory
 from clussvc.metrics.status import health_gauges
 from cluster_cli.commands.configuration import NOTHING_CHANGED
 from tests.cli.configuration.test_restore import APPLICATION, cluster
-from tests.cli.configuration.test_undo import CONFLICT, made
+from tests.cli.configuration.test_undo import CANCELLED, CONFLICT, made
 
 __all__ = ["cluster"]
 
@@ -173,3 +173,20 @@ def test_a_lower_level_is_told_to_upgrade(cluster):
     cluster.access._config = replace(cluster.access.config(), level=1)
     for line in ("group WEB /adddep:DB", "res APP /disable", "node NODE1 /prop Limits=a=1 /whatif", "/rebalance"):
         assert "cluster /upgrade" in cluster(line, status=1306 & 0xFF)
+
+
+def test_an_attribute_change_that_stops_a_group_is_guarded_and_explained(shop):
+    shop("node NODE2 /setattribute:s=ssd", "node NODE2 /setattribute:rack=1", "group DB /prop NodeConditions=s=ssd")
+    for change in ("/setattribute:s=hdd", "/deleteattribute:s", "/setattribute:s=hdd /transient"):
+        assert "DB would stop" in shop(f"node NODE2 {change}", status=CANCELLED)
+    shop("node NODE2 /setattribute:s=hdd /yes", "node NODE2 /setattribute:s=tape /transient")
+    for name in ("DB", "WEB", "SQL"):
+        text = shop(f"explain {name} /changes")
+        assert "hdd" in text and "transient attributes of node NODE2" in text and "rack" not in text
+
+
+def test_a_promotable_agent_applies_timeouts_without_a_restart(cluster):
+    cluster("group R /create", "group R /prop GroupType=parallel")
+    cluster('res AGENT /create /group:R /type:"OCF Agent" /priv Agent=ocf:test:none', "group R /online")
+    cluster("res LEAD /create /group:WEB /type:Leadership /priv Of=AGENT")
+    assert "applies MonitorTimeout now" in cluster("res AGENT /priv MonitorTimeout=9000")
