@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import bz2
+import contextlib
 import io
+import ipaddress
 import re
 import sys
 from collections.abc import Iterator, Sequence
@@ -51,6 +53,12 @@ class _Target:
     level: int = LEVEL_MAX
     unchecked: str = ""
     """Why it cannot check changes in advance."""
+
+    def subnets(self) -> Iterator[ipaddress.IPv4Network | ipaddress.IPv6Network]:
+        """Yield the subnets of the networks whose address and mask are known."""
+        for each in self.session.call("Network", "status") if self.nodes else ():
+            with contextlib.suppress(ValueError):
+                yield ipaddress.ip_network(f"{each['address']}/{each['mask']}", strict=False)
 
     def refusal(self, changes: Sequence[Sequence[Any]]) -> CommandRefused | None:
         """Run the checks of the real import, and change nothing."""
@@ -122,7 +130,7 @@ def _translate(text: str, invocation: Invocation, target: _Target) -> Plan:
             message = "Importing a keepalived.conf needs functional level 2; run 'cluster /upgrade'."
             raise CommandFailed(50, message, "not-supported")
         path = None if invocation.name in (None, "-") else Path(str(invocation.name))
-        return keepalived.translate(text, path, target.nodes, invocation.argument("node"))
+        return keepalived.translate(text, path, target.nodes, invocation.argument("node"), [*target.subnets()])
     converted = formats.to_cib(text)
     if invocation.has("node"):
         raise CommandFailed(87, "/node applies only to a keepalived.conf; leave it out.", "bad-argument")

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from cluster_cli.keepalived.instances import translate_instances
 from cluster_cli.keepalived.keywords import report_unread
-from cluster_cli.keepalived.plan import Plan
+from cluster_cli.keepalived.plan import Plan, Subnets
 from cluster_cli.keepalived.preference import rank_by_priority, rank_by_state
 from cluster_cli.keepalived.syntax import Reader, refusal, short_name
 from cluster_cli.keepalived.virtual_servers import report_virtual_servers
@@ -31,7 +31,13 @@ def is_keepalived(text: str) -> bool:
     return not text.lstrip().startswith("<") and bool(_SIGNATURE.search("\n".join(text.splitlines())))
 
 
-def translate(text: str, path: Path | None = None, cluster_nodes: Sequence[str] = (), node: str | None = None) -> Plan:
+def translate(
+    text: str,
+    path: Path | None = None,
+    cluster_nodes: Sequence[str] = (),
+    node: str | None = None,
+    subnets: Subnets = (),
+) -> Plan:
     """Translate the file of one node. ``path`` is None for standard input. Raises CommandFailed."""
     if node and cluster_nodes and not _named(node, cluster_nodes):
         raise CommandFailed(87, f"There is no node {node}; the nodes are: {', '.join(cluster_nodes)}.", "bad-argument")
@@ -49,11 +55,11 @@ def translate(text: str, path: Path | None = None, cluster_nodes: Sequence[str] 
     ]
     if strangers and len(strangers) == len(survey.conditions):
         raise refusal(*strangers[0])
-    plan = _translate_for(own, text, path)
+    plan = _translate_for(own, text, path, subnets)
     for where, problem in strangers:
         plan.report(where, problem)
     if survey.conditions and cluster_nodes:
-        rank_by_priority(plan, own, {each: _translate_for(each, text, path) for each in cluster_nodes})
+        rank_by_priority(plan, own, {each: _translate_for(each, text, path, subnets) for each in cluster_nodes})
     else:
         rank_by_state(plan, own, cluster_nodes)
     if plan.groups and len(cluster_nodes) == 2:
@@ -61,8 +67,8 @@ def translate(text: str, path: Path | None = None, cluster_nodes: Sequence[str] 
     return plan
 
 
-def _translate_for(node: str, text: str, path: Path | None) -> Plan:
-    root, plan = Reader(node).read(text, path), Plan()
+def _translate_for(node: str, text: str, path: Path | None, subnets: Subnets) -> Plan:
+    root, plan = Reader(node).read(text, path), Plan(subnets=subnets)
     translate_instances(root, plan)
     report_virtual_servers(root, plan)
     report_unread(root, plan)

@@ -103,14 +103,21 @@ def _addresses(instance: Statement, plan: Plan, taken: set[str]) -> Iterator[Pla
             interface, words = words[at + 1], words[:at] + words[at + 2 :]
         if options := " ".join(words).replace("scope global", "").strip():
             plan.report(entry.where, f"{address.ip} is imported without '{options}'")
-        prefix = min(address.network.prefixlen, address.max_prefixlen - 1)
-        if prefix != address.network.prefixlen:
-            plan.note(
-                f"A /{prefix + 1} address gets the prefix length of its interface's subnet, or /{prefix} outside it."
-            )
+        prefix = _prefix_length(address, entry.where, plan)
         kind, length = ("IP Address", "SubnetMask") if address.version == 4 else ("IPv6 Address", "PrefixLength")
         private = {"Address": str(address.ip), length: str(prefix)} | ({"Network": interface} if interface else {})
         yield PlannedResource(name=plan.new_name(f"{instance.value()}-ip"), type=kind, private=private)
+
+
+def _prefix_length(address: ipaddress.IPv4Interface | ipaddress.IPv6Interface, where: str, plan: Plan) -> int:
+    """Return the prefix length with which the address comes online, as far as the nodes' subnets are known."""
+    given, longest = address.network.prefixlen, address.max_prefixlen - 1
+    known = [each.prefixlen for each in plan.subnets if address.ip in each and each.prefixlen <= longest]
+    prefix = max(known, default=min(given, longest))
+    if prefix != given:
+        reason = "like the nodes' subnet" if known else "or that of its interface's subnet if it is in one"
+        plan.note(f"{where}: {address} gets the prefix length {prefix}, {reason}.")
+    return prefix
 
 
 def _depend_on(tracked: Sequence[Tracked], group: PlannedGroup, plan: Plan) -> None:
@@ -124,7 +131,8 @@ def _depend_on(tracked: Sequence[Tracked], group: PlannedGroup, plan: Plan) -> N
         plan.note(f"A weighted check acts only once you start it: cluster group {shlex.quote(each.group)} /online")
         effect = f"{group.name} moves whenever {each.group} fails on its node and passes on another"
         if group.election is not None and not group.election.preempts:
-            plan.report(each.where, f"with nopreempt, keepalived never moves for a weight; here {effect}")
+            remedy = "To prevent that, clear its SoftLocalDependencies."
+            plan.note(f"{each.where}: with nopreempt, keepalived never moves for a weight; here {effect}. {remedy}")
         elif len(soft) > 1:
             plan.report(each.where, f"the weight {each.weight} is not added to the others; all checks count equally")
         else:

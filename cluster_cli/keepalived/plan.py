@@ -5,11 +5,13 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from ipaddress import IPv4Network, IPv6Network
 from typing import Any
 
 from clussvc.model.security.secrets import masked_text
 
 Properties = Mapping[str, str | list[str]]
+Subnets = Sequence[IPv4Network | IPv6Network]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -51,10 +53,12 @@ class Plan:
     groups: list[PlannedGroup] = field(default_factory=list)
     untranslated: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+    subnets: Subnets = ()
+    """The subnets of the cluster's networks, if a cluster could be reached."""
     _names: set[str] = field(default_factory=set)
 
     def report(self, where: str, problem: str) -> None:
-        """Record something that is lost or changes its meaning."""
+        """Record something that is left out, wholly or in part."""
         if (line := f"{where}: {problem}") not in self.untranslated:
             self.untranslated.append(line)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pwd
 import re
 import shlex
+import shutil
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -27,8 +28,10 @@ def command_of(statement: Statement, plan: Plan) -> list[str]:
         raise refusal(statement.where, f"the command cannot be split into words: {str(error).lower()}") from error
     if _SHELL_START.match(line) or command_line_problem(line):
         problem = "the command has shell syntax, which not every keepalived passes to a shell; here it runs in sh -c"
-        plan.report(statement.where, problem)
+        plan.note(f"{statement.where}: {problem}.")
         return ["sh", "-c", line]
+    if argv and shutil.which(argv[0]) is None:
+        plan.note(f"{statement.where}: {argv[0]} is missing or not executable here; install it on every node.")
     return argv
 
 
@@ -50,9 +53,10 @@ def notifications(
     """Translate the notify scripts of an instance or a sync group.
 
     With ``only_weighted`` checks, a master that loses its addresses becomes BACKUP in keepalived, and not FAULT.
+    OnShutdown also runs for a drain, after which the node stays in service, so its state is BACKUP and not STOP.
     """
     failure = "BACKUP" if only_weighted else "FAULT"
-    states = {"OnOnline": "MASTER", "OnOffline": "BACKUP", "OnFailure": failure, "OnShutdown": "STOP"}
+    states = {"OnOnline": "MASTER", "OnOffline": "BACKUP", "OnFailure": failure, "OnShutdown": "BACKUP"}
     is_group = block.keyword == "vrrp_sync_group"
     priority = 0 if is_group else int(block.number("priority", 100))
     found: dict[tuple[bool, str], dict[str, str]] = {}
@@ -61,6 +65,8 @@ def notifications(
         if name == "OnFailure" and specific is None:
             # keepalived runs notify_backup when the fault ends. By then the group is on another node.
             specific = block.last("notify_backup")
+        if name == "OnShutdown":
+            specific = _shutdown_script(specific, block.last("notify_stop"), plan)
         arguments = ["GROUP" if is_group else "INSTANCE", block.value(), state, str(priority)]
         for script, more in ((specific, []), (block.last("notify"), arguments)):
             if script is not None:
@@ -74,3 +80,15 @@ def notifications(
             "Notify scripts run only on a node that gains or loses the addresses. Their processes are killed when the"
             " group leaves: after 5 s, or almost at once on a node that has lost quorum."
         )
+
+
+def _shutdown_script(backup: Statement | None, stop: Statement | None, plan: Plan) -> Statement | None:
+    """Choose between notify_backup and notify_stop for a drain or stop of the node."""
+    if stop is None:
+        return backup
+    if backup is None:
+        plan.note(f"{stop.where}: notify_stop also runs for a drain of the node.")
+        return stop
+    if stop.words() != backup.words():
+        plan.report(stop.where, "notify_stop is left out; notify_backup runs when the node is drained or stopped")
+    return backup

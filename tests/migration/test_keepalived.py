@@ -33,6 +33,10 @@ GUIDE = Guide(
     cleanup=notified(*CUT_OVER)
     + run("NODE1", "cluster group PROXY /offline /wait:60", "cluster group PROXY /online:NODE1 /wait:60")
     + notified(*CUT_OVER, "BACKUP", "MASTER")
+    + run("NODE1", "cluster node drain NODE1 --wait")
+    + notified(*CUT_OVER, "BACKUP", "MASTER", "BACKUP")
+    + run("NODE1", "cluster node resume NODE1 --wait")
+    + run("NODE1 expect=SubnetMask=24", "sed s,/24,, /etc/keepalived/keepalived.conf | cluster import -")
     # Without a healthy node the address is offline, and it starts on the first that recovers.
     + run("NODE3 NODE2 NODE1", "systemctl stop haproxy")
     + run("NODE1 wait expect='(?s)(#.*Failed.*){3}'", "cluster group haproxy")

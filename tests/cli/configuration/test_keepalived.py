@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from ipaddress import ip_network
+
 import pytest
 
 from cluster_cli.keepalived import is_keepalived, translate
@@ -71,7 +73,9 @@ def test_a_sync_group_with_notify_scripts():
     (group,) = planned(SCRIPT + sync + first + instance(name="B", address="192.0.2.51/24")).groups
     *_, specific, general = private(group)
 
-    assert specific == {"User": "nobody", "OnOnline": "/bin/up", "OnOffline": "/bin/down", "OnFailure": "/bin/down"}
+    stops = dict.fromkeys(("OnOffline", "OnFailure", "OnShutdown"), "/bin/down")
+    assert specific == {"User": "nobody", "OnOnline": "/bin/up", **stops}
+    assert general["OnShutdown"] == "/bin/any x GROUP G BACKUP 0"
     assert (general["User"], general["OnFailure"]) == ("root", "/bin/any x GROUP G FAULT 0")
     assert group.resources[-1].needs == ("A-ip", "B-ip")
 
@@ -94,9 +98,8 @@ def test_nopreempt_needs_no_ranking():
         (instance("use_vmac"), "5: use_vmac: addresses use the MAC"),
         (instance("priority 100 nopreempt"), "5: priority has more words"),
         (instance("track_script { gone }"), "5: there is no vrrp_script gone"),
-        (instance("track_interface { eth1 weight 5 }", "nopreempt"), "5: with nopreempt"),
         (instance("track_interface { eth1 weight 5\neth2 weight 9 }"), "5: the weight 5 is not added"),
-        (instance('notify_master "date > /run/x"'), "5: the command has shell syntax"),
+        (instance("notify_stop /bin/a", "notify_backup /bin/b"), "5: notify_stop is left out"),
         (instance("@main priority 200", "@lb1 priority 50"), "5: @main names no node"),
         (instance("@lb1 interface eth7"), "1: VI differs on lb1"),
         (instance(state="BACKUP"), "1: the file does not show which node has the highest priority"),
@@ -147,3 +150,23 @@ def test_includes_are_relative_to_their_file_and_loops_are_refused(tmp_path):
     (parts / "common").write_text("include ../*.conf\n")
     with pytest.raises(CommandFailed, match=r"common:1: including .* forms a loop"):
         translate(main.read_text(), main, NODES)
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (instance("track_interface { eth1 weight 5 }", "nopreempt"), "5: with nopreempt"),
+        (instance('notify_master "date > /run/x"'), "5: the command has shell syntax"),
+        (instance("notify_stop /bin/true"), "5: notify_stop also runs for a drain"),
+        (instance("notify /nope/notify"), "5: /nope/notify is missing"),
+        (SCRIPT + instance("track_script { chk }"), "3: /bin/check is missing"),
+    ],
+)
+def test_remarks_on_translated_lines_are_notes(text, expected):
+    plan = planned(text)
+    assert expected in " ".join(plan.notes) and not plan.untranslated
+
+
+def test_an_address_gets_the_prefix_length_of_the_nodes_subnet():
+    plan = translate(instance(address="192.0.2.50"), subnets=[ip_network("192.0.2.0/24")])
+    assert private(plan.groups[0])[0]["SubnetMask"] == "24"

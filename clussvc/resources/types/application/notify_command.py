@@ -22,7 +22,7 @@ COMMANDS: Final = {
     "OnOnline": "The command for a start. The group does not wait for it. No shell is run.",
     "OnOffline": "The command for a planned stop or move.",
     "OnFailure": "The command for a stop after a failure.",
-    "OnShutdown": "The command for a stop of the cluster service.",
+    "OnShutdown": "The command for a drain of the node or a stop of its cluster service; empty: OnOffline.",
 }
 TIMEOUT_MS: Final = 5_000
 TERMINATE_TIMEOUT_MS: Final = 2_000
@@ -52,7 +52,7 @@ class NotifyCommand(ResourceType):
             ),
         ),
     )
-    suspension_limits = "What its commands have started elsewhere cannot be frozen."
+    suspension_limits = "Its commands may have started a service, for example with systemctl, which would keep running."
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
@@ -106,6 +106,8 @@ class NotifyCommand(ResourceType):
 
     def _notify_stop(self, limit_ms: int) -> None:
         name = _BY_REASON.get(self.resource.reason, "OnFailure")
+        if name == "OnShutdown" and not text_property(self.resource, name):
+            name = "OnOffline"
         if not self._stop_due.acquire(blocking=False) or not text_property(self.resource, name):
             return
         if limit_ms <= 0:

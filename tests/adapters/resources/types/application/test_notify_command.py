@@ -46,3 +46,10 @@ def test_the_command_for_a_lost_lease_runs_and_is_killed(site):
 
 def test_shell_syntax_is_refused():
     assert "no shell is run" in refusal("Notify Command", OnOnline="date > /tmp/master")
+
+
+def test_a_drain_runs_the_offline_command_by_default(site):
+    resource = site.online(site.resource("Notify Command", OnOffline=f"touch {site.disk}/ran"))
+    site.driver.send(TakeOffline(resource=resource.resource, epoch=1, reason=StateChangeReason.SHUTDOWN))
+    site.driver.wait_state(resource, ResourceState.OFFLINE)
+    assert (site.disk / "ran").exists()
