@@ -53,7 +53,10 @@ def _groups(session: Session, names: Sequence[str], wanted: str) -> tuple[WaitSt
 
 def describe_pending(wanted: str, open_: Sequence[str], count: int) -> str:
     """Describe which of several groups have not reached the requested state."""
-    return f"{len(open_)} of {count} groups are not {wanted} yet, {', '.join(open_[:5])} among them."
+    is_, has = ("is", "has") if len(open_) == 1 else ("are", "have")
+    state = f"{has} not moved" if wanted == "move" else f"{is_} not {wanted}"
+    more = f" and {len(open_) - 5} more" if open_[5:] else ""
+    return f"{len(open_)} of {count} groups {state} yet: {', '.join(open_[:5])}{more}."
 
 
 def _progress(group: Mapping[str, Any], wanted: str) -> WaitState:

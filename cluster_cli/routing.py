@@ -2,7 +2,8 @@
 
 A line that the cluster.exe grammar accepts keeps that meaning, whatever its objects are called. Only ``--help`` and
 ``--``, which cluster.exe does not have, select a Linux-style command although the grammar accepts the other words. The
-decision depends on the words alone, never on which clusters or groups exist.
+decision depends on the words alone, never on which clusters or groups exist. The exception is ``rebalance`` with
+options that both syntaxes have: it is the command unless a cluster has that name.
 """
 
 from __future__ import annotations
@@ -11,6 +12,8 @@ import itertools
 from collections.abc import Sequence
 from typing import Final
 
+from clussvc.admin.client import CommandRefused, connect
+from clussvc.model.errors import ClusterError
 from clussvc.model.reports import Report
 from clussvc.model.security.secrets import masked_text
 from cluster_cli import execution, impact, streams
@@ -69,6 +72,9 @@ def run_linux_style(args: Sequence[str]) -> int:
 
 def run_cluster_exe(words: tuple[str, ...], output: str = "text", socket_path: str | None = None) -> int:
     """Run a line of the cluster.exe syntax. If it fails and resembles a Linux-style command, point to that command."""
+    if _means_rebalance(words, socket_path):
+        output_option = () if output == "text" else ("--output", output)
+        return run_linux_style([*words, *output_option, *(("--socket", socket_path) if socket_path else ())])
     as_data = output in ("json", "yaml")
 
     def on_failure(report: Report) -> int | None:
@@ -82,6 +88,24 @@ def run_cluster_exe(words: tuple[str, ...], output: str = "text", socket_path: s
         yaml=output == "yaml",
         on_failure=None if has_options else on_failure,
     )
+
+
+def _means_rebalance(words: Sequence[str], socket_path: str | None) -> bool:
+    """Return whether the line is a valid ``cluster rebalance``, and no cluster named "rebalance" is known."""
+    if not words or words[0] != "rebalance":
+        return False
+    import click
+
+    from cluster_cli.verbs import program
+
+    try:
+        program.parameters(words)
+        connect(words[0], socket_path=socket_path, plain=True).close()
+    except (click.ClickException, CommandRefused):
+        return False
+    except ClusterError as error:
+        return error.code == "unknown-cluster"
+    return False
 
 
 def _answer_mistake(words: Sequence[str], report: Report, socket_path: str | None, *, as_data: bool) -> int | None:

@@ -32,7 +32,7 @@ def node_health(view: LiveView) -> HealthStatus:
     """Return 200 for a member that can act, and 503 otherwise."""
     if can_act(view):
         return HealthStatus(status=HTTPStatus.OK, because="This node is a member and can act.")
-    reason = f" ({view.note})" if view.note else ""
+    reason = f" ({view.note})" if view.note not in ("", "it is stopping") else ""
     return HealthStatus(
         status=HTTPStatus.SERVICE_UNAVAILABLE,
         because=f"This node cannot act{reason}: it is {view.phase.value} and has {view.votes_held} of "

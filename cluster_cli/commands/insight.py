@@ -122,7 +122,7 @@ def describe_consequences(data: Mapping[str, Any]) -> str:
         [
             ("What would happen:", data["steps"]),
             ("Groups that would move:", moves),
-            ("Groups that would lose their node:", stops),
+            ("Groups that would not run on any node:", stops),
             ("Groups that no node could take:", data["blocked"]),
             ("Groups that would move to a node that is not ready for them:", data.get("doubts", [])),
             ("Known failures:", data.get("failed_before", [])),

@@ -267,7 +267,7 @@ class ConfigurationHandler(Handler):
                 raise CannotUndo(cursor, [f"It did not change the configuration: {named[0].record.message}"])
             if len(since) != now.changes - events[0].record.number + 1:
                 raise CannotUndo(cursor, ["This node's event history lacks some later changes; try another node."])
-            found = state_without(now, events, since[len(events) :], check=not resume)
+            found = state_without(now, events, since[len(events) :], cursor=cursor, check=not resume)
             return *self._changes_to_state(found, desired_states=True), events
         except BadDocument as problem:
             raise Refused(CannotUndo(cursor, [f"The reason: {problem}."]).report) from problem

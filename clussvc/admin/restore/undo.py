@@ -112,14 +112,14 @@ def last_change(own: Sequence[HistoryEntry], who: str) -> int | Report:
 
 
 def state_without(
-    config: Config, change: Sequence[HistoryEntry], later: Sequence[HistoryEntry], *, check: bool = True
+    config: Config, change: Sequence[HistoryEntry], later: Sequence[HistoryEntry], *, cursor: int, check: bool = True
 ) -> EarlierState:
     """Return the values that undo the events ``change``. ``later`` are all changes since, oldest first.
 
     Raises CannotUndo. Conflicts are ignored unless ``check`` is set, since the first steps of a large undo look like
-    later changes.
+    later changes. ``cursor`` is the event that the administrator has named.
     """
-    touched, cursor = _follow(change, later), change[0].cursor
+    touched = _follow(change, later)
     if obstacles := [text for each in touched for text in _obstacles(each)]:
         raise CannotUndo(cursor, obstacles)
     present = {(kind, each.name): each for (kind, _), each in config_objects(config).items()}

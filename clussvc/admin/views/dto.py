@@ -70,7 +70,7 @@ def notes_of(view: LiveView, config: Config) -> list[str]:
     if view.phase is NodePhase.MEMBER and view.holds_quorum:
         return describe_all_maintenance(config)[:10]
     phase = "waiting to join" if view.phase is NodePhase.ASKING else view.phase.value
-    reason = f" ({masked_text(view.note)})" if view.note and view.note != f"it is {phase}" else ""
+    reason = f" ({masked_text(view.note)})" if view.note not in ("", f"it is {phase}", "it is stopping") else ""
     if view.holds_quorum:
         return [f"Node {config.node_name(view.node)} is {phase}{reason}."]
     return [

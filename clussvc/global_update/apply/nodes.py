@@ -405,7 +405,8 @@ def pause_node(config: Config, update: PauseNode) -> Result:
     drained = tuple(dict.fromkeys((*node.drained, *update.drained)))
     if node.paused:
         return Accepted(config=with_node(config, replace(node, drained=drained)) if drained != node.drained else config)
-    message = f"Node {node.name} is paused: it keeps its groups and accepts no new ones."
+    effect = " for a drain" if update.drained else ": it keeps its groups and accepts no new ones"
+    message = f"Node {node.name} is paused{effect}."
     return Accepted(
         config=with_node(config, replace(node, paused=True, drained=drained)),
         records=event_records("node.paused", message, kind="node", subject=node.name, node=node.name),

@@ -51,7 +51,7 @@ def _object(scope: dict[str, str | None]) -> tuple[str, str | None]:
 
 
 @click.command("rebalance", cls=Change)
-@flag("--all", "Consider all groups, which is the default. Give it in scripts.", "all_")
+@flag("--all", "Consider all groups, which is the default.", "all_")
 def rebalance(call: Call, all_: bool) -> Screen:
     """Move running groups to better nodes.
 

@@ -7,6 +7,7 @@ import pytest
 from clussvc.model.states import NodePhase
 from cluster_cli import impact
 from cluster_cli.commands.lifecycle import whole_cluster
+from cluster_cli.polling import describe_pending
 from cluster_cli.session import WaitState
 from tests.cli.test_linux_style import access, run
 
@@ -136,10 +137,11 @@ def test_a_shutdown_speaks_of_no_remaining_nodes_and_advises_the_same_syntax(web
     assert web("stop --all --force").output.endswith("run on any node: cluster start --all\n")
 
 
-def test_a_stopping_node_does_not_give_its_state_as_the_reason(run, access, monkeypatch):
-    view = replace(access.view(), phase=NodePhase.STOPPING, note="it is stopping")
+@pytest.mark.parametrize("phase", [NodePhase.STOPPING, NodePhase.STOPPED])
+def test_a_stopping_node_does_not_give_its_state_as_the_reason(run, access, monkeypatch, phase):
+    view = replace(access.view(), phase=phase, note="it is stopping")
     monkeypatch.setattr(access, "view", lambda: view)
-    assert "Note: Node NODE1 is stopping.\n" == run("node list --all").stderr
+    assert f"Note: Node NODE1 is {phase.value}.\n" == run("node list --all").stderr
 
 
 def test_status_shortens_nothing_in_a_pipe_and_names_the_node_of_a_missing_replica(run, access):
@@ -204,3 +206,16 @@ def test_a_move_to_the_owner_reports_that_it_does_not_stop_a_failback(web, acces
     assert before == access.config().group_named("WEB")
     assert not web("group move WEB NODE3").stderr
     assert "failback" not in web("group move WEB NODE3").stderr
+
+
+def test_rebalance_with_an_option_is_the_command_unless_a_cluster_has_that_name(run):
+    for options in ("--wait", "--force", "--force --wait"):
+        assert run(f"rebalance {options}").output == "No move would improve the placement.\n"
+    run("/rename:rebalance")
+    status = run("rebalance --force")
+    assert status.exit_code == 0 and "No move" not in status.output
+
+
+def test_pending_moves_are_described():
+    assert describe_pending("move", ["A"], 2) == "1 of 2 groups has not moved yet: A."
+    assert describe_pending("online", [*"ABCDEF"], 6) == "6 of 6 groups are not online yet: A, B, C, D, E and 1 more."

@@ -221,3 +221,9 @@ def test_below_level_2_the_reason_marks_an_undo_and_the_list_of_owners_stays(sho
     assert shop.resource("APP").possible_owners == (1, 2, 3)
     assert f"undo of change {change})" in shop("events /limit:1")
     assert "was an undo" in shop("/undo:last", status=CONFLICT)
+
+
+def test_a_refusal_names_the_event_that_was_given(shop):
+    cursor = made(shop, "group NEW /create /template:checked-address address=10.0.0.60/24 check=tcp target=80")
+    shop("group NEW /prop Description=later")
+    assert f"Event {cursor} cannot be undone" in shop(f"/undo:{cursor} /yes", status=CONFLICT)
