@@ -10,6 +10,9 @@ from cluster_cli.grammar.syntax import Invocation, Option
 from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_RESOURCE_FAILED, CommandFailed, Session
 
+_STEP_LABELS = {"terminate at last": "final terminate", "end of the monitor": "cleanup"}
+"""Clearer labels for steps whose released names stay in the JSON output."""
+
 
 def run(invocation: Invocation, session: Session) -> Screen:
     """Run the command."""
@@ -48,7 +51,8 @@ def _test_resource(session: Session, name: str, action: Option) -> Screen:
     given = [f"{one.name}={one.text}" for one in action.assignments]
     outcome = json.loads(common.service_program(["trial", "--", name, action.argument or "", *given], quiet=True)[-1])
     lines = render.RESOURCE_TEST.lines(
-        (step["name"], f"{step['took_ms']} ms", step["trouble"] or "passed") for step in outcome["steps"]
+        (_STEP_LABELS.get(step["name"], step["name"]), f"{step['took_ms']} ms", step["trouble"] or "passed")
+        for step in outcome["steps"]
     )
     verdict = "The resource passed the test." if outcome["good"] else "The resource failed the test."
     output = ["", "Its output:", *(f"  {line}" for line in outcome["said"])] if outcome["said"] else []

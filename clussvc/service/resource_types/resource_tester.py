@@ -169,10 +169,10 @@ class _LifecycleTest:
                     self._check_terminate_time(self._stop("terminate", TerminateResource(resource=NAME, epoch=1)))
                     if self._online("online a third time") and self._suspend_and_resume():
                         self._crash()
-            self._stop("final terminate", TerminateResource(resource=NAME, epoch=1))
+            self._stop("terminate at last", TerminateResource(resource=NAME, epoch=1))
             self._monitor.send(CloseResource(resource=NAME))
         finally:
-            with self._step("cleanup") as problem:
+            with self._step("end of the monitor") as problem:
                 if not self._monitor.stop():
                     problem.append("it could not terminate everything")
                 kill_all(tree_of(tuple, *self._markers), limit_ms=2_000)
