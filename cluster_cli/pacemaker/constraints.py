@@ -76,7 +76,9 @@ def read_constraints(cib: Cib, plan: ImportPlan) -> Constraints:
                 promoted = role_of(role) == "promoted" and name in plan.primaries
                 for resource in [plan.primaries[name]] if promoted else plan.resources_by_id.get(name, []):
                     resource.disable()
-            raise Untranslated("there are no tickets here, so its resources are disabled; enable them at one site only")
+            raise Untranslated(
+                "there are no tickets in clussvc, so its resources are disabled; enable them at one site only"
+            )
     _keep_up_during_demotion(plan, found)
     return found
 
@@ -119,7 +121,7 @@ def _ordered_pairs(cib: Cib, element: Element) -> Iterator[tuple[Reference, Refe
     """Yield each action with the one after it, and the set or constraint whose options apply."""
     get = element.get
     if flag(element, "require-all"):
-        raise Untranslated("require-all=true: one online instance satisfies a dependency here")
+        raise Untranslated("require-all=true: one online instance satisfies a dependency in clussvc")
     if "first" in element.attrib:
         action = get("first-action", "start")
         then = expand(cib, get("then", ""), get("then-action", action))
@@ -144,7 +146,7 @@ def _add_order(
     kind = holder.get("kind", element.get("kind", "Mandatory" if read_score(element.get("score", "1")) else "Optional"))
     symmetrical = flag(holder, "symmetrical", default=flag(element, "symmetrical", default=True))
     if kind.casefold() not in ("mandatory", "optional"):
-        raise Untranslated(f"kind={kind} has no equivalent here; SoftDependencies gives a fixed order")
+        raise Untranslated(f"kind={kind} has no equivalent in clussvc; SoftDependencies gives a fixed order")
     mandatory, stops, target = (
         kind.casefold() == "mandatory",
         (first.how in _INVERSE, then.how in _INVERSE),
@@ -157,15 +159,19 @@ def _add_order(
     elif stops == (False, True) and not (mandatory or symmetrical):
         target = found.handovers
     elif any(stops):
-        raise Untranslated("a start and another resource's stop cannot be ordered here")
+        raise Untranslated("a start and another resource's stop cannot be ordered in clussvc")
     if then.name in plan.fences and first.name not in plan.fences and not any(stops):
-        plan.note(label(element), f"{then.name} needs no start here; Pacemaker also uses a device that has not started")
+        plan.note(
+            label(element), f"{then.name} needs no start in clussvc; Pacemaker also uses a device that has not started"
+        )
     elif not {first.name, then.name} <= plan.fences:
         later, earlier = _resolve_pair(plan, then, first, required=mandatory and target is found.orders)
         any_instance = not flag(element, "require-all", default=True)
         target.append(Order(label(element), earlier, later, mandatory, symmetrical, any_instance))
         if all(stops) and symmetrical and mandatory:
-            plan.report(label(element), f"{then.name} cannot start without {first.name} here; in Pacemaker it can")
+            plan.report(
+                label(element), f"{then.name} cannot start without {first.name} in clussvc; in Pacemaker it can"
+            )
 
 
 def _keep_up_during_demotion(plan: ImportPlan, found: Constraints) -> None:

@@ -104,7 +104,7 @@ class _Links:
         if not any(provider.name in group.lists.get(each, ()) for each in implied):
             group.append(kind, provider.name)
         if not all(any(one.depends_on(each) for one in needed) for each in provider.resources):
-            self._plan.note(source, f"{group.name} depends on the whole group {provider.name} here")
+            self._plan.note(source, f"{group.name} depends on the whole group {provider.name} in clussvc")
         return True
 
     def colocate(self, colocation: Colocation) -> None:
@@ -152,7 +152,7 @@ class _Links:
             plan.report(order.source, f"symmetrical=false: {group.name} also stops when {provider.name} stops")
         may_miss = not provider.parallel or plan.has_spares(provider) or plan.has_spares(later)
         if interleaved and may_miss and (group, provider) not in self._colocated:
-            problem = f"{group.name} is placed with {provider.name} here, whereas Pacemaker may leave it stopped"
+            problem = f"{group.name} is placed with {provider.name} in clussvc, whereas Pacemaker may leave it stopped"
             plan.report(order.source, f"{problem} on another node; colocate them or turn off interleave")
         if provider.parallel and not (interleaved or order.any_instance):
             group.append(SOFT, provider.name)  # It needs one instance, but waits for all that are starting.
@@ -179,7 +179,9 @@ class _Links:
         if first.depends_on(then) or any(provider.name in group.lists.get(each, ()) for each in (FIRM, FIRM_LOCAL)):
             return
         action = f"{first.replica.name} is demoted" if first.replica else f"{first.name} has stopped"
-        problem = f"{then.name} may stop before {action}, because the stop order is the reverse of the start order here"
+        problem = (
+            f"{then.name} may stop before {action}, because the stop order is the reverse of the start order in clussvc"
+        )
         self._plan.report(order.source, f"{problem}; make sure that nothing needs {then.name} in the meantime")
 
     def check_handover(self, order: Order) -> None:
@@ -187,4 +189,4 @@ class _Links:
         groups = self._groups(order.then, order.first)
         soft = (each for each in self._constraints.colocations if -INFINITY < each.score < 0)
         if not any(self._groups(each.dependent, each.provider) == groups for each in soft):
-            self._plan.report(order.source, "a stop cannot wait for another resource's start here")
+            self._plan.report(order.source, "a stop cannot wait for another resource's start in clussvc")

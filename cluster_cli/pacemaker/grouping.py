@@ -40,13 +40,15 @@ def form_groups(plan: ImportPlan, constraints: Constraints) -> None:
         elif each.score > 0 and provider.replica:
             # With a mere preference, a database's address would not follow a switchover of the primary.
             plan.merge(group, other)
-            plan.report(each.source, f"{dependent.name} always runs with the primary here, and stops if there is none")
+            plan.report(
+                each.source, f"{dependent.name} always runs with the primary in clussvc, and stops if there is none"
+            )
     for group in plan.groups:
         everything = set().union(*(required[each] for each in group.resources))
         if affected := [each for each in group.resources if each.enabled and required[each] != everything]:
             added = ", ".join(sorted(set().union(*(everything - required[each] for each in affected))))
             names = ", ".join(each.name for each in affected)
-            problem = f"a requirement of some members ({added}) also applies to {names} here"
+            problem = f"a requirement of some members ({added}) also applies to {names} in clussvc"
             plan.report(f"group {group.name}", f"{problem}; split the group if that is not acceptable")
         for leader in (each for each in group.resources if each.replica):
             for member in (each for each in group.resources if leader not in reachable(each, providers.__getitem__)):
@@ -120,7 +122,7 @@ def _check_independent_providers(plan: ImportPlan, providers: _Edges) -> None:
             differ = differ or not _is_placed_between(plan, dependent, one, other)
             restricts = differ if movable(other) else banned(other) - banned(one) - dependent.banned
             if movable(one) and restricts and movable(one).isdisjoint(movable(other)):
-                problem = f"{one.name} is placed with {other.name} here, whereas Pacemaker may separate them"
+                problem = f"{one.name} is placed with {other.name} in clussvc, whereas Pacemaker may separate them"
                 plan.report(dependent.name, f"{problem} and stop {dependent.name}; colocate them too")
                 break
 

@@ -55,7 +55,7 @@ IRRELEVANT: Final = (
     Irrelevant(
         "property",
         "batch-limit node-action-limit load-threshold migration-limit",
-        "independent actions run in parallel here, without this throttle",
+        "independent actions run in parallel in clussvc, without this throttle",
         noted=True,
     ),
     Irrelevant(
@@ -72,12 +72,14 @@ IRRELEVANT: Final = (
         _TRUE,
     ),
     Irrelevant("property", "maintenance-mode", "the groups are created offline in any case", _TRUE, noted=True),
-    Irrelevant("property", "start-failure-is-fatal", "a failed start counts towards RestartThreshold here", noted=True),
+    Irrelevant(
+        "property", "start-failure-is-fatal", "a failed start counts towards RestartThreshold in clussvc", noted=True
+    ),
     Irrelevant("property", "no-quorum-policy", _DEFAULT, ("stop",)),
     Irrelevant(
         "property",
         "no-quorum-policy",
-        "a node without quorum always suspends or stops its groups here, so two nodes need a witness or a quorum disk",
+        "in clussvc a node without quorum runs nothing, so two nodes need a witness or a quorum disk",
         ("ignore", "freeze", "demote"),
         noted=True,
     ),
@@ -87,18 +89,23 @@ IRRELEVANT: Final = (
     Irrelevant(
         "meta",
         "requires",
-        "every resource needs quorum here, and waits for fencing if FencingRequired=1",
+        "every resource needs quorum in clussvc, and waits for fencing if FencingRequired=1",
         ("nothing", "quorum", "fencing"),
         noted=True,
     ),
     Irrelevant(
-        "meta", "multiple-active", "a start is refused here while the service is active on another node", noted=True
+        "meta",
+        "multiple-active",
+        "a start is refused in clussvc while the service is active on another node",
+        noted=True,
     ),
     Irrelevant("parameter", "trace_ra trace_file trace_dir", "agent tracing is left out", noted=True),
     Irrelevant("op", "trace_ra trace_file trace_dir", "agent tracing is left out", noted=True),
     Irrelevant("op", "record-pending", "pending states are always shown"),
     Irrelevant("op", "depth", "the check level is 0 by default", ("0",)),
-    Irrelevant("op", "interval-origin", "monitor intervals count from the start of the resource here", noted=True),
+    Irrelevant(
+        "op", "interval-origin", "monitor intervals count from the start of the resource in clussvc", noted=True
+    ),
     Irrelevant("rsc_colocation", "influence", _DEFAULT, _TRUE),
     Irrelevant("rsc_colocation", "node-attribute", _DEFAULT, ("", "#uname")),
     Irrelevant("resource_set", "ordering", _DEFAULT, ("group",)),

@@ -19,20 +19,20 @@ _CONTAINERS: Final = frozenset(
 )
 """Elements that mean nothing by themselves."""
 _RESOURCES: Final = frozenset({"primitive", "template", "group", "clone", "master", "rsc_defaults"})
-_NO_EQUIVALENT: Final = "it has no equivalent here"
-_UNMANAGED: Final = "the resource is managed here; see 'cluster maintenance on --resource NAME'"
+_NO_EQUIVALENT: Final = "it has no equivalent in clussvc"
+_UNMANAGED: Final = "the resource is managed in clussvc; see 'cluster maintenance on --resource NAME'"
 _ROLES: Final = "roles are assigned with certificates: cluster admincert NAME /role:ROLE"
 _REMEDIES: Final = {
-    "alert": "set the cluster property NotifyProgram or NotifyMail",
+    "alert": "see 'cluster notification set --help'",
     **dict.fromkeys(("acl_role", "acl_target", "acl_group", "enable-acl"), _ROLES),
     "bundle": "create a resource of the type Container manually",
     "allow-migrate": "an OCF agent is stopped and started to move it; the type Virtual Machine migrates live",
     "is-managed": _UNMANAGED,
     "maintenance": _UNMANAGED,
-    "collocated": "the resources of a group stay on one node here; split the group",
+    "collocated": "the resources of a group stay on one node in clussvc; split the group",
     "critical": "set RestartAction=1 if the resource's failure must not move its group",
     "influence": "set RestartAction=1 if the resource's failure must not move its group",
-    "remote-node": "there are no guest nodes here",
+    "remote-node": "there are no guest nodes in clussvc",
     "node-health-strategy": "use a Health Check resource or NodeConditions",
     "shutdown-lock": "see the group property FailoverDelay",
 }

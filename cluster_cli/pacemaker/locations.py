@@ -73,13 +73,13 @@ class _Locations:
         named = subjects(cib, constraint, role) + [Reference(each, role) for each in self._matching(constraint)]
         if named and all(each.name in plan.fences for each in named):
             cib.dismiss(constraint)
-            plan.note(label(constraint), "a fence device has no location here")
+            plan.note(label(constraint), "a fence device has no location in clussvc")
             return
         if not named:
             raise Untranslated("it applies to no resource")
         discovery = constraint.get("resource-discovery", "always")
         if discovery != "always":
-            plan.note(label(constraint), "resource-discovery does not limit the probes before a start here")
+            plan.note(label(constraint), "resource-discovery does not limit the probes before a start in clussvc")
         for reference in (each for each in named if each.name not in plan.fences):
             for element in [*cib.children(constraint, "rule")] or [constraint]:
                 with reporting(cib, plan, constraint):

@@ -48,7 +48,7 @@ def translate_operations(cib: Cib, plan: ImportPlan, layers: list[Element], reso
             values.get("on-fail")
             continue
         if action not in _TIMEOUTS or (interval_ms and action in _AUXILIARY):
-            plan.report(subject, "this action is never run here")
+            plan.report(subject, "this action is never run in clussvc")
             continue
         if role_of(values.get("role")) == "stopped":
             plan.report(subject, "role=Stopped: other nodes are probed only before a start and by 'cluster validate'")
@@ -60,9 +60,9 @@ def translate_operations(cib: Cib, plan: ImportPlan, layers: list[Element], reso
         if action == "monitor" and resource.type == OCF_TYPE:
             timings_ms["MonitorStartDelay"] = max(delay_ms, timings_ms.get("MonitorStartDelay", 0))
         elif delay_ms:
-            plan.report(subject, "start-delay: only the monitor of an OCF agent can be delayed here")
+            plan.report(subject, "start-delay: only the monitor of an OCF agent can be delayed in clussvc")
     if not any(name.endswith("PollInterval") for name in resource.common):
-        plan.note(resource.name, "there is no recurring monitor, but every resource is monitored here")
+        plan.note(resource.name, "there is no recurring monitor, but every resource is monitored in clussvc")
     if resource.type == OCF_TYPE:
         # A start or stop without an operation of its own keeps the agent's advised timeout, if that is longer.
         advised = {_TIMEOUTS[each] for each in ("start", "stop") if each not in configured}
@@ -119,12 +119,14 @@ def _check_on_fail(plan: ImportPlan, resource: ImportedResource, action: str, va
     wanted = values.get("on-fail", "fence" if action == "stop" and fencing else here).casefold()
     if action == "stop" and wanted == "fence":
         plan.note(
-            "stop failures", "the node is not fenced for one; the group stays there until the service has stopped"
+            "stop failures", "clussvc does not fence the node; the group stays there until the service has stopped"
         )
         return
     if wanted == here:
         return
     if action == "stop":
-        plan.report(name, f"on-fail={wanted} of stop: here the group stays on the node until the service has stopped")
+        plan.report(
+            name, f"on-fail={wanted} of stop: in clussvc the group stays on the node until the service has stopped"
+        )
     else:
-        plan.report(name, f"on-fail={wanted} of {action}: a failed resource is restarted here; see RestartAction")
+        plan.report(name, f"on-fail={wanted} of {action}: a failed resource is restarted in clussvc; see RestartAction")

@@ -55,7 +55,9 @@ def _check_replica_scores(plan: ImportPlan, group: ImportedGroup, total: _Scores
         own = {node: replica.scores.get(node, 0) for node in total}
         rest = {node: total[node] - own[node] for node in total}
         if any(own[one] > own[other] and rest[one] < rest[other] for one, other in itertools.permutations(total, 2)):
-            problem = f"{replica.name} prefers other nodes than its primary or a dependent, and the sum decides here"
+            problem = (
+                f"{replica.name} prefers other nodes than its primary or a dependent, and the sum decides in clussvc"
+            )
             plan.report(f"group {group.name}", f"{problem}; check the preferred owners")
 
 
@@ -90,7 +92,9 @@ def _set_owners(plan: ImportPlan, group: ImportedGroup, scores: _Scores, stickin
     if any(moves):
         group.settings["AutoFailbackType"] = "1"
         if not all(moves):
-            plan.report(subject, "stickiness outweighs only some preferences; here it fails back to every better node")
+            plan.report(
+                subject, "stickiness outweighs only some preferences; in clussvc it fails back to every better node"
+            )
         elif len({scores[node] for node in group.preferred}) < len(group.preferred):
             plan.report(subject, "it also fails back between nodes with equal scores; give them different scores")
     for replicas in (plan.group_of(each.replica) for each in group.resources if each.replica):
@@ -122,9 +126,11 @@ def _ranking_problem(plan: ImportPlan, colocation: Colocation, own: _Scores, oth
     if score > 0 and not provider.parallel:
         return f"{group.name} prefers the node of {provider.name} when it is placed, but does not follow its moves"
     if score > -INFINITY and _runs_everywhere(group, own):
-        return f"{group.name} runs on all its nodes here, even next to {provider.name}" if score < 0 else ""
+        return f"{group.name} runs on all its nodes in clussvc, even next to {provider.name}" if score < 0 else ""
     if score > -INFINITY and abs(score) <= spread + stickiness:
-        return f"here it outweighs the location scores and the stickiness of {group.name}; in Pacemaker it does not"
+        return (
+            f"in clussvc it outweighs the location scores and the stickiness of {group.name}; in Pacemaker it does not"
+        )
     classes = [
         each for name in ("AntiAffinityClassNames", "StrictAntiAffinity") for each in provider.lists.get(name, ())
     ]

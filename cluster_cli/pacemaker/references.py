@@ -63,13 +63,13 @@ def resolve(plan: ImportPlan, reference: Reference) -> list[ImportedResource]:
     """Return the resources that a reference became. Raises Untranslated."""
     name, how = reference.name, role_of(reference.how)
     if name in plan.fences:
-        raise Untranslated(f"{name} is a fence device, which is not a resource here")
+        raise Untranslated(f"{name} is a fence device, which is not a resource in clussvc")
     if name not in plan.resources_by_id:
         raise Untranslated(f"{name} was not translated")
     if how in ("started", "start", "stop"):
         return plan.resources_by_id[name]
     if how not in ("promoted", "promote", "demote"):
-        raise Untranslated(f"the role or action {reference.how} has no equivalent here")
+        raise Untranslated(f"the role or action {reference.how} has no equivalent in clussvc")
     if name not in plan.primaries:
         raise Untranslated(f"{name} is not promotable")
     return [plan.primaries[name]]

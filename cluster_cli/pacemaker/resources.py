@@ -9,7 +9,7 @@ import itertools
 from typing import Final, NamedTuple
 from xml.etree.ElementTree import Element
 
-from clussvc.model.resources.ocf_agents import INSTANCE, OCF_TYPE, RUN_UNPROMOTED, unsupported_reason
+from clussvc.model.resources.ocf_agents import INSTANCE, OCF_TYPE, RUN_UNPROMOTED, agent_type, unsupported_reason
 from clussvc.model.settings import INSTANCES_MAX
 from cluster_cli.pacemaker.capacity import read_utilization
 from cluster_cli.pacemaker.cib import INFINITY, Cib, flag, label, role_of, score_of
@@ -49,10 +49,24 @@ def translate_resources(cib: Cib, plan: ImportPlan) -> None:
             resource.disable()
     if unlimited := [each for each in plan.resources if not each.replica and "RestartThreshold" not in each.common]:
         subject = unlimited[0].name if len(unlimited) == 1 else f"{len(unlimited)} resources"
-        plan.note(subject, "migration-threshold sets no limit; here a group fails over after 3 restarts")
+        plan.note(subject, "Pacemaker restarts without a limit; clussvc fails the group over after 3 restarts")
+    _compare_resources(plan)
     for section in () if plan.resources else (defaults, cib.root.find("op_defaults")):
         if section is not None:
             cib.dismiss(section)
+
+
+def _compare_resources(plan: ImportPlan) -> None:
+    """Note fail counts that expire only in clussvc, and report agents that cannot replicate as configured."""
+    expiring = [each for each in plan.resources if each.common.get("RestartThreshold") not in (None, 0, "0")]
+    if names := [each.name for each in expiring if "RestartPeriod" not in each.common]:
+        subject = names[0] if len(names) == 1 else f"{len(names)} resources"
+        plan.note(
+            subject, "without failure-timeout, failures count for ever; in clussvc, for 15 minutes (RestartPeriod)"
+        )
+    for resource in plan.resources:
+        if agent_type(resource.private) == "pgsqlms" and "promotable=true" not in resource.meta:
+            plan.report(resource.name, "the agent pgsqlms works only in a promotable clone; add the clone to the file")
 
 
 class _ResourceTranslator:
@@ -139,7 +153,7 @@ class _ResourceTranslator:
         if flag(meta, "ordered") and most > 1:
             plan.report(label(element), "ordered=true: the instances of a parallel group start at the same time")
         if self._number(name, meta, "clone-min") > 1:
-            plan.report(label(element), "clone-min: one online instance satisfies a dependency here")
+            plan.report(label(element), "clone-min: one online instance satisfies a dependency in clussvc")
         notify = flag(meta, "notify")
         for resource in resources:
             if resource.type == OCF_TYPE and (notify or promotable):
@@ -154,13 +168,13 @@ class _ResourceTranslator:
         if inner.tag == "group":
             raise Untranslated("a Leadership promotes one resource, not a group")
         if 1 < promoted < instances:
-            raise Untranslated("either exactly one replica is promoted here, or all of them")
+            raise Untranslated("either exactly one replica is promoted in clussvc, or all of them")
         definition = self._layers(inner)[0]
         if definition.get("class") != "ocf":
             raise Untranslated("only an OCF agent can be promoted")
         if (agent := definition.get("type")) in RUN_UNPROMOTED:
             remedy = "; use the template postgresql-ha" if agent == "pgsql" else ""
-            raise Untranslated(f"the agent {agent} is never promoted here{remedy}")
+            raise Untranslated(f"the agent {agent} is never promoted in clussvc{remedy}")
 
     def _primary(self, replica: ImportedResource, promoted: int) -> ImportedResource:
         """Return the resource that represents the promoted role."""
@@ -210,9 +224,9 @@ class _ResourceTranslator:
         elif kind in _SERVICES:
             resource = ImportedResource(name=name, type="Generic Service", private={"ServiceName": agent})
             if kind != "systemd":
-                self._plan.note(name, "the service runs through systemd here, which must have a unit for it")
+                self._plan.note(name, "the service runs through systemd in clussvc, which must have a unit for it")
         else:
-            raise Untranslated(f"the class {kind} has no equivalent here")
+            raise Untranslated(f"the class {kind} has no equivalent in clussvc")
         resource.uses = read_utilization(self._cib, self._plan, name, settings.utilization)
         translate_operations(self._cib, self._plan, layers, resource)
         self._translate_meta(settings.meta, resource)
@@ -230,7 +244,7 @@ class _ResourceTranslator:
         resource.priority = self._number(name, meta, "priority")
         resource.stickiness = self._number(name, meta, "resource-stickiness")
         if resource.stickiness < 0:
-            self._plan.report(name, "a negative resource-stickiness has no equivalent here")
+            self._plan.report(name, "a negative resource-stickiness has no equivalent in clussvc")
         role = role_of(meta.get("target-role"))
         if role == "unpromoted":
             self._unpromoted.add(resource)

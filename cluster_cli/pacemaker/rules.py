@@ -93,7 +93,7 @@ def read_rule(element: Element) -> Rule:
         elif child.tag == "expression":
             parts.append(_read_expression(child))
         else:
-            raise Untranslated(f"its rule has a {child.tag}, and only node attributes can be tested here")
+            raise Untranslated(f"its rule has a {child.tag}, and only node attributes can be tested in clussvc")
     combination = element.get("boolean-op", "and").casefold()
     if not parts or combination not in ("and", "or"):
         raise Untranslated("its rule is empty, or has an unknown boolean-op")

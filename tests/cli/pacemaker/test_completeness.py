@@ -91,7 +91,7 @@ def test_anything_unknown_is_passed_on_or_reported(name, kind):
 def test_a_shared_set_is_tracked_for_each_use():
     shared = values("instance_attributes", x=1).replace(">", ' id="shared">', 1)
     service = '<primitive id="b" class="systemd" type="b"><instance_attributes id-ref="shared"/></primitive>'
-    assert ["b: x=1: it has no equivalent here"] == translate(cib(agent("a", shared) + service)).untranslated
+    assert ["b: x=1: it has no equivalent in clussvc"] == translate(cib(agent("a", shared) + service)).untranslated
 
 
 def test_the_reference_lists_everything_that_is_ignored():

@@ -168,7 +168,7 @@ def test_negative_colocation_becomes_anti_affinity():
         (cib(ABC, '<rsc_location rsc="a"><rule score="1"><date_expression/></rule></rsc_location>'), "its rule"),
         (cib(ABC, '<rsc_ticket id="t" rsc="a"/>'), "rsc_ticket t"),
         (cib(agent("g", kind="controld")), "lock manager"),
-        (cib(agent("a", values(is_managed="false"))), "is managed here"),
+        (cib(agent("a", values(is_managed="false"))), "is managed in clussvc"),
         (cib(agent("a", values("instance_attributes", agent="x"))), "agent=x"),
         (cib(agent("a", operations(name="start", timeout="soon"))), "not a duration"),
         (cib(agent("a", operations(name="monitor", interval=5, role="Stopped"))), "role=Stopped"),
@@ -218,7 +218,7 @@ def test_negative_colocation_becomes_anti_affinity():
         ),
         (cib(WEB, location("server", 1)), "(not on NODE1) also applies to ip"),
         (tag("resources", ABC), "without --scope"),
-        (cib(ABC, more="<alerts><alert/></alerts>"), "NotifyProgram"),
+        (cib(ABC, more="<alerts><alert/></alerts>"), "notification set"),
     ],
     ids=lambda each: "" if each.startswith("<") else each,
 )
