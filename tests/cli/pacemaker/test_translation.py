@@ -396,3 +396,16 @@ def test_reports_hide_secrets():
     text = with_node(cib(agent("a", values(password="hunter2"))), 1, values("instance_attributes", password="hunter2"))
     plan = translate(text)
     assert plan.untranslated and "hunter2" not in repr([*plan.lines(), plan.data()])
+
+
+def test_fail_count_that_never_expires_gets_a_note():
+    for more, noted in (({}, True), ({"failure_timeout": "60s"}, False)):
+        notes = translate(cib(agent("a", values(migration_threshold=3, **more)))).notes
+
+        assert any("failures count for ever" in each for each in notes) is noted
+
+
+def test_pgsqlms_outside_a_promotable_clone_is_reported():
+    (sentence,) = translate(cib(agent("db", kind="pgsqlms"))).untranslated
+
+    assert "only in a promotable clone" in sentence
