@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from clussvc.model.levels import LEVEL_MAX
+from cluster_cli.pacemaker.agent_state import drop_agent_state
 from cluster_cli.pacemaker.capacity import translate_capacity, translate_priorities
 from cluster_cli.pacemaker.cib import read_cib
 from cluster_cli.pacemaker.constraints import read_constraints
@@ -29,6 +30,7 @@ def translate(text: str, cluster_nodes: Sequence[str] = (), level: int = LEVEL_M
     """Translate a CIB for a cluster with these nodes (if known) and this functional level. Raises CommandFailed."""
     cib, plan = read_cib(text), ImportPlan(level=level)
     translate_nodes(cib, plan, cluster_nodes)
+    drop_agent_state(plan)
     translate_resources(cib, plan)
     translate_locations(cib, plan)
     constraints = read_constraints(cib, plan)

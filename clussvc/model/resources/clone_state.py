@@ -37,6 +37,17 @@ class Notification:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class DataPosition:
+    """How far the data of a stopped instance had advanced."""
+
+    timeline: int
+    is_primary: bool
+    lsn: int
+    promotion: int
+    """The clone's latest promotion when this was read. A later one outdates it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Member:
     """What one instance publishes in a transient attribute of its node."""
 
@@ -49,6 +60,10 @@ class Member:
     sent: Notification | None = None
     handled: tuple[str, ...] = ()
     """The ids of the current notifications that this instance has dealt with."""
+    pacemaker_s: int = 0
+    """The Unix time of Pacemaker's last change on the node before this run, or 0."""
+    position: DataPosition | None = None
+    """For pgsqlms, the position before the start."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,7 +77,7 @@ class CloneState:
     stopping: tuple[int, ...]
     """The members that are stopping or about to."""
     promotions: dict[int, int]
-    """The sequence number of each node's latest promotion. It survives the loss of the node."""
+    """The Unix time of each node's latest promotion, raised to keep their order. It survives the loss of the node."""
 
     def having(self, *roles: Role) -> tuple[int, ...]:
         """Return the nodes whose instance has one of the roles."""
@@ -72,6 +87,21 @@ class CloneState:
     def last_promoted(self) -> int | None:
         """The node on which the latest promotion began."""
         return max(self.promotions, key=self.promotions.__getitem__, default=None)
+
+    @property
+    def latest_promotion(self) -> int:
+        """The highest value in ``promotions``, or 0."""
+        return max(self.promotions.values(), default=0)
+
+    @property
+    def pacemaker_s(self) -> int:
+        """The Unix time of Pacemaker's last change on any member's node, or 0."""
+        return max((each.pacemaker_s for each in self.members.values()), default=0)
+
+    @property
+    def is_cold(self) -> bool:
+        """Whether the last primary is unknown: this cluster has promoted none, or Pacemaker has run since."""
+        return self.latest_promotion <= self.pacemaker_s and not self.having(Role.PROMOTED)
 
 
 def member_attribute(resource: str) -> str:
@@ -84,7 +114,13 @@ def promotion_attribute(resource: str) -> str:
     return f"{INTERNAL_PREFIX}promotion-{resource}"
 
 
+def pacemaker_attribute(resource: str) -> str:
+    """Return the name of the permanent attribute with the last change of Pacemaker that the node's instance knows."""
+    return f"{INTERNAL_PREFIX}pacemaker-{resource}"
+
+
 def is_orphaned(attribute: str, resources: Container[str]) -> bool:
     """Return whether the attribute holds the state of a clone that is not among these resource ids."""
-    resource = attribute.removeprefix(promotion_attribute("")).removeprefix(member_attribute(""))
+    resource = attribute.removeprefix(promotion_attribute("")).removeprefix(pacemaker_attribute(""))
+    resource = resource.removeprefix(member_attribute(""))
     return resource != attribute and resource not in resources

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import contextlib
 import threading
+import time
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
 from clussvc.linux.syscalls import monotonic_ms
+from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.clone_state import CloneState, Notification, Role
+from clussvc.model.resources.clone_state import CloneState, DataPosition, Notification, Role
 from clussvc.model.resources.ocf_agents import INFINITY, describe_score
 from clussvc.model.resources.replicas import Primary, ReplicaStatus
 from clussvc.resources.types.base import Finished, Resource
-from clussvc.resources.types.ocf import clones, paf
+from clussvc.resources.types.ocf import clones, cold_start, paf
 from clussvc.resources.types.ocf import program as ocf
 from clussvc.resources.types.ocf.actions import AgentActions, reporting_progress
 from clussvc.resources.types.ocf.peers import Peers, announcement
@@ -58,8 +60,9 @@ class Lifecycle:
 
     def start(self) -> None:
         """Start the service, unpromoted."""
+        self._expire_score(adopted=False)
         if self._peers is not None:
-            self._peers.register()
+            self._peers.register(self._position(self._peers))
         with self._announced("start") as variables:
             role = self._recover()
             self._actions.require_success("start", variables)
@@ -70,6 +73,7 @@ class Lifecycle:
         """Take over a running service in its present role, without any action."""
         self._promoted, self._upstream = promoted and self._meta.promotable, None
         self._unclaimed = self._promoted and not self._meta.promotes_all
+        self._expire_score(adopted=True)
         if self._peers is not None:
             self._peers.register()
         self._activate(Role.PROMOTED if self._promoted else Role.UNPROMOTED)
@@ -102,11 +106,42 @@ class Lifecycle:
         if self._peers is None or actions.agent.type != paf.AGENT:
             return Role.UNPROMOTED
         state = self._peers.state()
-        last = state.last_promoted
+        last = None if state.is_cold else state.last_promoted
         if actions.found_crash:
             successor = "" if last is None or last == state.node else state.names[last]
             paf.recover(self._resource, actions.environment, actions.timeout_ms("start"), successor=successor)
         return Role.RECOVERING if last == state.node or paf.is_primary(actions.environment) else Role.UNPROMOTED
+
+    # --- Cold start ---------------------------------------------------------------------------------------------------
+
+    def _expire_score(self, *, adopted: bool) -> None:
+        if self._meta.promotable and (link := self._actions.link) is not None:
+            clone = self._resource.id.partition(INSTANCE_SIGN)[0]
+            cold_start.expire_score(link, clone, self._actions.instance, adopted=adopted)
+
+    def _position(self, peers: Peers) -> DataPosition | None:
+        if self._actions.agent.type != paf.AGENT:
+            return None
+        return paf.position(self._resource, self._actions.environment, peers.state().latest_promotion)
+
+    def _compare_data(self) -> str:
+        """In a cold start of pgsqlms, set the score by the data. Return why this instance is no candidate, or ""."""
+        actions = self._actions
+        if self._peers is None or actions.link is None or actions.agent.type != paf.AGENT:
+            return ""
+        state = self._peers.state()
+        if self._promoted and not self._unclaimed and state.latest_promotion <= state.pacemaker_s:
+            self._peers.record_promotion(_next_promotion(state))  # This primary has outlasted Pacemaker.
+        newest = cold_start.newest_nodes(state, self._resource.instances) if state.is_cold else [state.node]
+        if isinstance(newest, str):
+            obstacle = newest
+            self._resource.raise_warning(_NO_SCORE_KEY, f"no instance is promoted, because {obstacle}")
+        else:
+            obstacle = "" if state.node in newest else "another instance has newer data"
+            self._resource.clear_warning(_NO_SCORE_KEY)
+        if state.is_cold:
+            cold_start.set_candidate(actions.link, actions.instance, is_candidate=not obstacle)
+        return obstacle
 
     # --- Roles --------------------------------------------------------------------------------------------------------
 
@@ -122,6 +157,7 @@ class Lifecycle:
         # Report a changed score at once, so that the planner does not act on the one from before the last poll.
         if self._meta.promotable and self._resource.copies:
             with contextlib.suppress(ClusterError):
+                self._compare_data()
                 if (score := self.score) != self._reported_score:
                     self._reported_score = score
                     self._resource.tell_standings([ReplicaStatus(node=self._resource.node_name, fitness=score)])
@@ -137,6 +173,8 @@ class Lifecycle:
     def promotion_obstacle(self) -> str:
         """Return why the agent refuses a promotion now, or "". Runs ``monitor``, which sets the score."""
         self.monitor()
+        if obstacle := self._compare_data():
+            return obstacle
         if (score := self.score) < 0:
             return f"the agent {self._actions.agent} has {describe_score(score)}{self._actions.unanswered()}"
         if self._peers is not None and (primary := _primary(self._peers.state())) is not None:
@@ -180,7 +218,7 @@ class Lifecycle:
             yield
             return
         state = self._peers.state()
-        self._peers.record_promotion(max(state.promotions.values(), default=0) + 1)
+        self._peers.record_promotion(_next_promotion(state))
         try:
             yield
         except ClusterError:
@@ -253,7 +291,7 @@ class Lifecycle:
             promotes = operation == "promote"
             for _ in range(ANNOUNCEMENTS_MAX):
                 state = self._peers.await_stops(limit_ms if promotes else 0)
-                notification = announcement(state, operation, self._resource.instances)
+                notification = announcement(state, operation)
                 self._show_primary(_primary(state))
                 self._peers.send(notification, limit_ms)
                 if not promotes or {*notification.active} <= {*self._peers.state().having(*Role)}:
@@ -286,6 +324,10 @@ class Lifecycle:
         if self._meta.promotable and not self._meta.promotes_all:
             with self._files_lock:
                 clones.publish_primary(self._actions.shims, self._actions.instance, primary)
+
+
+def _next_promotion(state: CloneState) -> int:
+    return max(state.latest_promotion + 1, state.pacemaker_s + 1, int(time.time()))
 
 
 def _primary(state: CloneState) -> Primary | None:

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.clone_state import DataPosition
 from clussvc.resources.types.base import Resource
 
 AGENT: Final = "pgsqlms"
@@ -72,6 +73,23 @@ def recover(resource: Resource, environment: Mapping[str, str], limit_ms: int, *
         result = resource.run(command, limit_ms=limit_ms, user=environment.get("OCF_RESKEY_system_user", "postgres"))
         if result.status:
             raise ClusterError("agent-failed", f"crash recovery of {data} failed: {result.output[-500:]}")
+
+
+def position(resource: Resource, environment: Mapping[str, str], promotion: int) -> DataPosition | None:
+    """Read the stopped server's position from its control file. Return None if that fails."""
+    program = Path(environment.get("OCF_RESKEY_bindir", "/usr/bin"), "pg_controldata")
+    command = ["env", "LC_ALL=C", str(program), str(_data_directory(environment))]
+    output = resource.run(command, user=environment.get("OCF_RESKEY_system_user", "postgres")).output
+    timelines = re.findall(r"(?:checkpoint's TimeLineID|ending loc's timeline): *(\d+)", output)
+    locations = re.findall(r"(?:Latest checkpoint|recovery ending) location: *([0-9A-F]+)/([0-9A-F]+)", output)
+    if not timelines or not locations:
+        return None
+    return DataPosition(
+        timeline=max(map(int, timelines)),
+        is_primary=is_primary(environment) and not re.search(r"cluster state:.* in (archive )?recovery", output),
+        lsn=max(int(high, 16) << 32 | int(low, 16) for high, low in locations),
+        promotion=promotion,
+    )
 
 
 def _pgdata(environment: Mapping[str, str]) -> str:

@@ -18,11 +18,13 @@ from typing import Any, Final
 
 import msgspec
 
+from clussvc.linux.host import pacemaker
 from clussvc.linux.syscalls import monotonic_ms
 from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.clone_state import (
     CloneState,
+    DataPosition,
     Member,
     Notification,
     Role,
@@ -55,9 +57,9 @@ class Peers:
         reply = self._link.request("clone", self._clone, msgspec.json.encode(known).decode(), str(wait_ms))
         return msgspec.json.decode(reply or "", type=CloneState)
 
-    def register(self) -> None:
+    def register(self, position: DataPosition | None = None) -> None:
         """Replace what an earlier run has left, and wait until the log shows this instance as starting."""
-        self._publish()
+        self._publish(pacemaker_s=pacemaker.last_change_s(), position=position)
         self._resource.wait_until(lambda: (state := self.state()).node in state.members, every_ms=20)
 
     def activate(self, role: Role, deliver: Deliver | None) -> None:
@@ -127,17 +129,17 @@ class Peers:
                 self._left.wait(RETRY_MS / 1000)
 
 
-def announcement(state: CloneState, operation: str, instances: int = 0) -> Notification:
+def announcement(state: CloneState, operation: str) -> Notification:
     """Return the pre-notification of an action.
 
     Pacemaker demotes the old primary and promotes the new one in one transition, and agents recognize a switchover by
     that. Here they are separate steps, so a promotion names the previous primary if that is still active. A
-    restarted primary names itself, as in Pacemaker's recovery. Before the first promotion, that needs all ``instances``
-    to be active, and no other to have been a primary.
+    restarted primary names itself, as in Pacemaker's recovery. So does the instance of pgsqlms that is chosen in a cold
+    start, because the agent's election compares received WAL, which a restart resets.
     """
     last, recovering = state.last_promoted, state.having(Role.RECOVERING)
-    if last is None and recovering == (state.node,) and len(state.having(*Role)) == instances:
-        last = state.node
+    if state.is_cold and any(each.position for each in state.members.values()):
+        last, recovering = state.node, (state.node,)
     former = (*state.having(Role.DEMOTED), *(each for each in recovering if each == state.node))
     demoted = tuple(each for each in former if each == last and operation == "promote")
     promoted = (*state.having(Role.PROMOTED), *demoted)
