@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from clussvc.constraints.dependencies import all_firm_providers, firm_providers, instances_or_self, is_wanted
 from clussvc.global_update.instances import possible_nodes, primary_resources_of, replicas_of
-from clussvc.groups.probing import ADOPT_RUNNING, ProbeResults, adopts
+from clussvc.groups.probing import ADOPT_RUNNING, ProbeResults, adopts, probed_on
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
@@ -44,11 +44,15 @@ class Adoption:
     problems: list[str] = field(default_factory=list)
     unprotected: list[str] = field(default_factory=list)
     """The groups that are not in maintenance mode, and might be moved while others are still being adopted."""
+    pacemaker: list[str] = field(default_factory=list)
+    """The nodes on which Pacemaker is running. Nothing may be started while there are any."""
+    waits_for_fencing: bool = False
+    """Whether a failover from any node waits until that node is fenced."""
 
 
 def plan_adoption(config: Config, groups: Sequence[Group], answers: ProbeResults) -> Adoption:
     """Plan the adoption of these offline groups, whose resources were probed."""
-    found = Adoption()
+    found = Adoption(waits_for_fencing=config.fencing_required and all(map(config.fence_devices_of, config.nodes)))
     nodes = {
         group.id: sorted({node for each in config.resources_of(group.id) for node in _active(config, each, answers)})
         for group in groups
@@ -96,6 +100,10 @@ def _partners(config: Config, group: Group, answers: ProbeResults) -> Iterator[G
 
 def _probe_problems(config: Config, group: Group, answers: ProbeResults) -> Iterator[str]:
     for resource in config.resources_of(group.id):
+        results = [answers.get(node, {}).get(resource.id) for node in probed_on(config, resource)]
+        skipped = [each.text for each in results if each is not None and each.evidence is Evidence.SKIPPED]
+        if skipped and len(skipped) == len(results):
+            yield f"{resource.name} could not be probed on any node: {skipped[0]}. Fix that, or delete the resource."
         for node, found in answers.items():
             if (activity := found.get(resource.id)) is not None and activity.evidence is Evidence.UNKNOWN:
                 where, detail = config.node_name(node), activity.text.rstrip(".")

@@ -37,6 +37,8 @@ class Conflict:
     """The resource's group, set only if the service is certainly active."""
     replaceable: bool = False
     """Whether the group could still be started on the node where the service is active."""
+    adoptable: bool = False
+    """Whether ``cluster /adopt`` could take the service over."""
 
 
 def being_started(before: Config, after: Config) -> list[Resource]:
@@ -81,6 +83,12 @@ def probed_on(config: Config, resource: Resource) -> list[NodeId]:
 def is_exclusive(config: Config, resource: Resource) -> bool:
     """Return whether the resource, or its primary role, may be active on one node only."""
     return not config.groups[resource.group].parallel or any(primary_resources_of(config, resource))
+
+
+def is_limited(config: Config, resource: Resource) -> bool:
+    """Return whether a service outside the cluster could be one too many, so that the resource must be probed."""
+    limit = config.groups[resource.group].max_instances
+    return is_exclusive(config, resource) or 0 < limit < len(probed_on(config, resource))
 
 
 def probe_for(config: Config, resource: Resource, node: NodeId) -> ResourceProbe | None:
@@ -165,8 +173,11 @@ def _conflict(config: Config, resource: Resource, node: NodeId, activity: Activi
     remedy = f"Stop it on {name} and make sure that it does not start at boot."
     group = config.groups[resource.group]
     may_own = all(node in probed_on(config, each) for each in config.resources_of(group.id))
-    replaceable = activity.replaceable and may_own and not group.parallel and not managed_on(config, resource)
-    return Conflict(node=name, text=text, remedy=remedy, blocks=True, group=group.id, replaceable=replaceable)
+    adoptable = activity.replaceable and may_own and not managed_on(config, resource)
+    replaceable = adoptable and not group.parallel
+    return Conflict(
+        node=name, text=text, remedy=remedy, blocks=True, group=group.id, replaceable=replaceable, adoptable=adoptable
+    )
 
 
 def _targets(config: Config, resource: Resource) -> set[NodeId | None]:

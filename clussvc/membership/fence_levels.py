@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+from collections.abc import Iterator
 
 from clussvc.model.config import Config, FenceDevice
 from clussvc.model.ids import NodeId
@@ -22,3 +23,15 @@ def disabled_devices(config: Config, node: NodeId) -> list[FenceDevice]:
 def is_fenced_when_lost(config: Config, node: NodeId) -> bool:
     """Return whether the loss of the node starts fencing, or a wait for it. Disabled devices still cause the wait."""
     return bool(config.fence_devices_of(node) if config.fencing_required else fence_levels(config, node))
+
+
+def requirement_warnings(config: Config) -> Iterator[str]:
+    """Warn about the nodes that FencingRequired=1 does not protect, or from which it prevents a failover."""
+    unusable = [each for each in config.nodes.values() if not fence_levels(config, each.id)]
+    if names := ", ".join(each.name for each in unusable if not config.fence_devices_of(each.id)):
+        yield f"There is no fence device for {names}, so FencingRequired=1 has no effect there. Create one for each."
+    if names := ", ".join(each.name for each in unusable if config.fence_devices_of(each.id)):
+        yield (
+            f"{names} cannot be fenced because of disabled fence devices, so with FencingRequired=1 no group fails "
+            "over from there. Test and enable the devices."
+        )

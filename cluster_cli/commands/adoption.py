@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from clussvc.model.resources.probes import TAKEOVER_GUIDE
 from cluster_cli.grammar.syntax import Invocation, split_list
 from cluster_cli.render import Screen
 from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, CommandFailed, Session, wait_limit
@@ -12,6 +13,11 @@ from cluster_cli.session import STATUS_PENDING, STATUS_RESOURCE_FAILED, CommandF
 WAIT_S: Final = 300.0
 _STATUS_INVALID_STATE: Final = 5023
 _PROPERTY: Final = "AdoptRunning"
+_UNFENCED: Final = (
+    "Warning: a failover does not wait for fencing, and clussvc cannot kill a daemon that it did not start. One that "
+    "stops slowly can run on two nodes after a network failure. Give every node a fence device, and set "
+    "FencingRequired=1."
+)
 
 
 def adopt(invocation: Invocation, session: Session) -> Screen:
@@ -28,21 +34,33 @@ def adopt(invocation: Invocation, session: Session) -> Screen:
     groups = found["groups"]
     lines = [f"{each['name']} runs on {', '.join(each['nodes'])}." for each in groups]
     lines += [f"{name} is not running, and stays offline." for name in found["stopped"]]
+    if groups and not found["waits_for_fencing"]:
+        lines.append(_UNFENCED)
+    if found["pacemaker"]:
+        message = (
+            f"Pacemaker is running on {', '.join(found['pacemaker'])}. Before the adoption, put it into maintenance "
+            f"mode and then stop it on every node, as described in {TAKEOVER_GUIDE}."
+        )
+        if not session.whatif:
+            raise CommandFailed(_STATUS_INVALID_STATE, f"{message} Nothing was changed.", "cannot-adopt")
+        lines.append(message)
     if not groups:
         lines.append("No offline group has running services. Nothing was changed.")
     elif session.whatif:
         _check(session, groups)
-        lines.append("These services can be adopted. Nothing was changed.")
+        condition = " once Pacemaker is stopped" if found["pacemaker"] else ""
+        lines.append(f"These services can be adopted{condition}. Nothing was changed.")
     elif found["unprotected"]:
         message = (
             f"Group {found['unprotected'][0]!r} is not in maintenance mode, so it could move or restart during the "
-            "adoption. Run 'cluster /hold' first. Nothing was changed."
+            "adoption. Run 'cluster maintenance on' first. Nothing was changed."
         )
         raise CommandFailed(_STATUS_INVALID_STATE, message, "cannot-adopt")
     else:
         _take_over(session, groups, limit_s)
-        lines.append("The running services were adopted. Check them, then end maintenance mode: cluster /hold:off")
+        lines.append("The running services were adopted. Check them, then run: cluster maintenance off")
     data = {"groups": {each["name"]: each["nodes"] for each in groups}, "stopped": found["stopped"]}
+    data |= {name: found[name] for name in ("pacemaker", "waits_for_fencing")}
     return Screen(text="\n".join(lines), data=data | {"changed": bool(groups) and not session.whatif})
 
 

@@ -16,6 +16,9 @@ from typing import Any, Final, Protocol
 from clussvc.admin.client import CommandRefused
 from clussvc.model.errors import ClusterError
 from clussvc.model.levels import LEVEL_MAX
+from clussvc.model.reports import Report
+from clussvc.model.resources.ocf_agents import OCF_TYPE
+from clussvc.model.resources.probes import TAKEOVER_GUIDE
 from clussvc.model.user_input.text import read_text
 from cluster_cli import keepalived, pacemaker
 from cluster_cli.grammar.syntax import Invocation
@@ -83,12 +86,17 @@ def run(invocation: Invocation, session: Session) -> Screen:
     if isinstance(plan, ImportPlan):
         lines += fencing.fencing_lines(plan)
         data["fencing"]["devices"] = fencing.planned_devices(plan)
+    refused = _name_conflict(changes, target)
     # One request is atomic. Several are checked first, so that a refusal does not leave half of the groups.
-    refused = target.refusal(changes) if not creates or len(changes) > CHANGES_AT_ONCE else None
+    if refused is None and (not creates or len(changes) > CHANGES_AT_ONCE):
+        refused = target.refusal(changes)
     if refused is not None and (creates or session.whatif):
         raise refused
-    verdict = "incomplete: see 'Not translated' above" if plan.untranslated else "complete"
-    lines += ["", f"The translation is {verdict}."]
+    lines.append("")
+    if plan.untranslated:
+        lines.append("The translation is incomplete: see 'Not translated' above.")
+    elif refused is None:
+        lines.append("The translation is complete.")
     if not changes:
         lines.append("Nothing in it can be imported.")
     elif creates:
@@ -96,9 +104,7 @@ def run(invocation: Invocation, session: Session) -> Screen:
             session.accept_risks(["The translation is incomplete; --dry-run lists what is missing."])
         # Without the empty keyword arguments, a last argument that is a dictionary would be taken for them.
         session.change_many([(*each, {}) for each in changes])
-        lines.append("The groups were created and are offline. Start one with: cluster group NAME /online")
-        if isinstance(plan, ImportPlan):
-            lines.append("To take over services that are still running, use instead: cluster /adopt")
+        lines += _next_steps(plan)
     elif refused is not None:
         lines.append(f"Nothing was changed. The cluster would refuse the import: {_reason(refused)}")
     else:
@@ -108,6 +114,39 @@ def run(invocation: Invocation, session: Session) -> Screen:
     data |= {"complete": not plan.untranslated, "changed": creates and bool(changes)}
     data |= {"checked": creates or not target.unchecked, "refused": refused and _reason(refused)}
     return Screen(text="\n".join(lines).lstrip("\n"), data=data)
+
+
+def _next_steps(plan: Plan) -> Iterator[str]:
+    if not isinstance(plan, ImportPlan):
+        yield "The groups were created and are offline. Start one with: cluster group NAME /online"
+    elif plan.groups:
+        yield "The groups were created and are offline. Do not start or adopt them while Pacemaker is running."
+        yield f"Continue with {TAKEOVER_GUIDE}."
+    else:
+        yield "Only node settings or fence devices were imported. No group was created."
+
+
+def _name_conflict(changes: Sequence[Sequence[Any]], target: _Target) -> CommandRefused | None:
+    """Refuse an import whose groups exist, as they do after an earlier import."""
+    existing = {each["name"].casefold() for each in target.session.call("Group", "status")} if target.nodes else set()
+    names = [each[2] for each in changes if (*each[:2],) == ("Group", "create") and each[2].casefold() in existing]
+    if not names:
+        return None
+    others = f", as do {', '.join(names[1:])}" if names[1:] else ""
+    message = (
+        f"Group {names[0]} already exists{others}. To refresh an earlier import, delete its offline groups with "
+        "'cluster group delete NAME', and import again. If a group is unrelated, rename it."
+    )
+    return CommandRefused(Report(code="object-exists", status=5010, message=message))
+
+
+def _note_missing_agents(plan: ImportPlan, target: _Target) -> None:
+    agents = {each: each.private["Agent"] for each in plan.resources if each.type == OCF_TYPE}
+    missing = target.session.call("Insight", "missing_agents", sorted({*agents.values()})) if agents else {}
+    for resource, agent in agents.items():
+        banned = {*map(str.casefold, resource.banned)}
+        if nodes := [node for node, names in missing.items() if agent in names and node.casefold() not in banned]:
+            plan.note(resource.name, f"the agent {agent} is not installed on {', '.join(nodes)}; install it there")
 
 
 def _target(session: Session, *, required: bool) -> _Target:
@@ -137,6 +176,11 @@ def _translate(text: str, invocation: Invocation, target: _Target) -> Plan:
     plan = pacemaker.translate(converted.xml, target.nodes, target.level)
     plan.untranslated[:0] = converted.problems
     plan.notes[:0] = converted.notes
+    if not plan.groups and not plan.stonith and not plan.untranslated:
+        plan.report("resources", "the input defines none; check whether it was cut off")
+    if target.nodes and target.level >= 2:
+        _note_missing_agents(plan, target)
+        fencing.skip_existing_devices(plan, [each["name"] for each in target.session.call("Fence", "status")])
     if plan.fence_changes and target.level < 2:
         fencing.leave_devices_out(plan, "they cannot be disabled below functional level 2; run 'cluster /upgrade'")
     elif refused := target.refusal(plan.fence_changes):

@@ -30,7 +30,7 @@ _IRRELEVANT_META: Final = frozenset(
     | {"requires", "multiple-active", "allow-migrate", "allow-unhealthy-nodes", "critical", "description"}
     | {"clone-max", "clone-min", "clone-node-max", "globally-unique", "interleave", "notify", "ordered"}
 )
-"""They decide where Pacemaker monitors a device. Here any node can use any device."""
+"""They decide where Pacemaker monitors a device. In clussvc any node can use any device."""
 _IRRELEVANT_PROPERTIES: Final = (
     *("concurrent-fencing", "fence-reaction", "fencing-reaction", "startup-fencing"),
     *("stonith-max-attempts", "fencing-max-attempts"),
@@ -60,7 +60,7 @@ def translate_fencing(cib: Cib, plan: ImportPlan) -> None:
             if not (bad := [name for name in names if name not in usable or not _covers(plan.stonith[name], node)]):
                 _add_level(cib, plan, [plan.stonith[name] for name in names], node, number)
             elif node in topology:
-                reason = f"{', '.join(bad)} cannot be used here, and the rest alone would not fence the node"
+                reason = f"{', '.join(bad)} cannot be used, and the rest alone would not fence the node"
                 plan.untranslated.append(f"fencing level {number} of {node} ({', '.join(names)}): {reason}")
     _translate_policy(cib, plan, nodes)
 
@@ -81,6 +81,17 @@ def leave_devices_out(plan: ImportPlan, reason: str) -> None:
     plan.untranslated.append(f"fence devices: {reason}")
 
 
+def skip_existing_devices(plan: ImportPlan, existing: Sequence[str]) -> None:
+    """Leave out the devices that an earlier import has created."""
+    known = {*map(str.casefold, existing)}
+    if names := [each["name"] for each in planned_devices(plan) if each["name"].casefold() in known]:
+        plan.fence_changes[:] = [each for each in plan.fence_changes if each[2] not in names]
+        plan.fence_notes += [
+            f"These devices already exist and keep their settings: {', '.join(names)}.",
+            "To import one again, delete it first: cluster fence delete NAME",
+        ]
+
+
 def planned_devices(plan: ImportPlan) -> list[dict[str, Any]]:
     """Describe the devices that the plan creates, without their secrets."""
     return [
@@ -97,7 +108,7 @@ def fencing_lines(plan: ImportPlan) -> Iterator[str]:
         yield f"  Device {device['name']} for {device['node']}: {device['agent']} {values}"
     yield from (f"  {line}" for line in dict.fromkeys(plan.fence_notes))
     if plan.fence_commands:
-        yield "  Run this once Pacemaker is stopped:"
+        yield "  Run this once Pacemaker is stopped. Require fencing only if each device passes /test."
         yield from (f"    {command}" for command in plan.fence_commands)
 
 
@@ -126,7 +137,7 @@ def _translate_properties(cib: Cib, plan: ImportPlan) -> None:
     for name in _IRRELEVANT_PROPERTIES:
         cib.properties.get(name)
     if (action := _property(cib, "action", "reboot")) not in ("reboot", "off", "poweroff"):
-        plan.untranslated.append(f"stonith-action={action}: only reboot and off exist here; off is used")
+        plan.untranslated.append(f"stonith-action={action}: clussvc has only reboot and off; off is used")
     if duration_ms(timeout := _property(cib, "timeout", "60s")) is None:
         plan.untranslated.append(f"stonith-timeout={timeout}: it is not a duration")
     has_watchdog = is_true(cib.properties.get("have-watchdog"))
@@ -138,20 +149,31 @@ def _translate_properties(cib: Cib, plan: ImportPlan) -> None:
 
 def _translate_policy(cib: Cib, plan: ImportPlan, nodes: Sequence[str]) -> None:
     if not is_true(_property(cib, "enabled", "true")):
-        plan.fence_notes.append("stonith-enabled is false, which corresponds to FencingRequired=0, the default here.")
+        plan.fence_notes.append("stonith-enabled is false, which corresponds to clussvc's default, FencingRequired=0.")
         plan.fence_commands.clear()
     else:
-        plan.fence_commands.append(_REQUIRE)
         plan.fence_notes += [
             "stonith-enabled is true (Pacemaker's default): nothing starts elsewhere until a lost node is fenced.",
-            "Here that takes FencingRequired=1 and a fence device for every node. Otherwise groups start elsewhere",
-            "after a timeout, and a service that is slow to stop can run on two nodes.",
+            "For the same behavior, clussvc needs a fence device for every node and FencingRequired=1.",
         ]
-        fenced = {each["node"] for each in planned_devices(plan)}
-        if unfenced := [node for node in nodes if node not in fenced]:
-            plan.fence_notes.append(f"There is no fence device for {', '.join(unfenced)}.")
+        if unfenced := [node for node in nodes if not _can_be_fenced(plan, node)]:
+            plan.fence_notes.append(f"There is no usable fence device for {', '.join(unfenced)}. Add one first.")
+        elif nodes:
+            plan.fence_commands.append(_REQUIRE)
+    plan.fence_notes += [
+        "With FencingRequired=0, groups start elsewhere after a timeout, and a service that stops slowly can run on",
+        "two nodes. After a failure or the loss of quorum, an OCF agent's stop gets at most 2.5 s, whatever its",
+        "timeout is. clussvc then kills the service, but it cannot kill one that it adopted from Pacemaker.",
+    ]
     if len(nodes) == 2:
         plan.fence_notes.append("Two nodes need a witness or a quorum disk to fail over, even with fencing.")
+
+
+def _can_be_fenced(plan: ImportPlan, node: str) -> bool:
+    """Return whether the printed commands enable a whole level of the node."""
+    orders = {each["name"]: each["common"]["Order"] for each in planned_devices(plan) if each["node"] == node}
+    disabled = {order for name, order in orders.items() if _enable_command(name) not in plan.fence_commands}
+    return bool({*orders.values()} - disabled)
 
 
 def _topology(cib: Cib, plan: ImportPlan) -> dict[str, list[list[str]]]:

@@ -27,8 +27,8 @@ TYPES = {info.name.casefold(): info for info in built_in_declarations()}
 EXAMPLE_TYPE = "Marker File"
 """The type that the page on writing resources defines."""
 
-SHELL_SYNTAX = re.compile(r" +(?:[|>#] |&$)")
-"""The start of a pipe, redirection, comment or background operator, which ends the arguments."""
+SHELL_SYNTAX = re.compile(r" +(?:[|>#] |&& |&$)")
+"""The start of a pipe, redirection, comment, "&&" or background operator, which ends the arguments."""
 
 
 def commands(program: str, *, inline: bool) -> list[object]:

@@ -16,7 +16,8 @@ from tests.waiting import wait_until
 pytestmark = pytest.mark.skipif(not all(map(shutil.which, ("pacemakerd", "crm", "socat"))), reason="needs Pacemaker")
 
 FILES = Path(__file__).parent / "takeover"
-FORWARD, BACK = (DOCS / "getting-started/pacemaker-takeover.md").read_text().split("## Going back")
+GUIDE = (DOCS / "getting-started/pacemaker-takeover.md").read_text()
+FORWARD, BACK, DOWNTIME = re.split("## Going back|## Migrating with downtime", GUIDE)
 # The servers' process ids, and the time of the last start, promotion or demotion of the replica.
 STATE = "(pgrep -a socat; stat -c %y /run/Stateful-db.state; ip -br -4 address)"
 ECHO = "echo hello >&7 && read -t 10 answer <&7 && test $answer = hello"
@@ -35,6 +36,15 @@ SERVICES = (
 )
 UNTOUCHED = run(NODES, f"{STATE} | diff /run/before -") + run("client", ECHO)
 SERVED = run("client wait expect=hello", "echo hello | socat - TCP:10.77.0.50:7000,connect-timeout=2")
+PSQL = f"PGCONNECT_TIMEOUT=2 {BIN}/psql -h 10.77.0.50 -U postgres -XAt"
+STREAMING = f"{PSQL} -c \"select count(*) from pg_stat_replication where state = 'streaming'\""
+PAF = (
+    run("NODE2 NODE1 NODE3", f"{FILES}/paf-database {BIN}")
+    + run("NODE2", f"(cd / && runuser -u postgres -- {BIN}/pg_ctl stop -D /srv/paf/data)")
+    + run("NODE2", "crm_attribute --node NODE2 --name master-pgsqld --update 1001")
+    + run("NODE1", f"sed s,BIN,{BIN}, {FILES}/paf.crm | HOME=/run crm -F configure load update -")
+    + run("client wait expect=^2$", STREAMING)
+)
 
 
 def follow(runner, tmp_path, page):  # noqa: F811
@@ -47,6 +57,7 @@ def test_takeover_then_failover_then_back(runner, tmp_path):  # noqa: F811
         "NODE1 expect='caches#. +NODE1'",
         "cluster group caches#1 /moveto:NODE1 /wait:60; cluster group",
     ) + run("NODE1", "cluster group web /moveto:NODE3 /wait:60", "cluster group db-address /moveto:NODE1 /wait:60")
+    misplaced += run("NODE1 expect='Pacemaker is running on NODE1, NODE2, NODE3'", "! cluster /adopt")
     adopted = (
         run("NODE1 reject='Failed|Pending|restart'", "cluster res")
         + run("NODE1 reject='AdoptRunning: 1'", "cluster /export")
@@ -80,26 +91,51 @@ def test_going_back_before_the_adoption_interrupts_nothing(runner, tmp_path):  #
 
 @needs_agent("pgsqlms")
 def test_a_transaction_on_a_paf_primary_survives_the_takeover(runner, tmp_path):  # noqa: F811
-    psql = f"PGCONNECT_TIMEOUT=2 {BIN}/psql -h 10.77.0.50 -U postgres -XAt"
-    streaming = f"{psql} -c \"select count(*) from pg_stat_replication where state = 'streaming'\""
     before = (
-        run("NODE2 NODE1 NODE3", f"{FILES}/paf-database {BIN}")
-        + run("NODE2", f"(cd / && runuser -u postgres -- {BIN}/pg_ctl stop -D /srv/paf/data)")
-        + run("NODE2", "crm_attribute --node NODE2 --name master-pgsqld --update 1001")
-        + run("NODE1", f"sed s,BIN,{BIN}, {FILES}/paf.crm | HOME=/run crm -F configure load update -")
-        + run("client wait expect=^2$", streaming)
-        + run("client", f"exec 7> >({psql} >/dev/null)", "echo 'begin; create table t as select 42 as n;' >&7")
+        PAF
+        + run("client", f"exec 7> >({PSQL} >/dev/null)", "echo 'begin; create table t as select 42 as n;' >&7")
         + run(NODES, "head -3 /srv/paf/data/postmaster.pid >/run/before")
     )
     after = (
         run(NODES, "head -3 /srv/paf/data/postmaster.pid | diff /run/before -")
         + run("client", "echo 'commit;' >&7; exec 7>&-")
-        + run(f"{NODES} wait expect=^42$", f"{psql} -h /srv/paf -c 'table t'")
+        + run(f"{NODES} wait expect=^42$", f"{PSQL} -h /srv/paf -c 'table t'")
         + run("host", "script/lab crash NODE2")
-        + run("client wait expect='UPDATE 1'", f"{psql} -c 'update t set n = 43'")
-        + run("client wait expect=^1$", streaming)
+        + run("client wait expect='UPDATE 1'", f"{PSQL} -c 'update t set n = 43'")
+        + run("client wait expect=^1$", STREAMING)
     )
     follow(runner, tmp_path, before + FORWARD + after)
+
+
+@needs_agent("pgsqlms")
+@pytest.mark.parametrize("history", ["imported", "went-back"])
+def test_a_cold_start_keeps_what_was_written_after_pacemakers_last_failover(runner, tmp_path, history):  # noqa: F811
+    imported = run("NODE1", "cibadmin --query | cluster import - /yes")
+    went_back = FORWARD + BACK.split("\n6. ")[0] + run("client wait expect=^2$", STREAMING)
+    failover = (
+        run("NODE1 wait expect=value=1000", "for n in 1 3; do crm_attribute -N NODE$n -n master-pgsqld -G; done")
+        + run("NODE2", "systemctl disable --now pacemaker")
+        + run("client wait expect='SELECT 100'", f"{PSQL} -c 'create table t as select generate_series(1, 100) n'")
+        + run("NODE1", "crm_attribute --name stop-all-resources --update true", "crm_resource --wait")
+        + run("NODE1 NODE3", "systemctl disable --now pacemaker")
+    )
+    # The old primary starts first, so that the agent's own election has no other instance to compare it with.
+    cold_start = (
+        run("NODE1", "cluster group set pgsqld-clone NodeConditions=go", "cluster node set-attribute NODE2 go=1")
+        + run("NODE1", 'cluster group "*" /online /wait:0 || true')
+        + run("NODE1 wait expect='only 1 of 3 instances|address +NODE2 +Online$'", "cluster status; cluster group")
+        + run("NODE1", "cluster node set-attribute NODE1 go=1", "cluster node set-attribute NODE3 go=1")
+        + run("client wait expect=^f$", f"{PSQL} -c 'select pg_is_in_recovery()'")
+        + run("client expect='UPDATE 100'", f"{PSQL} -c 'update t set n = 0'")
+    )
+    follow(runner, tmp_path, PAF + (imported if history == "imported" else went_back) + failover + cold_start)
+
+
+@needs_agent("pgsqlms")
+def test_migrating_paf_with_downtime(runner, tmp_path):  # noqa: F811
+    before = run("client", f"{PSQL} -c 'create table t as select 42 as n'")
+    after = run("client expect='UPDATE 1'", f"{PSQL} -c 'update t set n = 43'")
+    follow(runner, tmp_path, PAF + before + DOWNTIME + after + run("client wait expect=^2$", STREAMING))
 
 
 def test_daemons_outlive_the_packaged_units_under_real_systemd(machine):  # noqa: F811

@@ -19,7 +19,7 @@ from clussvc.insight.findings import FAIL, PASS, WARNING, Finding
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.reports import Report
-from clussvc.model.resources.probes import PROBE_TOPIC, Activity, ResourceProbe
+from clussvc.model.resources.probes import PROBE_TOPIC, TAKEOVER_GUIDE, Activity, ResourceProbe
 from clussvc.model.security.redaction import Redactor
 from clussvc.ports import ClusterAccess
 
@@ -45,6 +45,8 @@ def start_refusal(access: ClusterAccess, update: updates.Update, notes: list[str
         shown = " ".join(each.text for each in blocking[:SHOWN_MAX])
         more = f" 'cluster validate' lists {len(blocking) - SHOWN_MAX} more." if len(blocking) > SHOWN_MAX else ""
         message = f"{shown}{more} Nothing was started. {blocking[0].remedy}"
+        if before.level >= 2 and all(each.adoptable for each in blocking):
+            message += "\nTo take over running services without a restart, see: cluster /adopt /whatif"
         return Report(code="already-active", status=_STATUS_ALREADY_RUNNING, message=message)
     notes += [f"{each.text} {each.remedy}" for each in (*found[:SHOWN_MAX], *unprobed)]
     return None
@@ -69,7 +71,21 @@ def with_probes(access: ClusterAccess, groups: Collection[GroupId], others: Sequ
     return [
         *(each for each in others if each.level != PASS or not each.text.startswith(failed)),
         *(Finding(FAIL if each.blocks else WARNING, "groups", each.text, each.remedy) for each in (*found, *unprobed)),
+        *(() if groups else _pacemaker_findings(access)),
     ]
+
+
+def _pacemaker_nodes(access: ClusterAccess) -> list[str]:
+    """Return the nodes on which Pacemaker is running, whether or not they may own anything."""
+    names = [each.name for each in access.config().nodes.values()]
+    answers = access.inquire({"topic": PROBE_TOPIC, "probes": [], "owners": {}}, names)
+    return [name for name, answer in answers.items() if answer.get("pacemaker")]
+
+
+def _pacemaker_findings(access: ClusterAccess) -> Iterator[Finding]:
+    if names := ", ".join(_pacemaker_nodes(access)):
+        text = f"Pacemaker is running on {names}. A service that both clusters manage can run on two nodes."
+        yield Finding(WARNING, "system", text, f"Stop and disable it as described in {TAKEOVER_GUIDE}.")
 
 
 def find_adoption(access: ClusterAccess, named: Sequence[Group]) -> Adoption:
@@ -92,7 +108,7 @@ def find_adoption(access: ClusterAccess, named: Sequence[Group]) -> Adoption:
     if unreachable:
         remedy = "Every possible owner must be up."
         return Adoption(problems=[f"{name} was not probed: {reason}. {remedy}" for name, reason in unreachable.items()])
-    return plan_adoption(config, groups, merged)
+    return replace(plan_adoption(config, groups, merged), pacemaker=_pacemaker_nodes(access))
 
 
 def _probe(
@@ -100,8 +116,8 @@ def _probe(
 ) -> tuple[list[Conflict], list[Conflict]]:
     """Return the conflicts that the nodes found, and a warning for each node that did not answer."""
     unreachable: dict[str, str] = {}
-    exclusive = [each for each in resources if probing.is_exclusive(config, each)]
-    results = _results(access, config, exclusive, unreachable)
+    limited = [each for each in resources if probing.is_limited(config, each)]
+    results = _results(access, config, limited, unreachable)
     found = [each for probed, answers in results for each in probing.conflicts(config, probed, answers)]
     remedy = "Make sure that the services do not run there."
     unprobed = [

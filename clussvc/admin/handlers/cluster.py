@@ -47,6 +47,7 @@ from clussvc.groups.reporting.what_if import (
 )
 from clussvc.health.overview import overview
 from clussvc.health.tolerance import tolerance
+from clussvc.membership.fence_levels import requirement_warnings
 from clussvc.membership.timing_advice import advise, recommended_lease_ms
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
@@ -171,6 +172,8 @@ class ClusterHandler(Handler):
         _check(quorum_checks.profile_level_refusal(self.config, update.common))
         if isinstance(preview := set_cluster_properties(self.config, update), Accepted):
             _check(quorum_checks.timing_refusal(self.access, preview.config.timing))
+            if preview.config.fencing_required and "fencingrequired" in map(str.casefold, update.common):
+                self.notes += requirement_warnings(preview.config)
         return update
 
     @change(Role.ADMINISTRATOR)

@@ -264,6 +264,12 @@ class InsightHandler(Handler):
         return asdict(find_adoption(self.access, [self.group(each) for each in groups or ()]))
 
     @query()
+    def missing_agents(self, agents: list[str]) -> Plain:
+        """Return for each node that answers which of these OCF agents it lacks."""
+        answers = self.access.inquire({"topic": "agents", "agents": agents})
+        return {node: each["missing"] for node, each in answers.items() if "missing" in each}
+
+    @query()
     def validate(self, groups: list[str] | None = None) -> list[Finding]:
         """Validate the cluster and return the findings, worst first. With ``groups``, check only whether every possible
         owner can run them.

@@ -69,7 +69,7 @@ from clussvc.service.pki.key_files import load_tls_contexts
 from clussvc.service.queries import config_checks
 from clussvc.service.queries.database_jobs import answer_job
 from clussvc.service.queries.figures import answer_figures
-from clussvc.service.queries.probes import answer_probes
+from clussvc.service.queries.probes import answer_agents, answer_probes
 from clussvc.service.queries.suspension import answer_suspension
 from clussvc.service.resource_types.inspector import TypeInspector
 from clussvc.setup.node_config import NodeConfig
@@ -167,6 +167,7 @@ class NodeQueries:
             "ways": self._test_paths,
             "machine": self._machine,
             "host": self._host,
+            "agents": answer_agents,
             "ready": self._ready,
             PROBE_TOPIC: lambda question: answer_probes(self._access, self._inspector, self._node_config.run, question),
             config_checks.TOPIC: lambda question: config_checks.answer_check(self._inspector, question),

@@ -10,6 +10,7 @@ from urllib.parse import unquote
 
 from clussvc import codec
 from clussvc.groups.probing import managed_on
+from clussvc.linux.host import pacemaker
 from clussvc.model.config import INSTANCE_SIGN
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
@@ -17,6 +18,7 @@ from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.ports import ClusterAccess
 from clussvc.resources.sdk.probing import can_probe, run_probes
 from clussvc.resources.types.catalogue import TypeCatalogue
+from clussvc.resources.types.ocf.program import find_agent
 from clussvc.service.resource_types.inspector import TypeInspector
 
 IN_PROCESS: Final = frozenset({"IP Address", "IPv6 Address", "Generic Application"})
@@ -48,8 +50,14 @@ def answer_probes(
     found |= {each.resource: _MANAGED for each in probes if each.resource in managed}
     redactor = access.redactor()  # An agent may print its parameters.
     return {
-        "active": codec.to_plain({key: replace(each, text=redactor.redact(each.text)) for key, each in found.items()})
+        "active": codec.to_plain({key: replace(each, text=redactor.redact(each.text)) for key, each in found.items()}),
+        "pacemaker": pacemaker.is_running(),
     }
+
+
+def answer_agents(question: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return which of the requested OCF agents are not installed on this node."""
+    return {"missing": [name for name in question["agents"] if not find_agent(name).is_installed()]}
 
 
 def _may_have_probe(inspector: TypeInspector, type_name: str) -> bool:

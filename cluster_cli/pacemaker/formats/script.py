@@ -16,7 +16,8 @@ from cluster_cli.pacemaker.formats.crm import KEYWORDS
 
 VARIABLE_LENGTH_MAX: Final = 1024
 PROMPT: Final = re.compile(
-    r"[ \t]*(?:\[[^\]\n]{1,200}\] ?[#$]|[\w.@-]{1,200}(?::[~/][^\s#$]{0,200} ?[#$>]|#)|\$|crm\([^)\n]{1,200}\)\w*#)"
+    r"[ \t]*(?:\[[^\]\n]{1,200}\] ?[#$]|[\w.@-]{1,200}(?::[~/][^\s#$]{0,200} ?[#$>]|#)"
+    r"|(?:[-=]?> ?)?\$|crm\([^)\n]{1,200}\)\w*#)"
     r"(?:[ \t]+|$)",
     re.MULTILINE,
 )
@@ -29,7 +30,8 @@ _SKIPPED_LINE: Final = re.compile(
 )
 """Comments, empty lines, and what pcs prints after a command that has succeeded."""
 _TOKEN: Final = re.compile(
-    r"(?P<continued>\\[ \t]*\n(?:>(?= ))?)|(?P<end>\n|\Z)|(?P<space>[^\S\n]+)|'(?P<single>[^']*)'"
+    r"(?P<cut>\\\s*+\Z)|(?P<continued>\\[ \t]*\n(?:>(?= ))?)"
+    r"|(?P<end>\n|\Z)|(?P<space>[^\S\n]+)|'(?P<single>[^']*)'"
     r'|"(?P<double>(?:[^"\\]++|\\.)*+)"|\\(?P<escaped>.)|(?P<operator>&&|\|\||<<-?|[0-9]?>[>&]?|[;&|<()])'
     r"""|(?P<plain>[^\s'"\\;&|<>()]+)|(?P<unclosed>.)""",
     re.DOTALL,
@@ -112,7 +114,7 @@ class Script:
                 self._skip(re.compile(".*"))
             elif kind == "space":
                 words.append([])
-            elif kind == "unclosed":
+            elif kind in ("unclosed", "cut"):
                 self._problem = "a quote is not closed, or the last line is cut off"
             elif kind != "continued":
                 words[-1].append(self._literal(kind, text, in_shell=in_shell))

@@ -124,3 +124,63 @@ def test_adoption_needs_maintenance_mode_and_leaves_no_property_behind(cluster, 
     assert 0 == cluster("config adopt web").exit_code
     assert ["web", "NODE3", "Online"] == cluster("group web").stdout.split()[-3:]
     assert before.resource_named("web").private == access.config().resource_named("web").private
+
+
+def test_the_state_of_agents_is_not_imported(cluster, access):
+    done = cluster("import - /yes", WEB + b"node NODE2 attributes site=a master-db=1001 db-data-status=LATEST")
+    assert {"site": "a"} == access.config().nodes[2].attributes and "attribute master-db" in done.stdout
+
+
+def test_a_running_pacemaker_prevents_the_adoption_but_not_its_preview(cluster, access):
+    assert "pacemaker-takeover" in cluster("import - /yes", WEB).stdout
+    running = codec.to_plain(Activity(text="it runs", replaceable=True))
+    access.replies["NODE3"] = {"active": {access.config().resource_named("web").id: running}}
+    access.replies["NODE2"] = {"pacemaker": True}
+    cluster("res web /removeowner:NODE2")
+    cluster("maintenance on")
+    before = access.config()
+
+    preview = cluster("config adopt --dry-run")
+    assert 0 == preview.exit_code and "Pacemaker is running on NODE2" in preview.stdout
+    assert "two nodes" in preview.stdout
+    assert "Pacemaker is running on NODE2" in cluster("config adopt").stderr
+    assert "Pacemaker is running on NODE2" in cluster("validate").stdout
+    assert "/adopt" in cluster("group start web").stderr
+    assert before == access.config()
+
+
+def test_requiring_fencing_without_usable_devices_is_not_advised_and_warns(cluster):
+    assert "cluster /prop FencingRequired=1" not in cluster("import - /yes", WEB + FEEDS).stdout
+    warnings = cluster("/prop FencingRequired=1").stderr
+    assert "no fence device for NODE1, NODE3" in warnings and "NODE2 cannot be fenced" in warnings
+
+
+def test_the_preview_warns_of_slow_stops_without_fencing(cluster):
+    text = cluster("import -", b"primitive a Dummy\nproperty stonith-enabled=false").stdout
+    assert "two nodes" in text and "2.5 s" in text
+
+
+@pytest.mark.parametrize("text", [b"node NODE1 attributes a=b\n", WEB[:-1] + b" \\\n", WEB[:-1] + b" \\\n\t"])
+def test_truncated_input_is_incomplete(cluster, text):
+    shown = cluster("import - /yes", text).stdout
+    assert "is incomplete" in shown and "groups were created" not in shown
+
+
+def test_a_prompt_with_an_arrow_is_skipped(cluster):
+    assert "Group web" in cluster("import -", b"-> $ pcs resource create web systemd:nginx").stdout
+
+
+def test_a_missing_agent_is_noted(cluster, access):
+    access.replies["NODE2"] = {"missing": ["ocf:nosuch:thing"]}
+    assert "not installed on NODE2" in cluster("import -", b"primitive M ocf:nosuch:thing").stdout
+
+
+def test_a_second_import_explains_how_to_refresh_the_first(cluster):
+    cluster("import - /yes", WEB + FEEDS)
+    for line in ("import -", "import - /yes"):
+        done = cluster(line, WEB + FEEDS)
+        text = done.stdout + done.stderr
+        assert "cluster group delete" in text
+        assert not [each for each in ("another name", "/create", "is complete") if each in text]
+    cluster("group delete web")
+    assert "is complete" in cluster("import - /yes", WEB + FEEDS).stdout

@@ -31,7 +31,7 @@ def test_devices_without_a_topology_are_disabled_alternatives():
         ({"ip": "192.0.2.8", "plug": "vm 1"}, ["200", "reboot", "90000", "0"]),
         ({"ip": "192.0.2.9", "plug": "5"}, ["300", "off", "60000", "0"]),
     ] == [(each["private"], [*each["common"].values()]) for each in planned_devices(plan) if each["node"] == "NODE1"]
-    assert "There is no fence device for NODE3." in plan.fence_notes
+    assert "There is no usable fence device for NODE3. Add one first." in plan.fence_notes
 
 
 def test_a_topology_becomes_levels():
@@ -70,7 +70,7 @@ def test_what_has_no_equivalent_is_reported(text, reason, created):
 
 def test_only_what_pacemaker_uses_is_to_be_enabled():
     stopped = "primitive f stonith:fence_apc meta target-role=Stopped"
-    assert ["cluster /prop FencingRequired=1"] == plan_of(stopped).fence_commands
+    assert [] == plan_of(stopped).fence_commands
     assert [] == plan_of(DEVICES + "property stonith-enabled=false").fence_commands
 
 

@@ -60,6 +60,7 @@ def test_what_is_stopped_stays_stopped():
         ({"IP": {}}, "IP is stopped on NODE3"),
         ({"IP": {3: MOUNTED}}, "cannot adopt"),
         ({"SITE": {1: replace(MOUNTED, evidence=Evidence.UNKNOWN)}}, "could not be probed on NODE1"),
+        ({"SITE": dict.fromkeys((1, 2, 3), replace(MOUNTED, evidence=Evidence.SKIPPED))}, "probed on any node"),
         ({"disabled": "IP"}, "IP is running, but disabled"),
         ({"only": ["APP"]}, "APP needs MAIN"),
         ({"only": ["COPIES"]}, "COPIES needs MAIN"),

@@ -133,7 +133,7 @@ def test_a_dependent_that_waits_is_probed_and_a_running_resource_is_not() -> Non
     assert sorted(nodes.probed) == ["APP", "SITE"]
 
 
-def test_of_parallel_groups_only_promotable_resources_are_probed() -> None:
+def test_of_unlimited_parallel_groups_only_promotable_resources_are_probed() -> None:
     everywhere = {"parallel": 0, "at": ["NODE1", "NODE2"]}
     groups = {
         "COPIES": {**everywhere, "resources": {"DB": {"agent": "Stateful"}}},
@@ -144,3 +144,15 @@ def test_of_parallel_groups_only_promotable_resources_are_probed() -> None:
 
     assert probe_for(config, config.resources["DB"], 1).copies == 2
     assert [True, False] == [is_exclusive(config, config.resources[each]) for each in ("DB", "SITE")]
+
+
+@pytest.mark.parametrize(
+    ("limit", "running", "refused"), [(1, "NODE3", True), (1, "NODE1", False), (3, "NODE3", False)]
+)
+def test_a_start_must_not_exceed_max_instances(limit: int, running: str, refused: bool) -> None:
+    names = ["NODE1", "NODE2", "NODE3"]
+    groups = {"FARM": {"parallel": limit, "at": names[:limit], "resources": {"SITE": {"agent": "Dummy"}}}}
+    config = World({"level": 2, "given": {"nodes": dict.fromkeys(names, "up"), "groups": groups}}).config
+    config = replace(config, resources={key: replace(each, **OFFLINE) for key, each in config.resources.items()})
+
+    assert refused == bool(start_refusal(Nodes(config, **{running: SERVICE}), updates.OnlineGroup(group="FARM"), []))

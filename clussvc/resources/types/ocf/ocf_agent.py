@@ -310,7 +310,7 @@ class OcfAgent(ResourceType):
         """Run the agent's ``monitor`` as Pacemaker's probe does. An error may only mean that its disk is elsewhere."""
         agent, parameters = self._agent(), self._parameters()
         if not agent.is_installed():
-            return ""
+            return Activity(text=f"the agent {agent} is not installed", evidence=Evidence.SKIPPED)
         # Without the property, the instance name is the id of the resource; see AgentActions.
         instance = text_property(self.resource, INSTANCE) or instance_name(self.resource.id)
         values = {INSTANCE: instance, META_ATTRIBUTES: self.resource.properties.get(META_ATTRIBUTES) or ()}
