@@ -48,6 +48,7 @@ class Lifecycle:
                 raise ClusterError("bad-property", f"the agent {actions.agent} {problem}")
             self._peers = Peers(resource, actions.link)
         self._promoted = False
+        self._adopted = False
         self._unclaimed = False
         """The service was adopted as a primary, and no Leadership resource has taken it over yet."""
         self._upstream: str | None = ""
@@ -60,7 +61,7 @@ class Lifecycle:
 
     def start(self) -> None:
         """Start the service, unpromoted."""
-        self._expire_score(adopted=False)
+        self._expire_score()
         if self._peers is not None:
             self._peers.register(self._position(self._peers))
         with self._announced("start") as variables:
@@ -73,7 +74,8 @@ class Lifecycle:
         """Take over a running service in its present role, without any action."""
         self._promoted, self._upstream = promoted and self._meta.promotable, None
         self._unclaimed = self._promoted and not self._meta.promotes_all
-        self._expire_score(adopted=True)
+        self._adopted = True
+        self._expire_score()
         if self._peers is not None:
             self._peers.register()
         self._activate(Role.PROMOTED if self._promoted else Role.UNPROMOTED)
@@ -114,10 +116,10 @@ class Lifecycle:
 
     # --- Cold start ---------------------------------------------------------------------------------------------------
 
-    def _expire_score(self, *, adopted: bool) -> None:
+    def _expire_score(self) -> None:
         if self._meta.promotable and (link := self._actions.link) is not None:
             clone = self._resource.id.partition(INSTANCE_SIGN)[0]
-            cold_start.expire_score(link, clone, self._actions.instance, adopted=adopted)
+            cold_start.expire_score(link, clone, self._actions.instance, adopted=self._adopted)
 
     def _position(self, peers: Peers) -> DataPosition | None:
         if self._actions.agent.type != paf.AGENT:
@@ -132,6 +134,9 @@ class Lifecycle:
         state = self._peers.state()
         if self._promoted and not self._unclaimed and state.latest_promotion <= state.pacemaker_s:
             self._peers.record_promotion(_next_promotion(state))  # This primary has outlasted Pacemaker.
+        if self._adopted and state.is_cold:
+            # Leave the score alone: a primary that is about to be adopted sets it, and hangs until it reads it back.
+            return "it was adopted without a primary, and its WAL position is unknown until it is restarted"
         newest = cold_start.newest_nodes(state, self._resource.instances) if state.is_cold else [state.node]
         if isinstance(newest, str):
             obstacle = newest
