@@ -21,7 +21,7 @@ def snapshot(machine: Machine, copy: Path) -> None:
     machine.process.send_signal(signal.SIGSTOP)
     threads = Path(f"/proc/{machine.process.program}/task")
     wait_until(lambda: all(") T " in each.read_text() for each in threads.glob("*/stat")), "it stands still")
-    shutil.copytree(machine.data, copy)
+    shutil.copytree(machine.data, copy, ignore=shutil.ignore_patterns("*.sock"))
     machine.process.send_signal(signal.SIGCONT)
 
 
