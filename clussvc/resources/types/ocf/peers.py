@@ -115,16 +115,24 @@ class Peers:
             self._member = member
 
     def _listen(self, before: CloneState, deliver: Deliver) -> None:
+        # The attribute of a stopped run is deleted in the background, so it can reappear when the next run starts.
+        stopped_runs: dict[int, str] = {}
+        published = before
         while not self._left.is_set():
             try:
-                state = self.state(before, LISTEN_MS)
+                latest = self.state(published, LISTEN_MS)
+                members = {node: each for node, each in latest.members.items() if each.run != stopped_runs.get(node)}
+                state = replace(latest, members=members)
+                for node, each in before.members.items():
+                    if node not in members and each.sent is not None and each.sent.operation == "stop":
+                        stopped_runs[node] = each.run
                 sent = [(state, node, each.sent) for node, each in state.members.items() if each.sent is not None]
                 for seen, node, notification in (*_losses(before, state), *sent):
                     if notification.id not in _current_ids(before) and not self._left.is_set():
                         deliver(seen, node, notification)
                 if (handled := _current_ids(state)) != self._member.handled:
                     self._publish(handled=handled)
-                before = state
+                before, published = state, latest
             except ClusterError:
                 self._left.wait(RETRY_MS / 1000)
 
