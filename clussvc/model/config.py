@@ -186,6 +186,10 @@ class Node:
     """The permanent node attributes, which administrators and OCF agents set."""
     transient_attributes: Mapping[str, str] = field(default_factory=dict)
     """The node attributes with the lifetime ``reboot``. They take precedence over permanent ones of the same name."""
+    site: str = ""
+    """The common property Site. Read it with :func:`clussvc.model.sites.site_of`, which knows the private one too."""
+    weight: int = 1
+    """0 if the node must not vote (NodeWeight). ``voter`` follows when the voters can be changed safely."""
     secret_properties: tuple[str, ...] = ()
     """The private properties that the user has marked as secret."""
 
@@ -266,6 +270,10 @@ class Group:
     failover_order: str = "next"
     failover_follows: str = ""
     """The name of the group whose node is the first choice in a failover."""
+    preferred_site: str = ""
+    """The site in which the group starts; empty for the cluster's."""
+    site_failover: str = "automatic"
+    """``manual`` if only an administrator may move the group to another site."""
     preferred_owners: tuple[NodeId, ...] = ()
     private: Mapping[str, PropertyValue] = field(default_factory=dict)
     owner: NodeId | None = None
@@ -583,6 +591,8 @@ class Config:
     """
     enforced_anti_affinity: bool = False
     """If true, all anti-affinity classes are strict."""
+    preferred_site: str = ""
+    """The site that wins a tie, and in which groups without a preferred site of their own start."""
     quarantine_threshold: int = 0
     """A node is quarantined after this many failures within the period; 0 disables quarantine."""
     quarantine_period_s: int = 3_600

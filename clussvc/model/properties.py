@@ -218,6 +218,13 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         "1: groups that share a name in AntiAffinityClassNames never start on the same node.",
         level=2,
     ),
+    PropertyDef(
+        name="PreferredSite",
+        kind="S",
+        attribute="preferred_site",
+        level=2,
+        doc="The site that wins a tie, and in which groups start unless they have a PreferredSite of their own.",
+    ),
     _SECRETS,
 )
 
@@ -225,6 +232,16 @@ NODE_PROPERTIES: tuple[PropertyDef, ...] = (
     _name("NodeName"),
     _DESCRIPTION,
     _texts("Limits", "limits", "The node's capacity, such as slots=1,memory=64. Other names are unlimited.", level=2),
+    PropertyDef(name="Site", kind="S", attribute="site", level=2, doc="The node's data centre, room or zone."),
+    PropertyDef(
+        name="NodeWeight",
+        kind="D",
+        attribute="weight",
+        default=1,
+        maximum=1,
+        level=2,
+        doc="0: the node runs groups, but never has a vote.",
+    ),
     _SECRETS,
 )
 
@@ -382,6 +399,22 @@ GROUP_PROPERTIES: tuple[PropertyDef, ...] = (
         "node_conditions",
         "Conditions on node attributes, such as pingd>0, that must all hold where the group runs.",
         level=2,
+    ),
+    PropertyDef(
+        name="PreferredSite",
+        kind="S",
+        attribute="preferred_site",
+        level=2,
+        doc="The site in which the group starts and to which it fails back; empty: the cluster's PreferredSite.",
+    ),
+    PropertyDef(
+        name="SiteFailover",
+        kind="S",
+        attribute="site_failover",
+        default="automatic",
+        choices=("automatic", "manual"),
+        level=2,
+        doc="automatic: fail over to another site if no node of this one can take the group. manual: wait for a move.",
     ),
     _SECRETS,
 )

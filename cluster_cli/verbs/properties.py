@@ -319,7 +319,7 @@ WRITABLE: Final = {
     "group": "Description PersistentState FailoverThreshold FailoverPeriod AutoFailbackType FailbackWindowStart "
     "FailbackWindowEnd AntiAffinityClassNames GroupType MaxInstances FailbackDelay FailoverDelay SuspendTimeout "
     "FailoverOrder FailoverFollows Priority Uses StrictAntiAffinity FirmDependencies FirmLocalDependencies "
-    "SoftDependencies SoftLocalDependencies NodeConditions SecretProperties",
+    "SoftDependencies SoftLocalDependencies NodeConditions PreferredSite SiteFailover SecretProperties",
     "resource": "Description SeparateMonitor PersistentState LooksAlivePollInterval IsAlivePollInterval RestartAction "
     "RestartThreshold RestartPeriod RetryPeriodOnFailure PendingTimeout MaintenanceMode Enabled SecretProperties",
     "fence": "Description Action Order Timeout Verify Enabled SecretProperties",

@@ -1,6 +1,6 @@
 """Single point of failure (N+1) analysis: runs the real planner on the loss of each node, network or site.
 
-The node label ``Site`` assigns a node to a failure domain (fault domain), such as a rack or an availability zone.
+The node property ``Site`` assigns a node to a failure domain (fault domain), such as a rack or an availability zone.
 """
 
 from __future__ import annotations
@@ -20,10 +20,11 @@ from clussvc.membership.connectivity import interface_states
 from clussvc.membership.fence_levels import fence_levels, is_fenced_when_lost
 from clussvc.model.config import Config, Group, Network, Node
 from clussvc.model.ids import NodeId
+from clussvc.model.sites import nodes_in_site, site_names
 from clussvc.model.states import InterfaceState
 from clussvc.resources.farm_state import farms
 
-NO_SITES = "No node has a site. Set one with: cluster node NAME /priv Site=NAME"
+NO_SITES = "No node has a site. Set one with: cluster node NAME /prop Site=NAME"
 VALID_S = 60.0
 """Lifetime of a cached result. Failover periods and failback windows can change the result without a configuration
 change.
@@ -114,13 +115,10 @@ def tolerates_failure(config: Config, kind: str, *, now_ms: int, checked: Config
 
 
 def sites(config: Config) -> dict[str, NodesDie]:
-    """Return the loss of each site, by case-folded name. A node's site is its private property Site."""
-    found = [
-        (n.id, str(v).strip()) for n in config.nodes.values() for k, v in n.private.items() if k.casefold() == "site"
-    ]
+    """Return the loss of each site, by case-folded name."""
     return {
-        site.casefold(): NodesDie(nodes=tuple(n for n, own in found if own.casefold() == site.casefold()), what=site)
-        for _, site in found
+        site.casefold(): NodesDie(nodes=tuple(sorted(nodes_in_site(config, site))), what=site)
+        for site in site_names(config)
     }
 
 

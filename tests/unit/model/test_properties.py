@@ -138,6 +138,8 @@ def test_group_listing_matches_mscs() -> None:
         ("M", "SoftDependencies", ()),
         ("M", "SoftLocalDependencies", ()),
         ("M", "NodeConditions", ()),
+        ("S", "PreferredSite", ""),
+        ("S", "SiteFailover", "automatic"),
         ("M", "SecretProperties", ()),
     ] == [(known.letters, known.name, value) for known, value in common_values(GROUP)]
 
