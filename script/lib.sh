@@ -138,6 +138,20 @@ missing_for_migration() {
     command -v fence_dummy >/dev/null || fence_agent_packages
 }
 
+# For script/test-sites: routers, load balancers, and the programs that delay the lab's links.
+missing_for_sites() {
+    local each
+    for each in \
+        bird:bird2 \
+        curl:curl \
+        haproxy:haproxy \
+        nft:nftables \
+        vde_switch:vde-switch \
+        wirefilter:vde-wirefilter; do
+        command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"
+    done
+}
+
 # For script/test-kernels: an emulator, the tools to build an initramfs, and the storage tools that its tests use.
 missing_for_kernels() {
     command -v qemu-system-x86_64 >/dev/null || printf '%s\n' qemu-system-x86

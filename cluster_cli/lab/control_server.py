@@ -8,6 +8,7 @@ machine.
 from __future__ import annotations
 
 import json
+import re
 import socket
 import subprocess
 import time
@@ -17,6 +18,7 @@ from typing import Any, Final
 
 from cluster_cli.lab import hiccups, private_dirs
 from cluster_cli.lab.lab import REPOSITORY, Lab, LabError, Node, eventually
+from cluster_cli.lab.routed import RoutedLab
 
 SOCKET: Final = "control.sock"
 REQUEST_TIMEOUT_S: Final = 5.0
@@ -84,6 +86,10 @@ class ControlServer:
                 assert self._split_off, "the network is not split"
                 self._lab.unsplit(*(node for node in self._split_off if node.up))
                 self._split_off = []
+            case "cut-link" | "heal-link":
+                assert isinstance(self._lab, RoutedLab), "the lab has no sites; create it with 'up --sites'"
+                change = self._lab.cut_link if action == "cut-link" else self._lab.heal_link
+                change(*map(int, words))
             case "stall":
                 with hiccups.stalled_network(self._lab):
                     time.sleep(float(words[0]))
@@ -120,9 +126,13 @@ class ControlServer:
         return f"{node.name}  {', '.join(node.network_addresses)}  {state}"
 
     def _nodes(self, word: str) -> list[Node]:
+        if isinstance(self._lab, RoutedLab) and (site := re.fullmatch(r"site(\d+)", word.casefold())):
+            return self._lab.nodes_of(int(site[1]))
         return self._lab.nodes if word.casefold() == "all" else [self._node(word)]
 
     def _node(self, word: str) -> Node:
+        if isinstance(self._lab, RoutedLab) and word.upper() == self._lab.router.name:
+            return self._lab.router
         found = [node for node in self._lab.nodes if word.upper() in (node.name, str(node.number))]
         assert found, f"there is no machine {word!r}; there are {', '.join(node.name for node in self._lab.nodes)}"
         return found[0]

@@ -23,7 +23,7 @@ SKEW_S: Final = 0.05
 @contextlib.contextmanager
 def stalled_network(lab: Lab) -> Iterator[None]:
     """Make the switch forward nothing on any network. All links stay up."""
-    bridges = [f"br{network}" for network in range(lab.networks)]
+    bridges = lab.bridges
     lab.switch_ip(*(f"link set {bridge} down" for bridge in bridges))
     try:
         yield

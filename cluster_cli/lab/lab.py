@@ -133,6 +133,10 @@ class Holder:
     def is_running(self) -> bool:
         return self._unshare.poll() is None
 
+    def enter(self, *words: str) -> list[str]:
+        """Return the command line that runs a command in the holder's network namespace."""
+        return ["nsenter", "-t", str(self.pid), "-n", "--", *words]
+
     def stop(self) -> None:
         """Kill the holder and wait for it to exit, which releases its namespaces."""
         if self.is_running:
@@ -168,11 +172,11 @@ class Node:
     starter: ClassVar[Callable[..., StartedProcess] | None] = None
     """Optional function that starts the ``clussvc`` program. The tests set one that uses less CPU time."""
 
-    def __init__(self, lab: Lab, number: int) -> None:
+    def __init__(self, lab: Lab, number: int, subnet: str = NETWORK) -> None:
         self._lab = lab
         self.number = number
         self.name = f"NODE{number}"
-        self.address = f"{NETWORK}.{10 + number}"
+        self.address = f"{subnet}.{10 + number}"
         other = f"{OTHER_NETWORK_6}:{10 + number}" if lab.ipv6 else f"{OTHER_NETWORK}.{10 + number}"
         self.network_addresses = (self.address, other)[: lab.networks]
         """The machine's address on each network."""
@@ -447,11 +451,11 @@ class Node:
 class Probe:
     """Handle of the program on the client machine that continuously requests ``/whoami``."""
 
-    def __init__(self, lab: Lab, address: str, port: int, rate_hz: int, limit_ms: int) -> None:
+    def __init__(self, lab: Lab, address: str, port: int, rate_hz: int, limit_ms: int, machine: Holder) -> None:
         self.path = lab.directory / f"probe-{time.monotonic_ns()}.jsonl"
         program = Path(__file__).with_name("probe.py")
         self._process = subprocess.Popen(
-            lab.enter_client(
+            machine.enter(
                 *(sys.executable, "-m", f"cluster_cli.lab.{program.stem}", "--address", address, "--port", str(port)),
                 *("--rate", str(rate_hz), "--limit-ms", str(limit_ms), "--output", str(self.path)),
             ),
@@ -508,13 +512,10 @@ class Lab:
             self._switch = self.add_machine("switch")
             self._client = self.add_machine("client")
             self.switch_ip("link set lo up")
-            for network in range(networks):
-                self.switch_ip(
-                    f"link add br{network} type bridge stp_state 0 forward_delay 0 mcast_snooping 0",
-                    f"link set br{network} up",
-                )
+            for bridge in self.bridges:
+                self.add_bridge(bridge)
             self.plug("pc", self._client, address=CLIENT_ADDRESS, mac="02:77:00:00:00:ff")
-            self.nodes = [Node(self, number) for number in range(1, nodes + 1)]
+            self.nodes = [Node(self, number, self._subnet_of(number)) for number in range(1, nodes + 1)]
             if own_files:
                 self._prepare_files()
             for node in self.nodes:
@@ -522,6 +523,24 @@ class Lab:
         except BaseException:
             self.close()
             raise
+
+    @property
+    def bridges(self) -> list[str]:
+        """The bridge of each network."""
+        return [f"br{network}" for network in range(self.networks)]
+
+    def add_bridge(self, name: str) -> None:
+        """Add a bridge to the switch."""
+        self.switch_ip(
+            f"link add {name} type bridge stp_state 0 forward_delay 0 mcast_snooping 0", f"link set {name} up"
+        )
+
+    def _subnet_of(self, number: int) -> str:
+        """Return the first three bytes of a node's address."""
+        return NETWORK
+
+    def _bridge_for(self, address: str, network: int) -> str:
+        return f"br{network}"
 
     def _prepare_files(self) -> None:
         if private := private_dirs.hidden_by_overlay(self.directory):
@@ -545,22 +564,30 @@ class Lab:
         """Return the node with this name."""
         return next(node for node in self.nodes if node.name == name)
 
-    def probe(self, *, address: str = VIP, port: int = 80, rate_hz: int = 20, limit_ms: int = LIMIT_MS) -> Probe:
-        """Start a probe on the client machine."""
-        probe = Probe(self, address, port, rate_hz, limit_ms)
+    def probe(
+        self,
+        *,
+        address: str = VIP,
+        port: int = 80,
+        rate_hz: int = 20,
+        limit_ms: int = LIMIT_MS,
+        machine: Holder | None = None,
+    ) -> Probe:
+        """Start a probe on a machine from ``add_machine``, or by default on the client."""
+        probe = Probe(self, address, port, rate_hz, limit_ms, machine or self._client)
         self._probes.append(probe)
         return probe
 
     def enter_client(self, *words: str) -> list[str]:
         """Return the command line that runs a command on the client machine."""
-        return ["nsenter", "-t", str(self._client.pid), "-n", "--", *words]
+        return self._client.enter(*words)
 
     def plug(self, port: str, holder: Holder, *, address: str, mac: str, network: int = 0) -> None:
         """Connect a machine to the switch, with the same MAC address at every boot."""
         self._seen |= holder.namespaces
         self.switch_ip(
             f"link add {port} type veth peer name eth{network} address {mac} netns {holder.pid}",
-            f"link set {port} master br{network} up",
+            f"link set {port} master {self._bridge_for(address, network)} up",
         )
         self._ip(
             holder,
@@ -611,13 +638,13 @@ class Lab:
         """Partition the network: move these nodes to a separate bridge, away from the others and the client. All links
         stay up.
         """
-        self.switch_ip("link add br9 type bridge stp_state 0 forward_delay 0 mcast_snooping 0", "link set br9 up")
-        self.switch_ip(*(f"link set {node.port} master br9" for node in nodes))
+        self.add_bridge("split")
+        self.switch_ip(*(f"link set {node.port} master split" for node in nodes))
 
     def unsplit(self, *nodes: Node) -> None:
         """Undo ``split``."""
-        self.switch_ip(*(f"link set {node.port} master br0" for node in nodes))
-        self.switch_ip("link del br9")
+        self.switch_ip(*(f"link set {node.port} master {self._bridge_for(node.address, 0)}" for node in nodes))
+        self.switch_ip("link del split")
 
     def on_switch(self, *words: str) -> None:
         """Run a command on the switch."""

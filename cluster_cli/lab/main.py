@@ -24,6 +24,7 @@ from clussvc.model.settings import AUTO, PROFILES
 from cluster_cli.lab import private_dirs
 from cluster_cli.lab.control_server import SOCKET, ControlServer
 from cluster_cli.lab.lab import Lab, LabError
+from cluster_cli.lab.routed import ROUND_TRIP_MS_MAX, SITES_MAX, RoutedLab
 
 NODES_MAX: Final = 16
 MARKER: Final = "lab.out"
@@ -53,19 +54,44 @@ def _seconds(text: str) -> str:
     raise argparse.ArgumentTypeError(f"{text!r} is not a number of seconds above 0 and up to {HICCUP_S_MAX}")
 
 
+def _sites(text: str) -> tuple[int, ...]:
+    with contextlib.suppress(ValueError):
+        counts = tuple(map(int, text.split(",")))
+        if len(counts) <= SITES_MAX and min(counts) >= 0 and 1 <= sum(counts) <= NODES_MAX:
+            return counts
+    raise argparse.ArgumentTypeError(
+        f"{text!r} is not the number of machines at each site, such as 2,2; "
+        f"the limits are {SITES_MAX} sites and {NODES_MAX} machines"
+    )
+
+
+def _round_trip(text: str) -> int:
+    if text.isdecimal() and int(text) <= ROUND_TRIP_MS_MAX:
+        return int(text)
+    raise argparse.ArgumentTypeError(f"{text!r} is not a number of milliseconds up to {ROUND_TRIP_MS_MAX}")
+
+
+def _add_lab_options(up: argparse.ArgumentParser) -> None:
+    size = up.add_mutually_exclusive_group()
+    size.add_argument("--nodes", type=int, choices=range(1, NODES_MAX + 1), metavar=f"1..{NODES_MAX}")
+    size.add_argument("--sites", type=_sites, metavar="N,N,...", help="machines at each site, joined by a router")
+    up.add_argument("--networks", type=int, default=1, choices=(1, 2))
+    up.add_argument("--round-trip", type=_round_trip, default=0, metavar="MS", help="the round trip between two sites")
+    up.add_argument("--ipv6", action="store_true", help="give each site an IPv6 subnet too")
+    up.add_argument("--cluster", nargs="?", const="lan", choices=[AUTO, *sorted(PROFILES)], help="form a cluster")
+
+
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="lab", description="Machines on this computer for trying out a cluster.")
     default = os.environ.get("CLUSSVC_LAB") or Path(tempfile.gettempdir(), f"clussvc-lab-{os.getuid()}")
     parser.add_argument("--dir", type=Path, default=default, help="the lab's directory (default: %(default)s)")
     actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
     for up in (actions.add_parser("up", help="create the machines NODE1, NODE2, ..."), actions.add_parser("serve")):
-        up.add_argument("--nodes", type=int, default=3, choices=range(1, NODES_MAX + 1), metavar=f"1..{NODES_MAX}")
-        up.add_argument("--networks", type=int, default=1, choices=(1, 2))
-        up.add_argument("--cluster", nargs="?", const="lan", choices=[AUTO, *sorted(PROFILES)], help="form a cluster")
+        _add_lab_options(up)
     actions.add_parser("down", help="shut down the lab and delete its files").set_defaults(words=[])
     actions.add_parser("status", help="list the machines").set_defaults(words=[])
     for name, text in {
-        "on": "run a shell command, or a shell, on a machine or on 'client'",
+        "on": "run a shell command, or a shell, on a machine, on 'client' or on 'router'",
         "start": "start the cluster service of a machine, with the switches of 'clussvc run'",
         "systemctl": "run the lab's replacement for systemctl on a machine",
     }.items():
@@ -74,7 +100,7 @@ def _parser() -> argparse.ArgumentParser:
         action.add_argument("words", nargs=argparse.REMAINDER)
     for name, text in {**_ON_MACHINES, **_ON_CABLES}.items():
         action = actions.add_parser(name, help=text)
-        action.add_argument("machine", help="NODE1, 1, or all")
+        action.add_argument("machine", help="NODE1, 1, site1, or all")
         action.set_defaults(words=[])
         if name in _ON_CABLES:
             action.add_argument("--network", dest="words", nargs=1, choices=("1", "2"), default=[])
@@ -85,6 +111,11 @@ def _parser() -> argparse.ArgumentParser:
         action.add_argument("words", nargs=1, type=_seconds, metavar="SECONDS")
     actions.add_parser("split", help="separate these machines from the others").add_argument("words", nargs="+")
     actions.add_parser("join", help="undo split").set_defaults(words=[])
+    for name, text in {
+        "cut-link": "drop the traffic between two sites, or between one site and the router",
+        "heal-link": "undo cut-link",
+    }.items():
+        actions.add_parser(name, help=text).add_argument("words", nargs="+", type=int, metavar="SITE")
     return parser
 
 
@@ -120,7 +151,10 @@ def _up(directory: Path, options: argparse.Namespace) -> int:
             f"{directory} is not empty; remove the lab there with 'down', or choose another directory with --dir"
         )
     directory.mkdir(parents=True, exist_ok=True)
-    words = [f"--nodes={options.nodes}", f"--networks={options.networks}"]
+    words = [f"--networks={options.networks}", f"--round-trip={options.round_trip}"]
+    words += [f"--nodes={options.nodes}"] if options.nodes else []
+    words += [f"--sites={','.join(map(str, options.sites))}"] if options.sites else []
+    words += ["--ipv6"] if options.ipv6 else []
     words += [f"--cluster={options.cluster}"] if options.cluster else []
     with (directory / MARKER).open("wb") as output:
         server = subprocess.Popen(
@@ -142,10 +176,26 @@ def _up(directory: Path, options: argparse.Namespace) -> int:
     return 0
 
 
+def _make_lab(directory: Path, options: argparse.Namespace) -> Lab:
+    if options.sites:
+        if options.networks != 1:
+            raise LabError("a lab with --sites has one network per site; leave out --networks")
+        return RoutedLab(
+            directory=directory,
+            sites=options.sites,
+            round_trip_ms=options.round_trip,
+            ipv6=options.ipv6,
+            own_files=True,
+        )
+    if options.round_trip or options.ipv6:
+        raise LabError("--round-trip and --ipv6 apply only to a lab with sites; add --sites, as in --sites 2,2")
+    return Lab(directory=directory, nodes=options.nodes or 3, networks=options.networks, own_files=True)
+
+
 def _serve(directory: Path, options: argparse.Namespace) -> int:
     from cluster_cli.lab.cluster import Cluster
 
-    with Lab(directory=directory, nodes=options.nodes, networks=options.networks, own_files=True) as lab:
+    with _make_lab(directory, options) as lab:
         if options.cluster:
             Cluster(lab).form(options.cluster)
         control = ControlServer(lab)

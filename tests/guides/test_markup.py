@@ -6,6 +6,7 @@ import pytest
 
 from tests.guides.catalog import DOCS, GUIDES
 from tests.guides.markup import Checks, MarkupError, parse, split_commands
+from tests.sites.guides import SITE_GUIDES
 
 NOT_GUIDES = {
     "how-to/ansible.md",
@@ -15,13 +16,13 @@ NOT_GUIDES = {
 }
 """Pages for look-up, and those that tests/releases (the upgrade) and script/test-ansible cover."""
 
-each_guide = pytest.mark.parametrize("guide", GUIDES, ids=lambda guide: guide.path.stem)
+each_guide = pytest.mark.parametrize("guide", GUIDES + SITE_GUIDES, ids=lambda guide: guide.path.stem)
 
 
 def test_every_how_to_and_operations_page_is_run():
     pages = {f"{name}/{path.name}" for name in ("how-to", "operations") for path in (DOCS / name).glob("*.md")}
 
-    assert pages - NOT_GUIDES <= {guide.page for guide in GUIDES}
+    assert pages - NOT_GUIDES <= {guide.page for guide in GUIDES + SITE_GUIDES}
 
 
 @each_guide
