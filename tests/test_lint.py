@@ -75,7 +75,7 @@ def test_lock_file_covers_the_dependencies():
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     pins = dict(re.findall(r"^([\w.-]+)==(\S+)", (ROOT / "requirements.lock").read_text(), re.MULTILINE))
 
-    for wanted in map(Requirement, project["dependencies"] + project["optional-dependencies"]["dev"]):
+    for wanted in map(Requirement, sum(project["optional-dependencies"].values(), project["dependencies"])):
         name = canonicalize_name(wanted.name)
         assert name in pins and pins[name] in wanted.specifier, f"{wanted} is not locked: run script/lock"
 
