@@ -25,6 +25,7 @@ from clussvc.quorum.disk.messages import DiskChecked, DiskLeaseRenewed, DiskLost
 from clussvc.quorum.disk_ownership import DiskOwnership
 from clussvc.quorum.lease import QuorumLease
 from clussvc.quorum.majority import votes_needed
+from clussvc.quorum.ranking import wins_tie
 from clussvc.quorum.witness import WitnessAnswered, WitnessClient
 
 _NOT_SEEKING = SeekQuorumDisk(wanted=False, client_networks=1)
@@ -47,6 +48,8 @@ class QuorumState:
         )
         self._seeking = _NOT_SEEKING
         """The last SeekQuorumDisk action given to the quorum disk log."""
+        self._loses_tie = False
+        """Whether this owner of the quorum disk is cut off from a half that is preferred to its own."""
         self.access = QuorumAccess(context.node)
         self.witness = WitnessClient(context.node, context.now_ms)
         self._watched_witness: Witness | None = None
@@ -100,6 +103,8 @@ class QuorumState:
             other = config.node_name(disk.yields_to) if config else "another node"
             if disk.has_rival:
                 return f"{other} owns the quorum disk too, so the two nodes use different copies of it"
+            if self._loses_tie:
+                return f"it yields the quorum disk to {other}, whose half of the cluster is preferred in a tie"
             return f"it yields the quorum disk to {other}, which reaches clients while this node does not"
         if disk.lost_because:
             return f"the quorum disk was lost: {disk.lost_because}"
@@ -216,9 +221,24 @@ class QuorumState:
             and (config is None or context.node in config.nodes)
             and context.now_ms >= disk.suspects_at_ms(context.table)
         )
+        if disk.owns and disk.yields_to is None:
+            self._loses_tie = config is not None and self._other_half_is_preferred(config, disk.suspect_ms)
+        if disk.owns and self._loses_tie:
+            # An owner without client networks yields to a live node that asks for the disk.
+            client_networks = 0
         if (wanted, client_networks) != (self._seeking.wanted, self._seeking.client_networks):
             self._seeking = SeekQuorumDisk(wanted=wanted, client_networks=client_networks)
             context.actions.append(self._seeking)
+
+    def _other_half_is_preferred(self, config: Config, suspect_ms: int) -> bool:
+        """Return whether exactly half of the nodes that are up have fallen silent, and outrank this half."""
+        context = self._context
+        unheard = context.table.unheard(suspect_ms, context.now_ms)
+        if not unheard or context.phase is not NodePhase.MEMBER:
+            return False
+        up = {each.id for each in config.nodes.values() if each.up}
+        silent = up.intersection(unheard)
+        return 2 * len(silent) == len(up) and wins_tie(config, silent, context.node)
 
     def release_disk(self) -> None:
         """Release the quorum disk. No resources may be running."""

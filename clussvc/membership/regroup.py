@@ -19,6 +19,7 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import slowest_silence_ms
 from clussvc.model.settings import SELF_FENCE_MS
 from clussvc.model.states import HealthFault, NodePhase
+from clussvc.quorum.ranking import RANKING_LEVEL, vote_rank
 
 FORMATION_GRACE_MS = 3_000
 """How long a new coordinator process waits for a node's first heartbeat before counting its silence. When the whole
@@ -296,7 +297,7 @@ def next_change(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: 
         return eviction
     candidates = _vote_candidates(config, table, node=node, now_ms=now_ms)
     if config.dynamic_votes and not config.quorum.on_disk:
-        return _dynamic_change(config, candidates)
+        return _dynamic_change(config, candidates, node)
     if not candidates:
         return None
     return SetVoter(node=candidates[0], voter=True, voters_version=config.voters_version)
@@ -316,12 +317,15 @@ def all_use_current_voters(config: Config, table: HeartbeatTable, *, node: NodeI
     return True
 
 
-def _dynamic_change(config: Config, candidates: list[NodeId]) -> SetVoter | None:
+def _dynamic_change(config: Config, candidates: list[NodeId], coordinator: NodeId) -> SetVoter | None:
     """Return the next vote change under dynamic quorum.
 
     Nodes that are down or stopping lose their votes, and an even number of votes is made odd unless a witness breaks
     ties. A stopping node with the only vote first passes it on. If all nodes are stopping, they keep their votes, so
     that any majority of them can start the cluster again.
+
+    The spare vote is taken from the node with the lowest rank (:mod:`clussvc.quorum.ranking`). If that node later
+    outranks a voter, it gets its vote back, and the next step takes the other's.
     """
     if config.all_stopping:
         return None
@@ -339,8 +343,14 @@ def _dynamic_change(config: Config, candidates: list[NodeId]) -> SetVoter | None
     even_allowed = config.witness.configured
     if candidates and (even_allowed or len(voters) % 2 == 0 or len(candidates) > 1):
         return SetVoter(node=candidates[0], voter=True, voters_version=version)
-    if len(voters) % 2 == 0 and not even_allowed and all(voter.up for voter in voters):
-        return SetVoter(node=voters[-1].id, voter=False, voters_version=version)
+    if even_allowed or not all(voter.up for voter in voters):
+        return None
+    if len(voters) % 2 == 0:
+        keeps = coordinator if config.level >= RANKING_LEVEL else None
+        lowest = min(config.voters, key=lambda each: (vote_rank(config, each), each == keeps, -each))
+        return SetVoter(node=lowest, voter=False, voters_version=version)
+    if candidates and any(vote_rank(config, candidates[0]) > vote_rank(config, each.id) for each in voters):
+        return SetVoter(node=candidates[0], voter=True, voters_version=version)
     return None
 
 

@@ -6,8 +6,8 @@ majorities share a voter, so it does not matter who has read the decision or whe
 (docs/decisions/tie-breakers.md).
 
 A node queries the witness when it recently exchanged heartbeats with exactly half of the voters, counting itself. The
-half with the Raft leader queries at once and the other half one heartbeat later. An even split is therefore decided for
-the leader, provided that its half can reach the share.
+preferred half (:mod:`clussvc.quorum.ranking`) queries at once, and the other half later, but before its lease expires.
+An even split is therefore decided for the preferred half, provided that it can reach the witness.
 
 The witness has the role of an external arbitrator, like Corosync's qdevice.
 """
@@ -20,6 +20,7 @@ from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.witness import Witness
+from clussvc.quorum.ranking import wins_tie
 from clussvc.quorum.virtual_voter import WitnessDecision
 
 FIRST_WAIT_MS = 3_000
@@ -33,8 +34,10 @@ RETRY_MS = 250
 SILENT_HEARTBEATS = 2.2
 """Intervals of silence after which a voter counts as being in the other partition. Two heartbeats are then missing."""
 
-FOLLOWER_HEARTBEATS = 3.0
-"""Intervals of silence after which the half without the leader queries the witness."""
+SECOND_HEARTBEATS = 4.0
+"""Intervals of silence after which the half that is not preferred queries the witness, or half a lease if that is
+longer. The two halves may have received their last heartbeats up to one interval apart.
+"""
 
 LEASE_SHARE = 0.2
 """Fraction of a lease. When only this much of a lease is left, the voter that gave it counts as being in the other
@@ -128,8 +131,9 @@ class WitnessClient:
             partition = self._partition(config, table, now_ms)
             if 2 * len(partition) == len(config.voters):
                 drop = max(config.voters - partition)
-            if holds:
-                at_ms = now_ms if leader in partition else self._follower_query_ms(config, table, partition, until_ms)
+            if holds and drop is not None:
+                first = self._is_preferred(config, table, partition, leader, now_ms)
+                at_ms = now_ms if first else self._second_query_ms(config, table, partition, until_ms)
         if holds and drop is None:
             return None
         at_ms = max(at_ms, self._retry_ms)
@@ -160,11 +164,18 @@ class WitnessClient:
                 self.next_ms = off_ms if self.next_ms is None else min(self.next_ms, off_ms)
         return frozenset(partition)
 
-    def _follower_query_ms(
+    def _is_preferred(
+        self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId], leader: NodeId | None, now_ms: int
+    ) -> bool:
+        """Return whether this half wins the tie. The reachable nodes without a vote belong to it too."""
+        silent = table.unheard(int(SILENT_HEARTBEATS * config.timing.heartbeat_interval_ms), now_ms)
+        return wins_tie(config, partition | (config.nodes.keys() - config.voters - set(silent)), leader)
+
+    def _second_query_ms(
         self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId], until_ms: int
     ) -> int:
-        """Return when to query although the leader may be in the other half."""
+        """Return when to query although the other half is preferred."""
         timing = config.timing
         quiet = [quiet_ms for each in config.voters - partition if (quiet_ms := table.quiet_from_ms(each)) is not None]
-        query_ms = max(quiet, default=0) + int(FOLLOWER_HEARTBEATS * timing.heartbeat_interval_ms)
-        return min(query_ms, until_ms - int(LEASE_SHARE * timing.lease_ms))
+        wait_ms = max(int(SECOND_HEARTBEATS * timing.heartbeat_interval_ms), timing.lease_ms // 2)
+        return min(max(quiet, default=0) + wait_ms, until_ms - int(LEASE_SHARE * timing.lease_ms))

@@ -64,9 +64,10 @@ def test_survivor_of_two_nodes_takes_over_within_two_seconds(two: World) -> None
 
 
 def test_disk_owner_survives_a_partition_of_two_nodes(two: World) -> None:
+    """The owner keeps the disk if it runs as much as the other node."""
     owner, other = owner_and_other(two)
-    group = two.make_group("web", {"a": []}, on=other)
-    two.run_until(lambda: two.online_on(group) == other)
+    own, group = two.make_group("sql", {"a": []}, on=owner), two.make_group("web", {"a": []}, on=other)
+    two.run_until(lambda: (two.online_on(own), two.online_on(group)) == (owner, other))
     two.partition({owner}, {other})
     two.run_until(lambda: two.online_on(group) == owner)
     assert two.members() == {owner}

@@ -13,7 +13,7 @@ from clussvc.model.witness import Witness
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import (
     FIRST_WAIT_MS,
-    FOLLOWER_HEARTBEATS,
+    SECOND_HEARTBEATS,
     LEASE_SHARE,
     RETRY_MS,
     SILENT_HEARTBEATS,
@@ -87,14 +87,14 @@ def test_no_query_while_all_voters_are_reachable() -> None:
 
 
 def test_the_half_with_the_leader_queries_first_and_both_query_in_time() -> None:
-    """One half waits for two missed heartbeats and the other for three. Both have much of their lease left."""
+    """One half waits for two missed heartbeats and the other for four. Both have some of their lease left."""
     with_leader, query = WitnessHarness(N2).silence()
     without, _ = WitnessHarness(N2, leader=N2).silence()
 
     assert query == QueryWitness(witness=WITNESS, version=3, voters=frozenset({N1, N2}), drop=N2)
     assert with_leader == SILENT_MS
-    assert with_leader < without <= FOLLOWER_HEARTBEATS * BEAT_MS
-    assert without < LAN.lease_ms * (1 - LEASE_SHARE)
+    assert with_leader < without <= SECOND_HEARTBEATS * BEAT_MS
+    assert without <= LAN.lease_ms * (1 - LEASE_SHARE)
 
 
 def test_a_node_whose_heartbeats_are_lost_queries_near_the_end_of_its_lease() -> None:

@@ -158,6 +158,8 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
     def use_decision(self, decision: WitnessDecision) -> None:
         """Apply the witness's decision. It is valid while the log contains the virtual voter of that version."""
         self._leadership.decision = decision
+        # A pre-vote may just have failed for want of this decision, so do not wait for another election timeout.
+        self._elections.peer_found()
 
     def leader(self) -> int | None:
         """Return the leader that this node has recently heard from, or None."""
