@@ -5,6 +5,7 @@ from __future__ import annotations
 from clussvc.constraints.capacity import CLASS_PREFIX, Usage, amounts, demand
 from clussvc.constraints.dependencies import closure, named
 from clussvc.model.config import Config, Group
+from clussvc.resources.alternatives import group_owners
 
 
 def infeasibility(config: Config, group: Group, empty: Usage) -> str | None:
@@ -12,7 +13,7 @@ def infeasibility(config: Config, group: Group, empty: Usage) -> str | None:
     if not group.uses and not group.firm_local_dependencies:
         return None
     together = [group, *closure(group, lambda each: named(config, each.firm_local_dependencies))]
-    limits = [one.possible_owners for each in together for one in config.resources_of(each.id)]
+    limits = [group_owners(config, one) for each in together for one in config.resources_of(each.id)]
     nodes = [node for node in config.nodes if all(each is None or node in each for each in limits)]
     others = ", ".join(each.name for each in together[1:])
     company = f"it must run together with {others}, but " if others else ""

@@ -17,9 +17,10 @@ from clussvc.membership.connectivity import (
     reported_interface,
     subnets,
 )
-from clussvc.model.config import Config, Network, Resource
+from clussvc.model.config import Config, Network, Node, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.resource_type import NODE_ADDRESS
 from clussvc.model.states import InterfaceState
 from clussvc.resources.replicas.exclusions import PRIMARY_TYPE
 
@@ -29,6 +30,8 @@ _BALANCING = "Network Load Balancing"
 
 def network_of(config: Config, resource: Resource) -> Network | None:
     """Return the client network that a resource needs, or None if it needs none or the network is unknown."""
+    if resource.type == NODE_ADDRESS:
+        return min((each for each in config.all_networks if each.client), key=lambda each: each.position, default=None)
     if resource.type.casefold() not in _ADDRESS_TYPES:
         return None
     values = {name.casefold(): value for name, value in resource.private.items()}
@@ -77,6 +80,12 @@ def properties_on_node(config: Config, resource: Resource, node: NodeId) -> dict
     member = config.nodes[node]
     adapter = reported_interface(member, network.position).adapter if network.position < len(member.addresses) else ""
     return {**private, key: adapter}
+
+
+def client_address(config: Config, node: Node) -> str:
+    """Return the node's address on the first network with the client role, or else its first address."""
+    positions = (each.position for each in config.all_networks if each.client and each.position < len(node.addresses))
+    return node.addresses[min(positions, default=0)]
 
 
 def peer_addresses(config: Config, resource: Resource, node: NodeId) -> tuple[tuple[str, str], ...]:

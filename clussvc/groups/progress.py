@@ -35,6 +35,7 @@ from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.resources.failures import IGNORED_FAILURE, root_cause
 from clussvc.model.states import GroupState, ResourceState
 from clussvc.model.view import LiveView
+from clussvc.resources.alternatives import is_idle
 
 FAILURE_STANDS_MS = 1_500
 
@@ -169,7 +170,7 @@ def of_resource(config: Config, view: LiveView, resource: Resource, operation: O
         return Progress(stage=Stage.DONE, why=reason)
     if held := _held_by_constraint(config, config.groups[resource.group], starting=wanted is ResourceState.ONLINE):
         return held
-    if state == ResourceState.FAILED.value and not status.moving:
+    if (state == ResourceState.FAILED.value or is_idle(resource)) and not status.moving:
         return Progress(stage=Stage.FAILED, why=reason)
     group = config.groups[resource.group].name
     waits_for = (

@@ -16,6 +16,7 @@ from clussvc.constraints.capacity import Usage, demand
 from clussvc.global_update.apply.replicas.forced_promotion import uses_scores
 from clussvc.global_update.checks.eligibility import check_can_own
 from clussvc.global_update.instances import possible_nodes, primary_resource_of, replicas_of
+from clussvc.membership.connectivity import reported_interface
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.failures import failed_operation
@@ -30,7 +31,7 @@ from clussvc.model.resources.ocf_agents import (
 )
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState
-from clussvc.resources.replicas.exclusions import node_options
+from clussvc.resources.replicas.exclusions import PRIMARY_TYPE, node_options
 
 
 def is_leadership(config: Config, resource: Resource) -> bool:
@@ -165,6 +166,27 @@ def worse_candidates(config: Config, resources: Iterable[Resource], able: Collec
             how = "has a lower promotion score than another" if node in running else "is not running"
             reasons[node] = f"the replica on {config.node_name(node)} {how}"
     return reasons
+
+
+def primary_address(config: Config, replica: Resource, node: NodeId) -> str:
+    """Return the node address at which a PostgreSQL replica on ``node`` finds its primary; empty if there is none.
+
+    It stands in for a floating address: it leads to the owner from the start of the promotion until the end of the
+    shutdown, and never to a former owner. A network that works between the two nodes is preferred.
+    """
+    leadership = None if replica.private.get("LeaderAddress") else primary_resource_of(config, replica)
+    if leadership is None or leadership.type != PRIMARY_TYPE:
+        return ""
+    owner = config.groups[leadership.group].owned
+    if owner is None or not (leadership.state is ResourceState.ONLINE or leadership.state.pending):
+        return ""
+    there, here = config.nodes[owner], config.nodes[node]
+    for position in sorted(config.internal_positions):
+        if position < min(len(there.addresses), len(here.addresses)):
+            theirs, ours = reported_interface(there, position), reported_interface(here, position)
+            if not (theirs.trouble or ours.trouble or owner in ours.silent or node in theirs.silent):
+                return there.addresses[position]
+    return there.addresses[0]
 
 
 def replica_context(config: Config, replica: Resource) -> tuple[int, Primary | None]:

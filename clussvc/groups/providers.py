@@ -6,12 +6,12 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from clussvc.global_update.instances import replicas_of
-from clussvc.groups.networks import properties_on_node
+from clussvc.groups.networks import client_address, properties_on_node
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
-from clussvc.model.resources.resource_type import ADDRESS_TYPE, complete_private, stands_for
-from clussvc.resources.dependency import is_optional
+from clussvc.model.resources.resource_type import ADDRESS_TYPE, NODE_ADDRESS, complete_private, stands_for
+from clussvc.resources.dependency import graph_of, is_optional, providers_closure
 from clussvc.resources.known_types import find_type
 
 PROVIDERS_MAX: Final = 64
@@ -23,6 +23,9 @@ _DATA_DIRECTORIES: Final = {"dhcp service": "DatabasePath", "print spooler": "De
 """The property of a type whose readiness depends on the full path, because AppArmor confines its server."""
 _POOLER_TYPE: Final = "PgBouncer Control"
 """It runs a checkpoint on the replica that its provider has promoted."""
+NAME_TYPE: Final = "Network Name"
+MULTI_SUBNET_TTL_S: Final = 20
+"""The default HostRecordTTL of a name whose address changes with its owner."""
 
 IsOnline = Callable[[ResourceId], bool]
 
@@ -52,8 +55,10 @@ def providers_of(
 ) -> tuple[ProviderSpec, ...]:
     """Return the resource's direct and indirect providers, nearest first, with their properties on the node.
 
-    An alternative provider is included only if ``runs`` is true for it.
+    An alternative provider is included only if ``runs`` is true for it, or for a name that publishes all addresses.
     """
+    if resource.type == NAME_TYPE and resource.effective_private.get("RegisterAllProvidersIP") == 1:
+        runs = config.resources.__contains__
     specs: list[ProviderSpec] = []
     bytes_left = BYTES_MAX
     for provider in _walk_providers(config, resource, node, runs):
@@ -71,6 +76,15 @@ def providers_of(
             )
         )
     return tuple(specs)
+
+
+def with_short_ttl(config: Config, resource: Resource, defaults: dict[str, PropertyValue]) -> dict[str, PropertyValue]:
+    """Return the defaults of a resource's properties, with a short TTL for a name whose address can change."""
+    if resource.type != NAME_TYPE or config.level < 2:
+        return defaults
+    below = providers_closure(graph_of(config.resources_of(resource.group)), (resource.id,))
+    changes = any(config.resources[each].alternatives or config.resources[each].type == NODE_ADDRESS for each in below)
+    return {**defaults, "HostRecordTTL": MULTI_SUBNET_TTL_S} if changes else defaults
 
 
 def _local_replica(config: Config, resource: Resource, node: NodeId) -> Resource | None:
@@ -112,6 +126,8 @@ def _public_values(config: Config, provider: Resource, node: NodeId) -> dict[str
     declared = {known.name.casefold(): known for known in info.private if not known.secret}
     defaults = {known.name: known.default for known in declared.values() if known.default is not None}
     own = properties_on_node(config, provider, node)
+    if info.name == NODE_ADDRESS and node in config.nodes:
+        return {"Address": client_address(config, config.nodes[node])}
     return {**defaults, **{name: value for name, value in own.items() if name.casefold() in declared}}
 
 

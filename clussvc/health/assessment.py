@@ -13,6 +13,7 @@ from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.resources.figures import NO_FIGURES, ClusterFigures
 from clussvc.model.states import NodeState, ResourceState
 from clussvc.model.view import LiveView
+from clussvc.resources.alternatives import is_idle
 
 _IN_PROGRESS = ("group-starting", "group-moving", "group-waiting")
 
@@ -91,7 +92,7 @@ class Assessment:
         problems = self.problems_of(group)
         if resource.state is ResourceState.FAILED:
             return Health.FAILED
-        if resource.persistent_state and resource.state is not ResourceState.ONLINE:
+        if resource.persistent_state and resource.state is not ResourceState.ONLINE and not is_idle(resource):
             waits = all(each.code in _IN_PROGRESS for each in problems if each.kind == "group")
             broken = any(each.health is Health.FAILED or each.code == "resource-failed" for each in problems)
             return Health.UNKNOWN if waits and not broken else Health.FAILED

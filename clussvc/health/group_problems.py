@@ -23,6 +23,7 @@ from clussvc.model.states import MoveCause, ResourceState
 from clussvc.nlb.config.properties import TYPE_NAME as NLB
 from clussvc.nlb.host_warnings import is_host_warning
 from clussvc.resources import check_policy
+from clussvc.resources.alternatives import is_idle, permits_group, without_spares
 from clussvc.resources.dependency import is_blocked_by
 
 _VERBS = {"start": "failed to start", "stop": "failed to stop", "resume": "failed to resume", "monitor": "failed"}
@@ -31,7 +32,7 @@ _UNPLANNED = (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
 
 def is_serving(resources: Sequence[Resource]) -> bool:
     """Return whether some of these resources should be online, and all of those are."""
-    wanted = [each for each in resources if each.persistent_state]
+    wanted = [each for each in resources if each.persistent_state and not is_idle(each)]
     return bool(wanted) and all(each.state is ResourceState.ONLINE for each in wanted)
 
 
@@ -56,8 +57,13 @@ def availability_problems(situation: Situation) -> Iterator[Problem]:
         if group.parallel and config.instances_of(group.id):
             continue
         resources = list(config.resources_of(group.id))
-        found = [problem for each in resources for problem in _failures(situation, group, each)]
-        down = [each for each in resources if each.persistent_state and each.state is not ResourceState.ONLINE]
+        needed = {each.id: each for each in without_spares(config, resources)}
+        found = [
+            problem if each.id in needed else replace(problem, health=Health.DEGRADED)
+            for each in resources
+            for problem in _failures(situation, group, each)
+        ]
+        down = [each for each in needed.values() if each.persistent_state and each.state is not ResourceState.ONLINE]
         failing = any(each.health is Health.FAILED for each in found)
         if down and (not failing or group.waiting or (group.owned is None and group.move is None)):
             found.append(_not_running(situation, group, resources, down))
@@ -207,7 +213,7 @@ def _step_to_get_owner(config: Config, resources: list[Resource], free: list[Nod
         config.nodes[node]
         for node in free
         if all(node in (each.in_step or free) for each in resources)
-        if all(each.possible_owners is None or node in each.possible_owners for each in resources)
+        if all(permits_group(config, each, node) for each in resources)
     ]
     if paused := next((each for each in allowed if each.up and each.paused), None):
         return f"Resume {paused.name}: {command('node', paused.name, '/resume')}"

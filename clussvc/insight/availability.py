@@ -15,6 +15,7 @@ from clussvc.insight.outages import FARM_HEALTH, REPLAYED, EventIndex, Outage, c
 from clussvc.model.config import Config, Group
 from clussvc.model.records import GAP, HistoryEntry
 from clussvc.model.states import ResourceState
+from clussvc.resources.alternatives import is_idle
 
 _RENAMES: Final = ("group.renamed", "resource.renamed", "network.renamed")
 EVENTS: Final = (*REPLAYED, *_RENAMES, GAP, FARM_HEALTH, "group.instance_added")
@@ -127,7 +128,7 @@ def _times(config: Config, group: Group, segments: Iterable[_Segment]) -> _Times
         elif segment.is_last:
             # Nothing has happened since the group's last event, so it has been in its present state all along.
             span = max([segment.began_ms, *(each.at_ms for each in own)]), end_ms
-            states = {each.state for each in resources if each.persistent_state}
+            states = {each.state for each in resources if each.persistent_state and not is_idle(each)}
             times.covered += [span] if states <= {ResourceState.ONLINE} else []
             times.in_service += [span] if states == {ResourceState.ONLINE} else []
     return times

@@ -23,6 +23,7 @@ from clussvc.health.replication import stale_replicas
 from clussvc.model.config import Config, Group, Node, Resource, failback_window_open
 from clussvc.model.service_log.lines import format_duration, format_time
 from clussvc.model.states import ResourceState
+from clussvc.resources.alternatives import is_idle
 from clussvc.resources.dependency import is_blocked_by
 
 _LACKS_REPLICAS = ("no-owner", "no-sync-replica", "replication-degraded")
@@ -63,6 +64,9 @@ def _describe_state(found: Assessment, resource: Resource) -> str:
         return f"{_describe_stop(found, name, [resource])} To start it: {command('res', name, '/online')}"
     if group.owned is None:
         return f"{name} is waiting, because its group {group.name} has no owner."
+    if is_idle(resource):
+        owner = config.node_name(group.owned)
+        return f"{name} is not used on {owner}, which is outside its subnet or its possible owners."
     if resource.state is ResourceState.OFFLINE and is_blocked_by(resource, away):
         return f"{name} is waiting for {', '.join(away.values())}."
     return f"{name} {resource.state.phrase} on {config.node_name(group.owned)}."

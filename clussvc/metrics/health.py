@@ -12,6 +12,7 @@ from clussvc.health.observed import observed
 from clussvc.model.config import Config, Group
 from clussvc.model.states import GroupState, NodePhase
 from clussvc.model.view import LiveView
+from clussvc.resources.alternatives import without_spares
 from clussvc.resources.group_state import group_state
 
 
@@ -56,7 +57,7 @@ def group_health(config: Config, view: LiveView, name: str) -> HealthStatus:
 
 
 def _local_group_health(config: Config, group: Group) -> HealthStatus:
-    state = group_state(config.resources_of(group.id))
+    state = group_state(without_spares(config, config.resources_of(group.id)))
     online = state is GroupState.ONLINE
     return HealthStatus(
         status=HTTPStatus.OK if online else HTTPStatus.SERVICE_UNAVAILABLE,

@@ -112,6 +112,8 @@ class ResourceSpec:
     """The number of replicas if a primary resource promotes one of this resource's instances, otherwise 0."""
     leader: Primary | None = None
     """The current primary among those replicas."""
+    primary_address: str = ""
+    """For a PostgreSQL replica without a floating address: that of the primary's node; empty if there is no primary."""
     journey: LiveMigration | None = None
     """The live migration by which the resource is leaving or arriving, if any."""
     instances: int = 0

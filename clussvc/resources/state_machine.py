@@ -29,6 +29,7 @@ from clussvc.model.monitor_messages import ResourceReported
 from clussvc.model.resources.failures import root_cause
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.resources import check_policy, restart_policy
+from clussvc.resources.alternatives import IDLE_DETAIL
 from clussvc.resources.restart_policy import RestartBackoff, RestartVerdict
 
 TERMINATE_RETRY_MS = 5_000
@@ -112,6 +113,10 @@ class LocalResource:
     """The reported failure of a health check that has not passed since (:mod:`clussvc.resources.check_policy`)."""
     escalated_ms: int = 0
     """When a health check last requested a failover."""
+    lacks_subnet: bool = False
+    """Its last start failed because this node is not in its subnet."""
+    idle: bool = False
+    """It is an alternative that this node does not use (:mod:`clussvc.resources.alternatives`)."""
 
     @property
     def stopped(self) -> bool:
@@ -121,6 +126,8 @@ class LocalResource:
     @property
     def reported_state(self) -> tuple[ResourceState, str]:
         """The state and detail reported to the cluster. A resource that waits for its restart is ONLINE_PENDING."""
+        if self.idle and (self.stopped or (self.lacks_subnet and not self.detail)):
+            return ResourceState.OFFLINE, IDLE_DETAIL
         if self.check_failure and (self.start_at_ms is not None or self.state is ResourceState.ONLINE_PENDING):
             return ResourceState.FAILED, self.check_failure.detail
         if self.state is ResourceState.OFFLINE and self.start_at_ms is not None:
@@ -179,6 +186,11 @@ class LocalResource:
                     self.termination_failed(report.detail, now_ms)
             case _:
                 pass
+
+    def abandon_start(self, *, terminated: bool) -> None:
+        """End the start of an idle alternative. This is not counted as a failure."""
+        self.state, self.detail = ResourceState.OFFLINE if terminated else ResourceState.FAILED, ""
+        self.idle, self.dirty, self.terminating = True, not terminated, False
 
     def mark_stable(self) -> None:
         """Mark the resource as proven after a run that started successfully, unless it was changed during that run."""

@@ -68,7 +68,8 @@ def adopt(call: Call, group: str, rollback: bool, **options: Any) -> Screen:
     return _screen(
         database,
         record,
-        f"{group} is online on {database.primary_node} at {values['LeaderAddress']}, port {values['Port']}.",
+        f"{group} is online on {database.primary_node} at {values.get('LeaderAddress') or 'its own address'},"
+        f" port {values['Port']}.",
         f"In sync: {', '.join(each['name'] for each in database.nodes if each['in_sync'])}.",
         f"The data and their configuration files are now in {values['Folder']}/data.",
     )

@@ -64,5 +64,5 @@ def inherit(source: Database, copy: Database, *, same_version: bool) -> None:
     values["Settings"] = [each for each in values["Settings"] or () if not _NOT_INHERITED.match(each)] or None
     if theirs.get("TlsCertificate") and not own.get("TlsCertificate"):
         values |= {name: theirs.get(name) or None for name in ("TlsCertificate", "TlsKey", "TlsAuthority")}
-        values["TlsServerName"] = theirs.get("TlsServerName") or theirs["LeaderAddress"]
+        values["TlsServerName"] = theirs.get("TlsServerName") or theirs.get("LeaderAddress", "")
     copy.set({name: value for name, value in values.items() if value or own.get(name)})

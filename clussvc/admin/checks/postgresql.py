@@ -28,6 +28,9 @@ def postgresql_refusal(config: Config, resource: Resource, names: Iterable[str])
     owner, before = f"resource {resource.name!r}", config.resources.get(resource.id)
     given = {name.casefold(): resource.private.get(name) for name in names}
     known = (*_OF_LEVEL_1[info.name].split(), "Discard")
+    if config.level < 2 and "leaderaddress" in given and not str(given["leaderaddress"] or "").strip():
+        reason = "it can be empty only from functional level 2 on. Upgrade all nodes and run 'cluster /upgrade'"
+        return bad_property(owner, "LeaderAddress", reason)
     for each in info.private:
         value = given.get(each.name.casefold())
         if each.name in known or value is None:

@@ -47,6 +47,7 @@ from clussvc.model.reports import (
 )
 from clussvc.model.resources.dependency_expression import SETS_MAX
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.resources.alternatives import permits_group
 from clussvc.resources.dependency import connected, find_cycle, graph_of, is_blocked_by
 
 
@@ -189,7 +190,8 @@ def remove_possible_owner(config: Config, update: RemovePossibleOwner) -> Result
     for each in (resource, *resource_instances(config, resource)):
         group = config.groups[each.group]
         in_use = each.state is not ResourceState.OFFLINE or each.persistent_state
-        if group.owned == node.id and group.move is None and in_use:
+        replaced = permits_group(changed, changed.resources[resource.id], node.id)
+        if group.owned == node.id and group.move is None and in_use and not replaced:
             because = f"resource {each.name} may no longer run on {node.name}"
             moving = with_pending_move(group, None, MoveCause.OWNERS_CHANGED, because)
             changed = with_groups(changed, [moving])

@@ -56,6 +56,7 @@ from clussvc.model.reports import (
 from clussvc.model.resources.resource_type import check_kinds
 from clussvc.model.settings import RESOURCES_MAX
 from clussvc.model.states import ResourceState
+from clussvc.resources.alternatives import is_idle
 from clussvc.resources.dependency import blocked_by, dependents_closure, disabled_resources, graph_of, providers_closure
 from clussvc.resources.known_types import check_private, find_type, type_names
 
@@ -307,7 +308,8 @@ def offline_resource(config: Config, update: OfflineResource) -> Result:
     if isinstance(resource, Report):
         return resource
     all_ = list(config.resources_of(resource.group))
-    lost = blocked_by({resource.id, *(each.id for each in all_ if not each.persistent_state)}, all_) | {resource.id}
+    unused = (each.id for each in all_ if not each.persistent_state or (config.level >= 2 and is_idle(each)))
+    lost = blocked_by({resource.id, *unused}, all_) | {resource.id}
     own = [config.resources[each] for each in dependents_closure(graph_of(all_), (resource.id,)) if each in lost]
     unwanted = [*own, *(instance for each in own for instance in resource_instances(config, each))]
     changed = [replace(each, persistent_state=False) for each in unwanted if each.persistent_state]

@@ -21,6 +21,7 @@ from clussvc.model.records import Record
 from clussvc.model.reports import Report, Severity, stale
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure, naming_node, root_cause
 from clussvc.model.states import GroupState, ResourceState
+from clussvc.resources.alternatives import is_idle, without_spares
 from clussvc.resources.group_state import group_state
 
 LATE_MS = 1_000
@@ -110,7 +111,8 @@ def _with_failure(resource: Resource, failure: ResourceFailure, node: NodeId, at
 
 
 def _with_recovery(config: Config, resource: Resource) -> Resource:
-    if not resource.failures or resource.state is not ResourceState.ONLINE:
+    # An idle alternative has been replaced by another one, so its failures elsewhere are over too.
+    if not resource.failures or not (resource.state is ResourceState.ONLINE or is_idle(resource)):
         return resource
     owner = config.groups[resource.group].owned
     failures = (
@@ -179,7 +181,7 @@ def _latecomers(before: list[Resource], at_ms: int) -> str:
 
 
 def _members(config: Config, groups: list[GroupId]) -> dict[GroupId, list[Resource]]:
-    return {group: list(map(_as_observed, config.resources_of(group))) for group in groups}
+    return {group: without_spares(config, map(_as_observed, config.resources_of(group))) for group in groups}
 
 
 def _as_observed(resource: Resource) -> Resource:

@@ -7,6 +7,7 @@ from clussvc.global_update.result import find_node
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report, node_is_down, node_is_paused, not_possible_owner, type_missing
+from clussvc.resources.alternatives import group_owners
 from clussvc.resources.known_types import is_type_missing
 from clussvc.resources.replicas.sync_set import out_of_sync_reason
 
@@ -47,7 +48,7 @@ def check_possible_owner(config: Config, group: Group, node_id: NodeId) -> Repor
             return replica_out_of_sync(group.name, config.node_name(node_id), behind)
         if is_type_missing(config, node_id, resource):
             return type_missing(group.name, config.node_name(node_id), resource.name, resource.type)
-        possible = resource.possible_owners
+        possible = group_owners(config, resource)
         if possible is not None and node_id not in possible:
             names = [config.node_name(owner) for owner in possible]
             return not_possible_owner(group.name, config.node_name(node_id), resource.name, names)

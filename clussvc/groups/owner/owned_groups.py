@@ -28,8 +28,8 @@ from clussvc.groups.owner.group_changes import update_groups
 from clussvc.groups.owner.sequencer import COMMANDS_PER_STEP_MAX, FailoverTrigger, Sequencer
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
 from clussvc.groups.owner.suspension import Suspension, begin_suspension, suspension_limit_ms
-from clussvc.groups.promotion import replica_context
-from clussvc.groups.providers import providers_of
+from clussvc.groups.promotion import primary_address, replica_context
+from clussvc.groups.providers import NAME_TYPE, providers_of, with_short_ttl
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource
 from clussvc.model.ids import GroupId, NodeId, ResourceId
 from clussvc.model.maintenance_mode import maintenance_reason
@@ -45,6 +45,7 @@ from clussvc.model.monitor_messages import (
 from clussvc.model.resources.replicas import Primary
 from clussvc.model.states import ResourceState
 from clussvc.model.view import LocalResourceView
+from clussvc.resources.alternatives import LEVEL as MULTI_SUBNET_LEVEL
 from clussvc.resources.checkpoints import checkpoint_specs, size_limits
 from clussvc.resources.known_types import find_type
 from clussvc.resources.monitor_pool import DEFAULT_MONITOR
@@ -129,8 +130,8 @@ class OwnedGroups:
         """The consecutive failures of each resource on this node, across epochs."""
         self._eligible_nodes: frozenset[NodeId] = frozenset()
         """The nodes that accept groups, according to the newest configuration."""
-        self._replica_contexts: dict[ResourceId, tuple[int, Primary | None]] = {}
-        """For each local replica, the replica count and primary that were last sent to it."""
+        self._replica_contexts: dict[ResourceId, tuple[int, Primary | None, str]] = {}
+        """For each local replica, the replica count, primary and its address that were last sent to it."""
         self._exclusions: dict[ResourceId, dict[NodeId, str]] = {}
         """For each local primary, the excluded nodes that were last sent to it."""
         self._migrations: dict[ResourceId, LiveMigration] = {}
@@ -178,6 +179,8 @@ class OwnedGroups:
         if before is None or before.resources is not config.resources or before.groups is not config.groups:
             self._note_primaries(config, owned.values())
             self._note_migrations(config, touched)
+        elif before.nodes is not config.nodes:
+            self._note_primaries(config, owned.values())
         able = frozenset(node.id for node in config.nodes.values() if node.up and not (node.paused or node.stopping))
         if able - self._eligible_nodes:
             self._request_failovers_again()
@@ -258,6 +261,7 @@ class OwnedGroups:
         self._last_definitions[group.id] = (group, resources)
         if before is not None:
             self._note_properties(before[1], resources)
+            self._note_alternatives(before[1], resources)
         return before is None or [each.id for each in before[1]] != [each.id for each in resources]
 
     def _note_properties(self, before: list[Resource], now: list[Resource]) -> None:
@@ -272,6 +276,15 @@ class OwnedGroups:
                 continue
             if local.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING):
                 self._respecified.append(resource.id)
+
+    def _note_alternatives(self, before: list[Resource], now: list[Resource]) -> None:
+        """Notify running network names when an alternative in their group starts or stops."""
+        optional = {one for each in now for members in each.alternatives for one in members}
+        if not optional:
+            return
+        old, new = ({each.id for each in one if each.state is ResourceState.ONLINE} for one in (before, now))
+        if (old ^ new) & optional:
+            self._respecified += [each.id for each in now if each.type == NAME_TYPE and self._runs(each.id)]
 
     def _note_suspension_limits(
         self, before: Config, now: Config, owned: Mapping[GroupId, Group], touched: Iterable[GroupId]
@@ -309,7 +322,8 @@ class OwnedGroups:
             # Skip resources that have never promoted a replica.
             for replica in replicas_of(config, leader) if leader.term else ():
                 if replica.group in instances:
-                    told = self._replica_contexts[replica.id] = replica_context(config, replica)
+                    told = (*replica_context(config, replica), primary_address(config, replica, self._node))
+                    self._replica_contexts[replica.id] = told
                     if told != before.get(replica.id):
                         self._respecified.append(replica.id)
                         self._dirty.add(replica.group)
@@ -470,7 +484,8 @@ class OwnedGroups:
             self._unreported.add(group_id)
             if outlasts := bool(stopping_dependents(config, group)):
                 self._outlasting.add(group_id)
-            step = sequencer.step(group, self._by_group.get(group_id, []), now_ms, ready=ready, keep_online=outlasts)
+            members, multi_subnet = self._by_group.get(group_id, []), config.level >= MULTI_SUBNET_LEVEL
+            step = sequencer.step(group, members, now_ms, ready=ready, keep_online=outlasts, multi_subnet=multi_subnet)
             self._note_failures(sequencer, sequencer.locals)
             for command in step.commands:
                 if isinstance(command, BringOnline):
@@ -587,7 +602,7 @@ class OwnedGroups:
             node_name=config.node_name(self._node),
             instance=config.groups[resource.group].instance,
             base_name=config.resources[resource.instance_of].name if resource.instance_of is not None else "",
-            private={**private, **properties_on_node(config, resource, self._node)},
+            private={**with_short_ttl(config, resource, private), **properties_on_node(config, resource, self._node)},
             looks_alive_interval_ms=looks_alive_ms,
             is_alive_interval_ms=is_alive_ms,
             pending_timeout_ms=resource.pending_timeout_ms,
@@ -597,6 +612,7 @@ class OwnedGroups:
             instances=len(config.instances_of(parallel)) if parallel is not None else 0,
             copies=copies,
             leader=leader,
+            primary_address=primary_address(config, resource, self._node) if copies else "",
             peer_addresses=peer_addresses(config, resource, self._node),
             excluded_nodes=tuple((config.node_name(node), why) for node, why in exclusions(config, resource).items()),
             journey=self._migrations.get(resource.id),

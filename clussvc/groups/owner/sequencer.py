@@ -26,6 +26,7 @@ from clussvc.model.ids import GroupId, ResourceId
 from clussvc.model.monitor_messages import BringOnline, ResourceReported, TakeOffline, TerminateResource
 from clussvc.model.resources.failures import IGNORED_FAILURE
 from clussvc.model.states import MoveCause, ResourceState, StateChangeReason
+from clussvc.resources.alternatives import dispensable, is_subnet_missing, not_allowed_on
 from clussvc.resources.dependency import blocked_by, is_blocked_by
 from clussvc.resources.load_balancing import drains_connections
 from clussvc.resources.restart_policy import RestartBackoff
@@ -88,6 +89,9 @@ class Sequencer:
         self.locals: dict[ResourceId, LocalResource] = {}
         self._streaks = streaks if streaks is not None else {}
         self._last_definitions: dict[ResourceId, Resource] = {}
+        self._choosing: Sequence[Resource] = ()
+        """The group's resources if alternatives among them may be idle or spare, and otherwise nothing."""
+        self._not_allowed: set[ResourceId] = set()
 
     def handle_report(self, report: ResourceReported, resource: Resource | None, now_ms: int) -> None:
         """Handle a monitor's report about a resource. ``resource`` is None if it has been deleted."""
@@ -101,8 +105,20 @@ class Sequencer:
             elif report.state is ResourceState.FAILED and local.terminating:
                 local.termination_failed(report.detail, now_ms)
             return
+        ends_start = local.state is ResourceState.ONLINE_PENDING and not report.state.pending
+        if self._choosing and ends_start and report.epoch == local.epoch:
+            failed = report.state is ResourceState.FAILED
+            local.lacks_subnet = failed and is_subnet_missing(report.detail)
+            if failed and resource.id in self._idle():
+                local.abandon_start(terminated=report.terminated)
+                return
         alone = report.state is ResourceState.FAILED and self._fails_alone(resource)
         local.handle_report(report, resource, now_ms, alone=alone)
+
+    def _idle(self) -> set[ResourceId]:
+        """Return the alternatives that this node does not use. If it lacks all their subnets, they fail as usual."""
+        lacking = {key for key, local in self.locals.items() if local.lacks_subnet}
+        return dispensable(lacking | self._not_allowed, self._choosing) | self._not_allowed
 
     def _fails_alone(self, resource: Resource) -> bool:
         members = [each for each in self._last_definitions.values() if each.id in self.locals]
@@ -126,11 +142,13 @@ class Sequencer:
         *,
         ready: Callable[[ResourceId], bool],
         keep_online: bool = False,
+        multi_subnet: bool = True,
     ) -> Step:
         """Return what can be done now.
 
         ``ready`` reports whether a resource's monitor accepts commands. ``keep_online`` postpones the stop of healthy
-        resources, because dependent groups have to stop first.
+        resources, because dependent groups have to stop first. ``multi_subnet`` is whether the functional level allows
+        idle and spare alternatives.
         """
         assert (group.id, group.epoch) == (self.group, self.epoch), (group.id, group.epoch, self.epoch)
         step = Step()
@@ -138,6 +156,7 @@ class Sequencer:
             step.released = True
             return step
         self._sync_resources(group, resources, now_ms, step)
+        self._choose_alternatives(group, resources if multi_subnet else (), step)
         self._track_unproven(group, resources, now_ms, step)
         wanted = self._wanted(group, resources)
         offline = {resource.id for resource in resources if self.locals[resource.id].state is not ResourceState.ONLINE}
@@ -191,6 +210,7 @@ class Sequencer:
             if local.online_ticket != resource.online_ticket:
                 local.online_ticket = resource.online_ticket
                 local.start_reason = StateChangeReason.ADMINISTRATOR
+                local.lacks_subnet = local.lacks_subnet and not local.stopped
                 local.reset_failures()
                 if IGNORED_FAILURE in resource.warnings:
                     local.restart_after_ignored_failure(resource.warnings[IGNORED_FAILURE])
@@ -202,11 +222,28 @@ class Sequencer:
                 # The resource is no longer wanted online, so clear its failure. It becomes Offline and stays so.
                 local.reset_failures()
             if changed:
+                local.lacks_subnet = local.lacks_subnet and not local.stopped
                 local.shorten_retry()
             self._await_retry(group, local, now_ms, step)
             _await_termination(local, now_ms, step)
             if local.wants_failover:
                 step.failover_requests.append(FailoverTrigger(resource=resource.id, because=local.wants_failover))
+
+    def _choose_alternatives(self, group: Group, resources: Sequence[Resource], step: Step) -> None:
+        """Mark the idle alternatives, and withhold the failover requests of those that another one replaces."""
+        chose, self._choosing = self._choosing, resources if any(each.alternatives for each in resources) else ()
+        if not chose and not self._choosing:
+            return
+        self._not_allowed = not_allowed_on(group.owner, self._choosing)
+        idle = self._idle()
+        for key, local in self.locals.items():
+            local.idle = key in idle
+            if local.idle:
+                local.reset_failures()
+        lost = {key for key, local in self.locals.items() if local.idle or local.stays_failed or local.escalated}
+        lost |= {each.id for each in resources if not each.persistent_state}
+        spare = dispensable(lost, self._choosing) | idle
+        step.failover_requests = [each for each in step.failover_requests if each.resource not in spare]
 
     def _time_start(self, wanted: set[ResourceId], starting: set[ResourceId], now_ms: int) -> None:
         """Measure a start from nothing running to everything online. One during which a resource fails is ignored."""
@@ -264,7 +301,8 @@ class Sequencer:
         wanted = {
             resource.id
             for resource in resources
-            if resource.persistent_state and not resource.restarting and not self.locals[resource.id].stays_failed
+            if resource.persistent_state and not resource.restarting
+            if not (self.locals[resource.id].stays_failed or self.locals[resource.id].idle)
         }
         return wanted - blocked_by({resource.id for resource in resources} - wanted, resources)
 
@@ -333,9 +371,9 @@ class Sequencer:
         local.start_at_ms = None
         local.start_reason = reason
         if local.state is ResourceState.ONLINE:
-            if is_blocked_by(
-                resource, [one for one in resource.depends_on if self.locals[one].state is ResourceState.FAILED]
-            ):
+            below = {one: self.locals[one] for one in resource.depends_on}
+            failed = [one for one, each in below.items() if each.state is ResourceState.FAILED]
+            if failed and is_blocked_by(resource, [*failed, *(one for one, each in below.items() if each.idle)]):
                 self._terminate(resource, local, step, dependents, reason)
             elif self._dependents_stopped(resource, dependents):
                 local.begin_offline(self.epoch)

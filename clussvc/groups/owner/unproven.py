@@ -23,7 +23,7 @@ from clussvc.resources.state_machine import STABLE_AFTER_MS, LocalResource
 CHANGED_ONLINE_MS: Final = 900_000
 """How long a resource that was changed while running must keep running to count as proven without a restart."""
 
-_INFRASTRUCTURE: Final = frozenset({"ip address", "ipv6 address", "network name", "physical disk"})
+_INFRASTRUCTURE: Final = frozenset({"ip address", "ipv6 address", "node address", "network name", "physical disk"})
 """Types that serve no client by themselves."""
 
 Locals = Mapping[ResourceId, LocalResource]
@@ -56,7 +56,8 @@ def failover_would_interrupt(failed: Resource, resources: Sequence[Resource], lo
     When a new group is started as a whole, nothing serves clients yet, so other nodes are tried as usual.
     """
     local = locals_[failed.id]
-    lost = blocked_by({failed.id}, resources) | {failed.id}
+    lost = {failed.id, *(key for key, each in locals_.items() if each.idle)}
+    lost |= blocked_by(lost, resources)
     for each in resources:
         other = locals_.get(each.id)
         if other is None or each.id in lost or not each.persistent_state or other.stays_failed:

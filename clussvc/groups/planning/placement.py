@@ -49,6 +49,7 @@ from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.index import index_of
 from clussvc.model.states import MoveCause
+from clussvc.resources.alternatives import permits_group
 from clussvc.resources.known_types import is_type_missing
 from clussvc.resources.replicas.sync_set import out_of_sync_reason
 
@@ -94,7 +95,7 @@ def rejection(config: Config, resources: Iterable[Resource], node: NodeId, *, al
     if member.paused and not allow_paused:
         return f"{member.name} is paused"
     for resource in resources:
-        if resource.possible_owners is not None and node not in resource.possible_owners:
+        if resource.possible_owners is not None and not permits_group(config, resource, node):
             return f"{member.name} is not a possible owner of {resource.name}"
         if out_of_sync_reason(config, resource, node) is not None:
             return f"the replica on {member.name} is out of sync and may lack commits"

@@ -15,6 +15,7 @@ from clussvc.groups.planning.failover_policy import better_owners
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.states import MoveCause, ResourceState
+from clussvc.resources.alternatives import is_idle
 
 REBALANCE_PREFIX = "rebalance: "
 """The beginning of the reason for these moves."""
@@ -39,7 +40,8 @@ def rebalance(config: Config, *, now_ms: int) -> list[MoveGroup]:
 def _try_rule(draft: Draft, group: Group, rule: Callable[[Draft, Group, NodeId], Improvement | None]) -> None:
     if group.owned is None or not is_movable(draft, group):
         return
-    if any(each.persistent_state and each.state is not ResourceState.ONLINE for each in draft.resources[group.id]):
+    wanted = (each for each in draft.resources[group.id] if each.persistent_state and not is_idle(each))
+    if any(each.state is not ResourceState.ONLINE for each in wanted):
         return
     if (found := rule(draft, group, group.owned)) is None:
         return

@@ -9,6 +9,7 @@ from clussvc.groups.replica_users import replicas_used_by
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.resources.replicas import NOT_STREAMING
 from clussvc.model.states import ResourceState
+from clussvc.resources.alternatives import without_spares
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -64,7 +65,8 @@ def _is_wanted(config: Config, instance: Group) -> bool:
 
 
 def _is_online(config: Config, instance: Group) -> bool:
-    return all(each.state is ResourceState.ONLINE for each in config.resources_of(instance.id) if each.persistent_state)
+    members = without_spares(config, config.resources_of(instance.id))
+    return all(each.state is ResourceState.ONLINE for each in members if each.persistent_state)
 
 
 def _group_names(config: Config, resources: list[Resource]) -> tuple[str, ...]:

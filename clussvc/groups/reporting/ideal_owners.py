@@ -11,6 +11,7 @@ from clussvc.global_update.updates import GroupReleased, ReportStates, ResourceS
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.states import ResourceState
+from clussvc.resources.alternatives import is_idle
 from clussvc.resources.dependency import blocked_by
 
 
@@ -36,6 +37,7 @@ def owner_updates(config: Config, *, all_groups: bool = False) -> Iterator[Group
 def _new_states(config: Config, group: Group) -> Iterator[ResourceStatus]:
     members = list(config.resources_of(group.id))
     idle = {each.id for each in members if not each.persistent_state or each.restarting or _stays_failed(each)}
+    idle |= {each.id for each in members if is_idle(each)}
     idle |= blocked_by(idle, members) if idle else set()
     for each in members:
         state = ResourceState.OFFLINE if group.waiting or each.id in idle else ResourceState.ONLINE

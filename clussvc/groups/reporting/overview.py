@@ -12,6 +12,7 @@ from clussvc.groups.reporting.status import GroupSummary
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId
 from clussvc.model.states import GroupState
+from clussvc.resources.alternatives import permits_group, without_spares
 from clussvc.resources.group_state import group_state
 
 
@@ -33,7 +34,8 @@ def node_cells(config: Config, group: Group, status: GroupSummary) -> Iterator[s
     unready = set(unready_nodes(config, resources))
     unready.update(failure.node for each in resources for failure in each.failures if not failure.recovered)
     here: dict[NodeId | None, GroupState] = {
-        each.owned: group_state(config.resources_of(each.id)) for each in config.instances_of(group.id)
+        each.owned: group_state(without_spares(config, config.resources_of(each.id)))
+        for each in config.instances_of(group.id)
     }
     if group.owned is not None:
         here[group.owned] = status.state
@@ -57,4 +59,4 @@ def _is_out_of_sync(config: Config, group: Group, node: NodeId) -> bool:
     stale = (each for each in resources if each.in_step and node not in each.in_step)
     if not any(config.groups[one.group].owned == node for each in stale for one in replicas_of(config, each)):
         return False
-    return all(each.possible_owners is None or node in each.possible_owners for each in resources)
+    return all(permits_group(config, each, node) for each in resources)

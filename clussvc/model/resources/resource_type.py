@@ -22,6 +22,8 @@ PropertyKind = Literal["D", "S", "M"]
 """DWORD (a number), string, multi-string: the letters that ``cluster res /priv`` prints."""
 
 DWORD_MAX: Final = 2**32 - 1
+NODE_ADDRESS: Final = "Node Address"
+"""The type that stands for the owner's own address."""
 ADDRESS_TYPE: Final = "IP Address"
 """Other types can substitute for this one; see :func:`stands_for`."""
 
@@ -137,7 +139,7 @@ def stands_for(info: TypeDeclaration, wanted: str) -> bool:
     if wanted.casefold() == info.name.casefold():
         return True
     address = any(claim.kind == "address" and not claim.everywhere for claim in info.claims)
-    return address and wanted.casefold() == ADDRESS_TYPE.casefold()
+    return (address or info.name == NODE_ADDRESS) and wanted.casefold() == ADDRESS_TYPE.casefold()
 
 
 # --- Checking values against a declaration ----------------------------------------------------------------------------

@@ -187,6 +187,8 @@ class ResourceHandle:
         self.journey = spec.journey
         self._pending_timeout_ms = spec.pending_timeout_ms
         self.excluded_nodes = dict(spec.excluded_nodes)
+        self.primary_address = spec.primary_address
+        self._current_providers = spec.providers
         self._notices = NoticeLimiter(self.id, sink.noticed, lambda level, text: sink.logged(self.id, level, text))
         self.properties = self._bag(spec)
 
@@ -195,6 +197,7 @@ class ResourceHandle:
     def begin_run(self, spec: ResourceSpec, permit: int, reason: StateChangeReason) -> None:
         """Begin a new run with the current properties. Things may be started under ``permit``."""
         self.spec = spec
+        self._current_providers = spec.providers
         self.properties = self._bag(spec)
         self.reason = reason
         self._checkpoint = None
@@ -259,6 +262,10 @@ class ResourceHandle:
         """Apply the settings that take effect immediately, even while running. The next call uses the new timeout."""
         self.properties.receive(spec.private)
         self.excluded_nodes = dict(spec.excluded_nodes)
+        self.primary_address = spec.primary_address
+        # A provider that keeps running still has the values with which it started.
+        known = {each.name: each for each in self._current_providers}
+        self._current_providers = tuple(known.get(each.name, each) for each in spec.providers)
         self.journey = spec.journey
         self._pending_timeout_ms = spec.pending_timeout_ms
 
@@ -422,6 +429,9 @@ class ResourceHandle:
 
     def providers(self, type_name: str) -> tuple[ProviderHandle, ...]:
         return providers_in(self.spec, type_name)
+
+    def current_providers(self, type_name: str) -> tuple[ProviderHandle, ...]:
+        return providers_in(replace(self.spec, providers=self._current_providers), type_name)
 
     def tell_copies(
         self, nodes: Iterable[str] | None, *, term: int = 0, timeline: int = 0, read_quorum: int = 0

@@ -7,6 +7,7 @@ from typing import Final
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.durability import NodeOptions
+from clussvc.resources.alternatives import group_owners
 
 PRIMARY_TYPE: Final = "PostgreSQL Leader"
 
@@ -23,7 +24,9 @@ def exclusions(config: Config, primary: Resource) -> dict[NodeId, str]:
     """Return the nodes that are deliberately out of sync, each with words that follow "the replica on NODE"."""
     if primary.type != PRIMARY_TYPE:
         return {}
-    limits = [each.possible_owners for each in config.resources_of(primary.group) if each.possible_owners is not None]
+    limits = [
+        owners for each in config.resources_of(primary.group) if (owners := group_owners(config, each)) is not None
+    ]
     found = {}
     for node in config.nodes:
         options = node_options(config, primary, node)

@@ -207,6 +207,10 @@ class Resource(Protocol):
         """For addresses and PostgreSQL primaries: the other nodes' addresses, as pairs of node name and address."""
 
     @property
+    def primary_address(self) -> str:
+        """For a PostgreSQL replica without LeaderAddress: the address of the primary's node; empty if there is none."""
+
+    @property
     def excluded_nodes(self) -> Mapping[str, str]:
         """For a PostgreSQL primary: the nodes that must stay out of the synchronous set now, each with the reason."""
 
@@ -293,6 +297,9 @@ class Resource(Protocol):
 
     def providers(self, type_name: str) -> Sequence[Provider]:
         """Return all dependencies of that type, nearest first. For IP Address, the IPv6 addresses come last."""
+
+    def current_providers(self, type_name: str) -> Sequence[Provider]:
+        """Like ``providers``, but for a Network Name with the alternatives that are online now, not at its start."""
 
     def wait_until(self, question: Callable[[], T], *, limit_ms: int | None = None, every_ms: int = 100) -> T:
         """Call ``question`` until it returns a true value, and return that. An exception counts as false.

@@ -64,6 +64,7 @@ from clussvc.model.resources.probes import PROBE_TOPIC
 from clussvc.model.resources.replicas import JOB_TOPIC
 from clussvc.model.states import ResourceState
 from clussvc.ports import ClusterAccess
+from clussvc.resources.alternatives import idle_if_owned
 from clussvc.resources.checkpoints import PATHS_TOPIC
 from clussvc.service.pki.key_files import load_tls_contexts
 from clussvc.service.queries import config_checks
@@ -261,6 +262,9 @@ class NodeQueries:
         found = self._inspector.validate(
             [(each.type, readiness_values(config, each, me), each.id in runs) for each in asked]
         )
+        unused = idle_if_owned(config, me, {each.id: one[0] for each, one in zip(asked, found, strict=True)})
+        found = [one for each, one in zip(asked, found, strict=True) if each.id not in unused]
+        asked = [each for each in asked if each.id not in unused]
         named = list(zip((each.name for each in asked), found, strict=True))
         reported = {
             config.resources[key].instance_of or key for key in config.nodes[me].unready if key in config.resources

@@ -22,6 +22,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report
 from clussvc.model.resources.failures import naming_node
 from clussvc.model.states import ResourceState
+from clussvc.resources.alternatives import idle_if_owned
 
 ROUND_S: Final = 300.0
 """Interval between full checks. Programs and disks appear and disappear without the cluster being notified."""
@@ -138,14 +139,15 @@ class ReadinessChecker:
         kept = {each.id: own.unready[each.id] for each in unresolved if each.state not in idle}
         concerned = [*(each for each in unresolved if each.state in idle), *self._candidates(config)]
         questions = [(each.type, readiness_values(config, each, self._node)) for each in concerned]
-        checked = own.incarnation, [each.id for each in concerned], questions, kept
+        checked = own.incarnation, [(each.id, each.alternatives) for each in concerned], questions, kept
         if checked == self._checked and time.monotonic() < self._checked_s + self._round_s:
             return
         answers = self._ready(questions)
+        unused = idle_if_owned(config, self._node, dict(zip((each.id for each in concerned), answers, strict=True)))
         unready = kept | {
             each.id: naming_node("; ".join(problems), own.name)[:REASON_LENGTH_MAX]
             for each, problems in zip(concerned, answers, strict=True)
-            if problems
+            if problems and each.id not in unused
         }
         reported = dict(list(unready.items())[:REPORTED_MAX])
         refusal = self._execute(ReportUnready(node=self._node, resources=reported)) if reported != own.unready else None

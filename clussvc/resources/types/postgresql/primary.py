@@ -2,7 +2,8 @@
 
 The stored name of the type is ``PostgreSQL Leader``. The resource belongs in an ordinary group with the address that
 clients use, and depends on that address. Replicas reach the primary through it, and must still do so during a shutdown
-to receive all WAL.
+to receive all WAL. Without a floating address they connect to its node for just as long
+(:func:`clussvc.groups.promotion.primary_address`).
 
 The order of a promotion is that of :mod:`clussvc.resources.replicas.sync_set`: begin a term in the replicated log,
 promote the server while it acknowledges no commit, and then make commits wait for every other in-sync replica. From

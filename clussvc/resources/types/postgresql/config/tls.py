@@ -26,13 +26,13 @@ EXPIRY_WARNING_S: Final = 30 * 86_400
 CHECK_EVERY_S: Final = 3_600
 
 
-def tls_parameters(values: Mapping[str, PropertyValue]) -> dict[str, str]:
-    """Return the libpq parameters with which a replica connects to the primary."""
+def tls_parameters(values: Mapping[str, PropertyValue], address: str = "") -> dict[str, str]:
+    """Return the libpq parameters with which a replica connects to the primary at ``address``, if there is one."""
     if not values.get("TlsAuthority"):
         return {}
     parameters = dict(zip(("sslcert", "sslkey", "sslrootcert"), (str(values[name]) for name in FILES), strict=True))
-    if values.get("TlsServerName"):
-        parameters |= {"host": str(values["TlsServerName"]), "hostaddr": str(values["LeaderAddress"])}
+    if values.get("TlsServerName") and address:
+        parameters |= {"host": str(values["TlsServerName"]), "hostaddr": address}
     return {**parameters, "sslmode": "verify-full", "gssencmode": "disable"}
 
 
@@ -55,10 +55,12 @@ class TlsWorker(Worker):
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Iterator[str]:
-        """Require all three files or none."""
+        """Require all three files or none, and a name for the certificates."""
         yield from check_absolute(values, *FILES)
         if len({bool(values.get(name)) for name in FILES}) > 1:
             yield "TlsCertificate, TlsKey and TlsAuthority belong together. Set all three in one command"
+        if values.get("TlsAuthority") and not (values.get("TlsServerName") or values.get("LeaderAddress")):
+            yield "TLS without a LeaderAddress needs TlsServerName. Set it to a name that all certificates have"
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> list[str]:
@@ -90,7 +92,13 @@ class TlsWorker(Worker):
             resource.clear_warning("tls")
             return
         times = [path.exists() and path.stat().st_ctime_ns for path in (Path(str(values[name])) for name in FILES)]
-        state = (times, tls_parameters(values), time.time() // CHECK_EVERY_S)
+        state = (
+            times,
+            tls_parameters(values),
+            values.get("TlsServerName"),
+            values.get("LeaderAddress"),
+            time.time() // CHECK_EVERY_S,
+        )
         if state == self._loaded:
             return
         problem, expires_s = (found, 0.0) if (found := _file_problem(values)) else _handshake(values)
@@ -123,7 +131,7 @@ def _file_problem(values: Mapping[str, PropertyValue]) -> str:
 def _handshake(values: Mapping[str, PropertyValue]) -> tuple[str, float]:
     """Connect the node to itself. Return the problem, or "" and the time at which the certificate expires."""
     certificate, key, authority = (str(values[name]) for name in FILES)
-    name = str(values.get("TlsServerName") or values["LeaderAddress"])
+    name = str(values.get("TlsServerName") or values.get("LeaderAddress"))
     client, server = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
     try:

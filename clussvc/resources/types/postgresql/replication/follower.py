@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import select
 import signal
 import threading
 import time
@@ -72,6 +73,12 @@ select current_setting('restore_command'), (select wait_event from pg_stat_activ
 """
 
 
+def _has_exited(pidfd: int, limit_s: float) -> bool:
+    poll = select.poll()
+    poll.register(pidfd, select.POLLIN)
+    return bool(poll.poll(limit_s * 1000))
+
+
 class Follower:
     """Watches one replica, whose server has been started."""
 
@@ -85,6 +92,7 @@ class Follower:
         self._retried = False
         """Whether a restart or rewind has been tried, so that only new data can help."""
         self._promotion_seen = False
+        self._address = self._upstream.address
         self._last_warning = ""
         self.disrupting = False
         """Whether the thread is in a step that must not be suspended, or has ended in one."""
@@ -125,7 +133,7 @@ class Follower:
         while True:
             with contextlib.closing(primary):
                 address = self._follow_loop(stopping, primary)
-            if not address:
+            if address is None:
                 return
             primary = Neighbour(address)
 
@@ -134,20 +142,22 @@ class Follower:
         early.
         """
         now_s, pidfd = time.monotonic(), self._process.pidfd
-        if (
-            in_session
-            and primary.is_tracked
-            and pidfd >= 0
-            and self._fast_until_s < now_s < self._followed_s + IDLE_POLL_INTERVAL_S
-        ):
-            primary.wait(self._followed_s + IDLE_POLL_INTERVAL_S - now_s, or_readable=pidfd)
-            return not stopping.is_set()
+        idle_until_s = self._followed_s + IDLE_POLL_INTERVAL_S
+        if in_session and pidfd >= 0 and self._fast_until_s < now_s < idle_until_s:
+            if primary.is_tracked:
+                primary.wait(idle_until_s - now_s, or_readable=pidfd)
+                return not stopping.is_set()
+            if not primary.address:
+                while self._upstream.address == self._address and time.monotonic() < idle_until_s:
+                    if _has_exited(pidfd, POLL_INTERVAL_S):
+                        break
+                return not stopping.is_set()
         return not stopping.wait(FAST_POLL_INTERVAL_S if now_s < self._fast_until_s else POLL_INTERVAL_S)
 
-    def _follow_loop(self, stopping: threading.Event, primary: Neighbour) -> str:
+    def _follow_loop(self, stopping: threading.Event, primary: Neighbour) -> str | None:
         """Restart the server after a demotion, reconnect it when the primary moves, and repair broken replication.
 
-        Returns the new LeaderAddress when that has changed, or "" when the thread must end.
+        Returns the new LeaderAddress when that has changed, or None when the thread must end.
         """
         mac, session = primary.mac_address(), None
         settings_s = time.monotonic()
@@ -163,7 +173,7 @@ class Follower:
                     self._process.end_archiver()
                 if server is not None and server.ended is not None:
                     if not self._layout.was_stopped(server.pid):
-                        return ""
+                        return None
                     self._begin_disruption()
                     self._restart()
                     self._process.await_ready()
@@ -172,6 +182,7 @@ class Follower:
                 if mac != before:
                     self._fast_until_s = time.monotonic() + FAST_POLL_PERIOD_S
                 session = session or self._session()
+                self._note_primary()
                 self._update_conninfo(session)
                 if (address := text_property(self._resource, "LeaderAddress")) != primary.address:
                     self._repair_attempts = 0
@@ -189,9 +200,16 @@ class Follower:
                     self._followed_s = time.monotonic()
             except (ClusterError, OSError) as error:
                 if stopping.is_set() or not self._survives(error):
-                    return ""
+                    return None
                 session = None
-        return ""
+        return None
+
+    def _note_primary(self) -> None:
+        """Poll faster when the primary has another address, and give it time to send WAL before a repair."""
+        if (address := self._upstream.address) != self._address:
+            now_s = time.monotonic()
+            self._address, self._repair_attempts = address, 0
+            self._followed_s, self._fast_until_s = now_s, now_s + FAST_POLL_PERIOD_S
 
     def _update_conninfo(self, session: SqlSession) -> None:
         """Apply a changed address, timeline or TLS configuration. Foreign data are connected only once adopted."""

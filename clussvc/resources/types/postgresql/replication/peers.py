@@ -8,6 +8,7 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.replicas import WalPosition
 from clussvc.resources.types.base import Resource
+from clussvc.resources.types.postgresql.replication.upstream import conninfo_text
 from clussvc.resources.types.postgresql.server import data_directory
 from clussvc.resources.types.postgresql.server.conf_files import AUTO_CONF, read_settings
 from clussvc.resources.types.postgresql.server.layout import ReplicaLayout
@@ -48,6 +49,8 @@ class Peer:
         psql = data_directory.find_programs(directory, data_directory.version_of(layout.data)) / "psql"
         # The host stays the primary's address, which is the name in the server certificates.
         conninfo = read_settings(layout.data / AUTO_CONF).get("primary_conninfo", "")
+        if name := self._resource.provider("PostgreSQL Copy").properties.get("TlsServerName"):
+            conninfo += f" {conninfo_text({'host': name})}"  # It is missing while the replica knows of no primary.
         for address in self.addresses:
             argv = [str(psql), "-XAtqw", "-v", "ON_ERROR_STOP=1", "-d", f"{conninfo} hostaddr={address}"]
             argv += [word for query in queries for word in ("-c", query)]

@@ -44,6 +44,9 @@ SESSION: Final = {
 KEEPALIVES: Final = "keepalives_idle=2 keepalives_interval=2 keepalives_count=30"
 """A client that waits for an answer sends nothing, so without probes it would not notice that the address has moved.
 The new owner resets the connection at the first probe. An outage of the network is tolerated for a minute."""
+NO_PRIMARY: Final = "no-primary"
+"""A socket directory that does not exist. With an empty primary_conninfo a standby would not report the end of its WAL.
+"""
 LINEAGE: Final = """
 select system_identifier, pg_current_wal_flush_lsn() - '0/0'::pg_lsn, encode(pg_read_binary_file({}), 'hex')
 from pg_control_system()
@@ -89,6 +92,11 @@ class Upstream:
         self._resource = resource
         self._layout = layout
         self._programs = programs
+
+    @property
+    def address(self) -> str:
+        """The floating address of the primary, or else that of its node. Empty while no node is the primary."""
+        return text_property(self._resource, "LeaderAddress") or self._resource.primary_address
 
     def ensure_slot(self) -> str:
         """Create this replica's slot on the primary, replacing a lost one. Return the primary's
@@ -236,7 +244,8 @@ class Upstream:
         """Return whether anything listens at the primary's address. A source is assumed to."""
         if is_standby_cluster(self._resource.properties):
             return True
-        address = text_property(self._resource, "LeaderAddress")
+        if not (address := self.address):
+            return False
         try:
             socket.create_connection((address, self._layout.port), timeout=1.0).close()
         except OSError:
@@ -254,8 +263,9 @@ class Upstream:
             own = {"passfile": self._layout.directory / PASSWORD_FILE, "application_name": self._source_name}
             source = text_property(self._resource, "Source")
             return source and conninfo_text({**source_parameters(source), **own})
+        address = self.address
         parameters = {
-            "host": text_property(self._resource, "LeaderAddress"),
+            "host": address or self._layout.directory / NO_PRIMARY,
             "port": self._layout.port,
             "user": ROLE,
             "dbname": "postgres",
@@ -263,7 +273,7 @@ class Upstream:
             "application_name": application_name(self._resource.node_name, timeline),
             "connect_timeout": 2,
         }
-        return conninfo_text(parameters | tls_parameters({name: properties[name] for name in properties}))
+        return conninfo_text(parameters | tls_parameters({name: properties[name] for name in properties}, address))
 
     @property
     def _source_name(self) -> str:

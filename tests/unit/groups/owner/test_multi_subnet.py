@@ -1,0 +1,105 @@
+"""Multi-subnet groups on their owner: a name that needs one of three addresses, of which the node can have some."""
+
+import pytest
+
+from clussvc.model.ids import NodeId, ResourceId
+from clussvc.model.monitor_messages import ResourceReported
+from clussvc.model.states import ResourceState
+from clussvc.resources.alternatives import IDLE_DETAIL
+from tests.unit.groups.owner.test_sequencer import EPOCH, Bench, one
+
+NO_SUBNET = "online failed: no network interface of this node has an address in the subnet of 192.0.2.1"
+IDLE = (ResourceState.OFFLINE, IDLE_DETAIL)
+
+
+def make_bench(**of_addresses):
+    name = one("name", "a", "b", "c", alternatives=(("a",), ("b",), ("c",)))
+    addresses = [one(each, **{"restart_threshold": 0} | of_addresses.get(each, {})) for each in "abc"]
+    bench = Bench(*addresses, name)
+    bench.first_commands = bench.step()
+    return bench
+
+
+def lacks_subnet(bench, name):
+    """Fail a start as the monitor does, and complete the termination. Return the commands after that."""
+    bench.report(name, ResourceState.ONLINE_PENDING)
+    report = ResourceReported(resource=ResourceId(name), epoch=EPOCH, state=ResourceState.FAILED, detail=NO_SUBNET)
+    bench.sequencer.handle_report(report, bench.resources[name], bench.now_ms)
+    commands = bench.step()
+    commands.remove(f"terminate {name}")
+    return commands + bench.offline(name)
+
+
+def failovers(bench):
+    return [each.resource for each in bench.last.failover_requests]
+
+
+@pytest.fixture
+def serving():
+    bench = make_bench()
+    assert bench.online("a") + lacks_subnet(bench, "b") + lacks_subnet(bench, "c") == ["online name"]
+    bench.online("name")
+    return bench
+
+
+def test_foreign_addresses_are_offline_and_never_retried(serving):
+    serving.now_ms += 3_600_000
+    assert serving.step() == []
+    assert not failovers(serving)
+    for local in map(serving.sequencer.locals.get, "bc"):
+        assert (local.reported_state, local.untold) == (IDLE, [])
+
+
+def test_group_fails_over_when_the_local_address_fails(serving):
+    assert serving.fails("a") == ["terminate name"]
+    assert failovers(serving) == ["a"]
+
+
+def test_group_stays_until_the_last_local_address_fails():
+    bench = make_bench()
+    lacks_subnet(bench, "c")
+    bench.online("a", "b", "name")
+    assert bench.fails("a") + bench.offline("a") == ["terminate a"]
+    assert not failovers(bench)
+    bench.fails("b")
+    assert "b" in failovers(bench)
+
+
+def test_group_leaves_a_node_without_any_of_the_subnets():
+    bench = make_bench()
+    for name in "abc":
+        lacks_subnet(bench, name)
+    assert bench.state("c") is ResourceState.FAILED
+    lacks_subnet(bench, "a")
+    lacks_subnet(bench, "b")
+    assert failovers(bench) == ["a", "b", "c"]
+
+
+def test_foreign_address_that_something_requires_fails():
+    name = one("name", "a", "b", alternatives=(("a",), ("b",)))
+    bench = Bench(one("a"), one("b", restart_threshold=0), name, one("server", "b"))
+    bench.step()
+    lacks_subnet(bench, "b")
+    assert failovers(bench) == ["b"]
+
+
+def test_alternative_does_not_start_outside_its_possible_owners():
+    bench = make_bench(b={"possible_owners": (NodeId(2),)}, c={"possible_owners": (NodeId(3),)})
+    assert bench.first_commands == ["online a"]
+    assert bench.online("a") == ["online name"]
+    assert bench.sequencer.locals["b"].reported_state == IDLE
+
+
+def test_online_command_tries_foreign_addresses_again(serving):
+    serving.change("b", online_ticket=1)
+    assert serving.step() == ["online b"]
+
+
+def test_address_that_never_ran_still_causes_a_failover():
+    """An address is unproven until the group first comes to its subnet."""
+    server = one("server", "a", "b", alternatives=(("a",), ("b",)))
+    bench = Bench(one("a", restart_threshold=0, unproven=1), one("b"), server)
+    bench.step()
+    lacks_subnet(bench, "b")
+    bench.fails("a")
+    assert failovers(bench) == ["a"]
