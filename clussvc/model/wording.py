@@ -37,7 +37,7 @@ WORDING: Final[tuple[tuple[str, str], ...]] = (
         " is faster than {}, and the current leases are longer; run the command on a node of a later release, which"
         " can switch a running cluster to a faster profile",
     ),
-    ("its prefix length must lie in 1..31", "its prefix length must be in the range 1..31"),
+    ("its prefix length must lie in 1..", "its prefix length must be in the range 1.."),
     (", not a host's", ", not a host address"),
     (" means any router of {}, not a host", " is the subnet-router anycast address of {}, not a host address"),
     # Nodes and votes.

@@ -119,7 +119,7 @@ _RULES: Final[Mapping[str, Callable[[Mapping[str, PropertyValue]], tuple[str, ..
     "Generic Application": lambda values: check_absolute(values, "CurrentDirectory"),
     "Generic Script": lambda values: check_absolute(values, "ScriptFilepath"),
     "Generic Service": check_service,
-    "IP Address": check_ip_address,
+    "IP Address": lambda values: check_ip_address(values, prefix_max=31),
     BALANCING: lambda values: tuple(problem.rstrip(".") for problem in read_properties(values)[1]),
 }
 

@@ -30,7 +30,7 @@ def prefix_length(mask: str) -> int | None:
     return 32 - inverted.bit_length() if inverted & (inverted + 1) == 0 else None
 
 
-def check_ip_address(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
+def check_ip_address(values: Mapping[str, PropertyValue], *, prefix_max: int = 32) -> tuple[str, ...]:
     """Check that ``Address`` and ``SubnetMask`` describe a host, and that ``Network`` is a valid interface name."""
     problems: list[str] = []
     address: ipaddress.IPv4Address | None = None
@@ -45,8 +45,8 @@ def check_ip_address(values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
     prefix = prefix_length(mask)
     if prefix is None:
         problems.append(f"SubnetMask is {mask!r}; give a mask such as 255.255.255.0 or a prefix length such as 24")
-    elif not 1 <= prefix <= 31:
-        problems.append(f"SubnetMask is {mask!r}; its prefix length must lie in 1..31")
+    elif not 1 <= prefix <= prefix_max:
+        problems.append(f"SubnetMask is {mask!r}; its prefix length must lie in 1..{prefix_max}")
     elif address is not None and prefix < 31:
         network = ipaddress.IPv4Network((address, prefix), strict=False)
         if address in (network.network_address, network.broadcast_address):

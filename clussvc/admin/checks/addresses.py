@@ -20,10 +20,13 @@ _STATUS_ADDRESS_IN_USE = 5057
 
 def address_refusal(config: Config, resource: Resource) -> Report | None:
     """Return a refusal if the resource, with its new values, cannot have its address. None if it can or has none."""
+    owner = f"resource {resource.name!r}"
+    if config.level < 2 and has_host_prefix(resource):
+        reason = "a host prefix needs functional level 2; upgrade all nodes, then run 'cluster /upgrade'"
+        return bad_property(owner, "SubnetMask" if _VERSIONS[resource.type] == 4 else "PrefixLength", reason)
     address = _address(resource)
     if address is None:
         return None
-    owner = f"resource {resource.name!r}"
     for node in config.nodes.values():
         if address in map(_parse_address, node.addresses):
             return _address_in_use(
@@ -37,9 +40,6 @@ def address_refusal(config: Config, resource: Resource) -> Report | None:
             group = config.groups[other.group].name
             return _address_in_use(resource, address, f"resource {other.name!r} of group {group!r} already uses it")
     subnet = _subnet(config, address)
-    if isinstance(subnet, IPv4Network) and _configured_prefix(resource) == 32:
-        reason = f"it is the mask of a single address; {address} is in {subnet}, so set SubnetMask={subnet.netmask}"
-        return bad_property(owner, "SubnetMask", reason)
     special = (subnet.network_address, subnet.broadcast_address) if isinstance(subnet, IPv4Network) else ()
     if subnet is not None and address in special and subnet.prefixlen < 31:
         return bad_property(
@@ -91,7 +91,7 @@ def address_notes(config: Config, resource: Resource) -> list[str]:
     """Return a warning if the resource's SubnetMask or PrefixLength differs from that of the nodes' subnet."""
     address = _address(resource)
     subnet = _subnet(config, address) if address is not None else None
-    if subnet is None or _configured_prefix(resource) in (None, subnet.prefixlen):
+    if subnet is None or has_host_prefix(resource) or _configured_prefix(resource) in (None, subnet.prefixlen):
         return []
     name, existing = ("SubnetMask", subnet.netmask) if subnet.version == 4 else ("PrefixLength", subnet.prefixlen)
     return [
@@ -108,10 +108,17 @@ def foreign_address_warning(config: Config, resource: Resource) -> str:
     known = {str(subnet) for network in config.all_networks for subnet in subnets(config, network)}
     if address is None or not known or resource.private.get("Network") or _subnet(config, address) is not None:
         return ""
+    if has_host_prefix(resource):
+        return ""
     return (
         f"The address {address} of {resource.name} is on none of the cluster's networks ({', '.join(sorted(known))}). "
         "It can come online only on a node that has another address in the same subnet."
     )
+
+
+def has_host_prefix(resource: Resource) -> bool:
+    """Return whether the resource is an address with the prefix length 32 or 128, which needs no subnet."""
+    return resource.type in _VERSIONS and _configured_prefix(resource) == (32 if _VERSIONS[resource.type] == 4 else 128)
 
 
 def _address(resource: Resource) -> IPv4Address | IPv6Address | None:

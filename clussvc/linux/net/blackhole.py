@@ -7,7 +7,8 @@ Removing an address stops ARP and neighbour discovery, and leaves the sockets th
   process, would reach the clients.
 
 A blackhole rule drops such packets without any error that TCP treats as fatal. The rules do not match what this machine
-itself sends *to* the address, so it can still reach the next owner.
+itself sends *to* the address, so it can still reach the next owner. The exception is an address of the loopback
+interface: its packets arrive on any interface, so its rule matches them all.
 """
 
 from __future__ import annotations
@@ -76,7 +77,7 @@ def abort_connections(address: IPv4Address | IPv6Address) -> None:
 
 def _rules(address: IPv4Address | IPv6Address, interface: str) -> Iterator[bytes]:
     family, bits = socket.AF_INET if address.version == 4 else socket.AF_INET6, address.max_prefixlen
-    yield _RULE.pack(family, bits, 0, _BLACKHOLE) + _selector(_FRA_DST, address, interface)
+    yield _RULE.pack(family, bits, 0, _BLACKHOLE) + _selector(_FRA_DST, address, "" if interface == "lo" else interface)
     if address.version == 6:
         # In a rule, the loopback interface stands for packets that this machine creates.
         yield _RULE.pack(family, 0, bits, _BLACKHOLE) + _selector(_FRA_SRC, address, "lo")
@@ -85,6 +86,6 @@ def _rules(address: IPv4Address | IPv6Address, interface: str) -> Iterator[bytes
 def _selector(end: int, address: IPv4Address | IPv6Address, interface: str) -> bytes:
     return (
         netlink.attribute(end, address.packed)
-        + netlink.attribute(_FRA_IIFNAME, interface.encode() + b"\0")
+        + (netlink.attribute(_FRA_IIFNAME, interface.encode() + b"\0") if interface else b"")
         + netlink.attribute(_FRA_PRIORITY, struct.pack("=I", PRIORITY))
     )

@@ -9,12 +9,13 @@ from __future__ import annotations
 import contextlib
 import threading
 from collections.abc import Iterable
+from dataclasses import replace
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Final
 
 from clussvc.linux.net import rtnetlink
 from clussvc.linux.net.interface_choice import InterfaceChoice, choose_interface
-from clussvc.linux.net.rtnetlink import Address
+from clussvc.linux.net.rtnetlink import Address, Link, Route
 from clussvc.linux.syscalls import boottime_s
 from clussvc.model.errors import ClusterError
 
@@ -96,6 +97,8 @@ class ExpiringAddress:
 def find_interface(address: IPv4Address | IPv6Address, interface: str, typed: int) -> InterfaceChoice:
     """Choose the named interface, or the one whose subnet contains the address, and the prefix length to use there.
 
+    A host prefix (/32 or /128) is kept as it is, and needs no subnet: see :func:`_place_host_prefix`.
+
     Raises ClusterError: ``no-interface``, ``link-down``.
     """
     links = rtnetlink.links()
@@ -106,18 +109,36 @@ def find_interface(address: IPv4Address | IPv6Address, interface: str, typed: in
     route = rtnetlink.route_to(address)
     known = rtnetlink.addresses(address.version)
     choice = choose_interface(address, named or links, known, routed=route.index if route else 0)
+    if typed == address.max_prefixlen:
+        choice = replace(choice, prefix=typed) if choice else _place_host_prefix(typed, named, links, route)
     if choice is None and not named:
         raise ClusterError(
             "no-interface",
             f"no network interface of this node has an address in the subnet of {address}:"
             " give the node an address there, or run the group on nodes that have one. Name the interface in the"
-            " property Network only if that subnet is on its segment and no node has an address in it",
+            " property Network only if that subnet is on its segment and no node has an address in it. If a router or a"
+            f" load balancer delivers the address, use the prefix length {address.max_prefixlen}",
         )
     if choice is None:
         choice = InterfaceChoice(link=named[0], prefix=typed, in_subnet=False)
     if not choice.link.works:
         raise ClusterError("link-down", f"the network interface {choice.link.name} is down", retryable=True)
     return choice
+
+
+def _place_host_prefix(prefix: int, named: list[Link], links: list[Link], route: Route | None) -> InterfaceChoice:
+    """Choose the interface for a host prefix outside the node's subnets.
+
+    Naming an interface states that the address is on its segment. Otherwise the address goes to the interface through
+    which it is routed, so that the loss of that link is noticed, or to the loopback interface if there is no route.
+    """
+    if named:
+        return InterfaceChoice(link=named[0], prefix=prefix, in_subnet=False)
+    loopback = next(link for link in links if link.flags & rtnetlink.IFF_LOOPBACK)
+    link = next((link for link in links if route is not None and link.index == route.index), loopback)
+    return InterfaceChoice(
+        link=link, prefix=prefix, in_subnet=False, on_segment=route is not None and route.gateway is None
+    )
 
 
 def check_peers_stay_reachable(

@@ -18,6 +18,8 @@ class InterfaceChoice:
     """The prefix length of the subnet on that interface."""
     in_subnet: bool = True
     """False if the interface has no address in that subnet but was chosen anyway."""
+    on_segment: bool = True
+    """False if routers deliver the address to this node, so that no neighbour asks for it."""
 
 
 def choose_interface(

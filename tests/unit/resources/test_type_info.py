@@ -88,8 +88,7 @@ ROWS = [
     ("IP Address", {"Address": "224.0.0.1", "SubnetMask": "24"}, "cannot have that address"),
     ("IP Address", {"Address": "0.0.0.0", "SubnetMask": "24"}, "cannot have that address"),
     ("IP Address", {"Address": "10.0.0.9", "SubnetMask": "255.0.255.0"}, "SubnetMask is '255.0.255.0'"),
-    ("IP Address", {"Address": "10.0.0.9", "SubnetMask": "255.255.255.255"}, "1..31"),
-    ("IP Address", {"Address": "10.0.0.9", "SubnetMask": "0.0.0.0"}, "1..31"),
+    ("IP Address", {"Address": "10.0.0.9", "SubnetMask": "0.0.0.0"}, "1..3"),
     ("IP Address", {"Address": "10.0.0.255", "SubnetMask": "24"}, "broadcast"),
     ("IP Address", {"Address": "10.0.0.0", "SubnetMask": "24"}, "broadcast"),
     ("IP Address", {"Address": "10.0.0.9", "SubnetMask": "24", "Network": "no such/name"}, "network interface"),
@@ -115,6 +114,16 @@ def test_invalid_values_are_named(type_name, values, words):
         assert bool(words) == bool(found), found
 
 
+@pytest.mark.parametrize("mask", ["32", "/32", "255.255.255.255"])
+def test_a_host_prefix_is_valid_except_by_the_frozen_rules_of_level_0(mask):
+    values = {"Address": "10.0.0.0", "SubnetMask": mask}
+
+    assert problems("IP Address", values) == ""
+    assert check_level0(LEVEL0_TYPES["ip address"].declaration, values) == (
+        f"SubnetMask is {mask!r}; its prefix length must lie in 1..31",
+    )
+
+
 @pytest.mark.parametrize(
     ("values", "words"),
     [
@@ -127,7 +136,9 @@ def test_invalid_values_are_named(type_name, values, words):
         ({"Address": "::1"}, "cannot have that address"),
         ({"Address": "::ffff:10.0.0.9"}, "cannot have that address"),
         ({"Address": "2001:db8::"}, "any router of"),
-        ({"Address": "2001:db8::10", "PrefixLength": 128}, "1..127"),
+        ({"Address": "2001:db8::10", "PrefixLength": 128}, ""),
+        ({"Address": "2001:db8::", "PrefixLength": 128}, ""),
+        ({"Address": "2001:db8::10", "PrefixLength": 129}, "1..128"),
         ({"Address": "2001:db8::10", "Network": "no such/name"}, "network interface"),
     ],
 )

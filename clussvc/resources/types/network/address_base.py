@@ -21,6 +21,9 @@ announces it without a duplicate check, because the replicated log proves that n
 The address gets the prefix length of the interface's subnet, whatever was configured. With a shorter prefix the node
 would look on the local segment for hosts that are behind its routers. With a longer one its own connections to
 neighbours would use the address as their source, and break when it moves.
+
+A host prefix (/32 or /128) is the exception: it adds no route, so it is used as configured and on any node. If routers
+deliver it, there is no segment on which to check or announce it.
 """
 
 from __future__ import annotations
@@ -72,7 +75,7 @@ NETWORK: Final = PropertyInfo(
     name="Network",
     kind="S",
     default="",
-    doc="The network interface. If empty, the one that has an address in the same subnet.",
+    doc="The network interface. If empty, the one in the same subnet, or the one with the route to a host prefix.",
 )
 DUPLICATE_CHECK: Final = PropertyInfo(
     name="DuplicateCheck",
@@ -115,6 +118,8 @@ class AddressType(ResourceType):
         self._lock = threading.Lock()
         self._stopping = threading.Event()
         self._in_subnet = True
+        self._uses_segment = True
+        """Whether the address is checked for duplicates and announced to neighbours."""
         self._link_lost_s: float | None = None
         """When the link was first found down."""
         self._restoring = threading.Lock()
@@ -165,13 +170,14 @@ class AddressType(ResourceType):
         choice = find_interface(address, text_property(self.resource, "Network"), configured_prefix)
         check_peers_stay_reachable(address, choice, self.resource.peer_addresses)
         link, self._in_subnet = choice.link, choice.in_subnet
+        self._uses_segment = link.uses_arp and choice.on_segment
         if choice.prefix != configured_prefix:
             self.resource.log_information(
                 f"{address} uses the prefix length {choice.prefix} of {link.name} instead of {configured_prefix}"
             )
         self._check_free(address, link)
         self.prepare(choice)
-        if link.uses_arp:
+        if self._uses_segment:
             self._announcer = self.make_announcer(link)
         self._watch()
         self._add(Address(index=link.index, address=address, prefix=choice.prefix), link)
@@ -221,7 +227,7 @@ class AddressType(ResourceType):
             if link is None or self._link is None or not link.works:
                 raise ClusterError("link-down", f"the network interface of {address} is down", retryable=True)
             self._stopping.clear()
-            self._announcer = self.make_announcer(link) if link.uses_arp else None
+            self._announcer = self.make_announcer(link) if self._uses_segment else None
             self._watch()
             self._add_again(withdrawn)
         # IPv6 installs the local route in the background. Until then the rules must drop what arrives.
@@ -280,8 +286,8 @@ class AddressType(ResourceType):
 
     @property
     def checks_duplicates(self) -> bool:
-        """Whether duplicate address detection is enabled."""
-        return self.resource.properties.get("DuplicateCheck") != 0
+        """Whether duplicate address detection is enabled and possible."""
+        return self._uses_segment and self.resource.properties.get("DuplicateCheck") != 0
 
     def _check_free(self, address: ipaddress.IPv4Address | ipaddress.IPv6Address, link: Link) -> None:
         links = rtnetlink.links()
@@ -299,7 +305,7 @@ class AddressType(ResourceType):
                     "address-in-use",
                     f"{address} is configured on {where} of this node, not by this resource: {remedy}",
                 )
-        if link.uses_arp and self.checks_duplicates:
+        if self.checks_duplicates:
             own = {each.hardware for each in links}
             deadline_s = time.monotonic() + DUPLICATE_TIMEOUT_S
             while holder := self.find_duplicate(link, own):
@@ -414,7 +420,7 @@ class AddressType(ResourceType):
                 if len(self._restored_s) == RESTORES_MAX and time.monotonic() - self._restored_s[0] < RESTORES_PERIOD_S:
                     return f"{removed} more than {RESTORES_MAX} times in {RESTORES_PERIOD_S:.0f} s"
                 self._await_subnet(address, link)
-                if link.uses_arp and self.checks_duplicates and (holder := self.find_duplicate(link, own)):
+                if self.checks_duplicates and (holder := self.find_duplicate(link, own)):
                     return _conflict_message(address, holder, link)
                 with self._lock:
                     if held is not self._held or self._stopping.is_set() or not self.resource.may_serve:

@@ -35,7 +35,12 @@ class IPAddress(AddressType):
         description="An IPv4 address that moves with its group.",
         private=(
             PropertyInfo(name="Address", kind="S", required=True, doc="The address, such as 192.0.2.10."),
-            PropertyInfo(name="SubnetMask", kind="S", required=True, doc="255.255.255.0, or the prefix length 24."),
+            PropertyInfo(
+                name="SubnetMask",
+                kind="S",
+                required=True,
+                doc="255.255.255.0, or the prefix length 24. Use 32 for an address that routers deliver.",
+            ),
             NETWORK,
             DUPLICATE_CHECK,
         ),

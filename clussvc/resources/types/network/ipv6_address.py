@@ -41,8 +41,8 @@ class IPv6Address(AddressType):
                 kind="D",
                 default=64,
                 minimum=1,
-                maximum=127,
-                doc="Used if the interface has no other address in the subnet.",
+                maximum=128,
+                doc="Used if the interface has no other address in the subnet. 128 if routers deliver the address.",
             ),
             NETWORK,
             DUPLICATE_CHECK,
@@ -89,7 +89,7 @@ class IPv6Address(AddressType):
     def prepare(self, choice: InterfaceChoice) -> None:
         """Choose flags that leave the routes of a known subnet unchanged, and enable optimistic DAD."""
         self.address_flags = (OPTIMISTIC if self.checks_duplicates else NO_DUPLICATE_CHECK) | (
-            NO_ROUTE if choice.in_subnet else 0
+            NO_ROUTE if choice.in_subnet or choice.prefix == 128 else 0
         )
         # Without this setting the address is usable only after the kernel's DAD. It affects only new addresses.
         with contextlib.suppress(OSError):
