@@ -399,11 +399,10 @@ class ClusterAccess(Protocol):
         Raises ClusterError, with the code ``balancer-not-here`` if the resource is not online on this node.
         """
 
-    def prepare_witness(self, path: str, token: str, *, force: bool) -> None:
-        """Create and test the directory of a file share witness from this node. Raises ClusterError if it is
-        unsuitable.
+    def prepare_witness(self, path: str, token: str, *, force: bool, credential: str = "") -> None:
+        """Create and test a witness from this node. Raises ClusterError if it is unsuitable.
 
-        With ``force``, accept the share even if a cluster node might be serving it.
+        With ``force``, accept it even if a cluster node might be serving it, or if it lacks TLS.
         """
 
     def node_id(self) -> NodeId:

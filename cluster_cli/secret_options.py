@@ -30,9 +30,13 @@ def with_files_read(invocation: Invocation) -> Invocation:
         raise _bad("/secretfile can read only one value from standard input; give files for the others.")
     left = replace(invocation, options=tuple(each for each in invocation.options if each.name != "secretfile"))
     if invocation.has("quorumresource"):
-        if [name.casefold() for name, _ in sources] != ["path"] or invocation.has("path"):
-            raise _bad("With /quorum, /secretfile:path=FILE takes the place of /path.")
-        return _with_option(left, Option(name="path", argument=read_secret(*sources[0])))
+        replaced = sources[0][0].casefold() if len(sources) == 1 else ""
+        if replaced not in ("path", "credential") or invocation.has(replaced):
+            raise _bad(
+                "With /quorum, /secretfile:path=FILE takes the place of /path, and /secretfile:credential=FILE that of "
+                "/credential."
+            )
+        return _with_option(left, Option(name=replaced, argument=read_secret(*sources[0])))
     option = invocation.find("template") or invocation.find(_PRIVATE) or Option(name=_PRIVATE)
     names = [*option.names, *(each.name for each in option.assignments), *(name for name, _ in sources)]
     if option.names or len({each.casefold() for each in names}) < len(names):

@@ -111,10 +111,11 @@ class WhatIfRun(DryRun):
         quorum = replace(quorum, device=masked_text(place), disk="0" * 16, sectors=_SUPPOSED_SECTORS)
         return replace(quorum, max_log_kb=max_log_kb or quorum.max_log_kb, hold_ms=max(0, hold_ms))
 
-    def prepare_witness(self, path: str, token: str, *, force: bool) -> None:
-        """Assume that the share is suitable, without writing to it."""
+    def prepare_witness(self, path: str, token: str, *, force: bool, credential: str = "") -> None:
+        """Assume that the witness is suitable, without writing to it."""
         del path, token, force
-        self.notes.append("A preview does not examine the share; the change is refused if it is unsuitable.")
+        what = "witness" if credential else "share"
+        self.notes.append(f"A preview does not examine the {what}; the change is refused if it is unsuitable.")
 
     def inquire(self, question: Mapping[str, Any], nodes: Collection[str] = ()) -> dict[str, Any]:
         """Ask no node about a quorum disk or witness that was not prepared, and refuse all other queries."""

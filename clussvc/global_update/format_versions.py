@@ -56,6 +56,7 @@ NEW_FIELDS: Final[Mapping[tuple[str, str], int]] = {
     ("ReportInterfaces", "silent_ms"): 14,
     ("ReportInterfaces", "restored_ms"): 14,
     ("NoteCertificate", "expires_ms"): 14,
+    ("SetWitness", "credential"): 14,
 }
 """The format version that added each of these fields to an existing update. Such a field is omitted while it is empty.
 
@@ -114,6 +115,7 @@ _NEW_UPDATES: Final[Mapping[str, int]] = {
     "RestartResources": 14,
     "RecordUndo": 14,
     "SetAllOwners": 14,
+    "SetWitnessCredential": 14,
 }
 """The format version that introduced each later update, by tag."""
 
@@ -131,6 +133,7 @@ _LATER_BY_CLASS: Final[Mapping[str, tuple[str, ...]]] = {
         *("level", "types", "checkpoints", "holds", "holds_left", "certificates", "key_exchanges", "changes"),
         *("longest_lease_ms", "witness_timing_changes", "lease_because"),
         "tenures",
+        "witness_credential",
         "outage_reported_ms",
         "certificate_expiry_ms",
     ),

@@ -72,6 +72,7 @@ def texts_to_hide(config: Config, holder: Holder) -> set[str]:
         found.update(texts_of_secret(value) if name in whole else embedded_secrets(value))
     if isinstance(holder, Config):
         found.update(embedded_secrets(holder.quorum.device), _declared_in_quorum_path(config))
+        found.update(texts_of_secret(holder.witness_credential) if holder.witness_credential else ())
     return found
 
 
@@ -122,6 +123,7 @@ def with_placeholder_secrets(config: Config, token: str) -> Config:
         networks=section(config.networks),
         types=section(config.types),
         quorum=replace(config.quorum, device=shown_quorum_path(config, token)),
+        witness_credential=config.witness_credential and token,
     )
 
 

@@ -551,6 +551,8 @@ class Config:
     """Derived from the timing profile and the quorum; see :meth:`Quorum.timing_of`."""
     quorum: Quorum = field(default_factory=Quorum)
     witness: Witness = field(default_factory=Witness)
+    witness_credential: str = field(default="", repr=False)
+    """The secret for a witness that has a URL."""
     dynamic_votes: bool = False
     """Nodes that are down or stopping lose their vote, and regain it when they are up."""
     description: str = ""

@@ -1,4 +1,4 @@
-"""The file share witness of a majority node set (docs/decisions/tie-breakers.md)."""
+"""The witness of a majority node set (docs/decisions/tie-breakers.md)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,9 @@ class Witness:
     """The location of the witness, and the ``voters_version`` for which it may break a tie."""
 
     path: str = ""
-    """A directory on a share, with the same path on every node; empty if there is no witness."""
+    """A directory on a share, with the same path on every node, or a URL (see :mod:`clussvc.model.witness_url`).
+    Empty if there is no witness.
+    """
     token: str = ""
     """The name (16 hexadecimal digits) of the subdirectory that was created for this witness. It prevents mistaking
     something else for the witness, such as an empty mount point.

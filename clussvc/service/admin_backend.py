@@ -214,13 +214,20 @@ class AdminBackend:
             base_index=index,
         )
 
-    def prepare_witness(self, path: str, token: str, *, force: bool) -> None:
+    def prepare_witness(self, path: str, token: str, *, force: bool, credential: str = "") -> None:
         """Initialise a witness for this cluster. Raises ClusterError."""
         nodes = [each for node in self.config().nodes.values() for each in (node.name, *node.addresses)]
         file, writer = self._node_config, self._parts.witness_writer
         try:
             prepare_with_timeout(
-                path, token, cluster=file.cluster_id, name=file.cluster, nodes=nodes, writer=writer, force=force
+                path,
+                token,
+                cluster=file.cluster_id,
+                name=file.cluster,
+                nodes=nodes,
+                writer=writer,
+                force=force,
+                credential=credential,
             )
         except ClusterError as error:
             log.warning("witness.refused", path=path, because=error.message, event_id=1559)

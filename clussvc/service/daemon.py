@@ -251,7 +251,9 @@ class ClusterService(Runtime):
         self._sampler = node_sampler(
             lambda: self._core.config, self._round_trips, self._clock.now_ms, self.holds_quorum
         )
-        self._witness = WitnessManager(file.cluster_id, self._witness_writer, self._inbox.put)
+        self._witness = WitnessManager(
+            file.cluster_id, self._witness_writer, self._inbox.put, lambda: self._core.config
+        )
 
     def _open_hot_restart(self, handover: Handover | None) -> None:
         self._hot_restart = HotRestart(

@@ -166,7 +166,7 @@ def _inputs(holder: Holder | None) -> object:
     """Return everything on which the secrets of an object depend, except for the declaration of its type."""
     if holder is None:
         return None
-    device = holder.quorum.device if isinstance(holder, Config) else ""
+    device = (holder.quorum.device, holder.witness_credential) if isinstance(holder, Config) else None
     return holder.name, holder.private, getattr(holder, "secret_properties", ()), device
 
 

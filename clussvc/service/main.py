@@ -62,6 +62,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
     args = list(sys.argv[1:] if arguments is None else arguments)
     if args[:1] == ["demo"]:
         return _demonstrate(args[1:])
+    if args[:1] == ["witness"]:
+        from clussvc.service.witness_daemon.command import main as run_witness
+
+        return run_witness(args[1:])
     options = None
     try:
         options = _parser().parse_args(expand_flags(args) if args[:1] == ["run"] else args)
@@ -126,6 +130,7 @@ def _parser() -> argparse.ArgumentParser:
     _add_machine_arguments(recover)
     commands.add_parser("survey", help="internal: started by 'cluster validate /nodes'").set_defaults(run=_survey)
     commands.add_parser("handover", help="internal: started by 'cluster node /restart'").set_defaults(run=_handover)
+    commands.add_parser("witness", help="break ties for clusters on other machines; see 'clussvc witness --help'")
     commands.add_parser("demo", help="show a cluster of three virtual machines survive the death of one")
     _add_trial_arguments(commands.add_parser("trial", help="test a resource on this machine, without a cluster"))
     _add_cleanup_arguments(

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from clussvc.admin.client import CERTIFICATE_FILES, certificate_end, certificate_folder, default_socket
 from clussvc.model.errors import ClusterError
+from clussvc.model.reports import needs_level
 from cluster_cli import render
 from cluster_cli.commands import common, maintenance
 from cluster_cli.grammar.syntax import Invocation, split_list
@@ -180,8 +181,13 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
         raise CommandFailed(87, f"/hold:{hold} is neither a number of milliseconds nor auto.", "bad-argument")
     hold_ms = int(hold) if hold.isdecimal() else -1
     path, force = invocation.argument("path") or "", invocation.has("force")
-    witness = invocation.argument("witness")
-    if witness is not None:
+    witness, credential = invocation.argument("witness"), invocation.argument("credential")
+    if credential:
+        if (level := session.call("Cluster", "version").get("level", 0)) < 2:
+            refusal = needs_level(2, level)
+            raise CommandFailed(refusal.status, refusal.message, refusal.code)
+        session.change("Cluster", "set_witness_store", witness or "", credential, force)
+    elif witness is not None:
         session.change("Cluster", "set_witness", "" if witness.casefold() == "none" else witness, force)
     if invocation.has("renewlog"):
         session.change("Cluster", "renew_log")

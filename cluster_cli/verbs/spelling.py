@@ -77,6 +77,7 @@ def with_commands_and_options(message: str) -> str:
     message = re.sub(r"\bfor (\d+) seconds write \1(?:000)\b", r"for \1 seconds write \1s", message)
     if "/" not in message:
         return message
+    message = message.replace("/secretfile:credential=FILE", "--credential-file FILE")
     return with_commands(
         re.sub(
             _COMMAND_OR_OPTION,

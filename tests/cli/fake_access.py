@@ -302,9 +302,9 @@ class FakeAccess:
             round_trips_ms=self.round_trips_ms(),
         )
 
-    def prepare_witness(self, path: str, token: str, *, force: bool) -> None:
-        """Accept every path below /mnt as a share that no node serves."""
-        if not path.startswith("/mnt/") and not force:
+    def prepare_witness(self, path: str, token: str, *, force: bool, credential: str = "") -> None:
+        """Accept every URL, and every path below /mnt as a share that no node serves."""
+        if not path.startswith("/mnt/") and not force and not credential:
             raise ClusterError(
                 "witness-refused",
                 f"{path} is on a local file system (ext4), but a witness must survive the loss of any node;"

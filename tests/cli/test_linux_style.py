@@ -95,6 +95,8 @@ fence get IPMI Timeout
 fence unset IPMI Order
 fence test IPMI
 fence delete IPMI
+quorum set-witness witness://w --credential-file credential
+quorum set-witness-credential credential
 quorum show
 maintenance on --node NODE1 --for 2h
 maintenance off --node NODE1
@@ -162,6 +164,7 @@ def run(access, tmp_path, monkeypatch):
 
 def test_every_command_works_and_a_dry_run_changes_nothing(run, access, tmp_path):
     (tmp_path / "old.crm").write_text("primitive imported systemd:nginx")
+    (tmp_path / "credential").write_text("for-the-witness")
     cursors = []
     for typed in TOUR.strip().splitlines():
         if "config set" in typed or "LAST" in typed:

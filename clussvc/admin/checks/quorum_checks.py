@@ -17,7 +17,9 @@ from clussvc.model.reports import Report
 from clussvc.model.settings import RELEASED_PROFILES, Timing, parse_profile
 from clussvc.model.states import NodePhase
 from clussvc.model.witness import Witness
+from clussvc.model.witness_url import is_store_url
 from clussvc.ports import ClusterAccess
+from clussvc.quorum.witness import LEASE_SHARE, SILENT_HEARTBEATS
 
 Problems = dict[str, str | None]
 """By node name: why it cannot use the disk or witness; empty if it can; None if unknown."""
@@ -63,9 +65,11 @@ def device_findings(access: ClusterAccess, *, may_write: bool) -> Iterator[Findi
         return
     problems = _query_nodes(access, {"topic": "quorum-access"})
     if may_write and not config.quorum.on_disk:
-        shared = _share_marker(access, config.witness)
+        shared = witness_problems(access, config.witness, config.witness_credential)
         problems = {node: problem or shared.get(node) or problem for node, problem in problems.items()}
     remedy = "Make the same storage available under that name on every node, or choose another with 'cluster /quorum'."
+    if is_store_url(config.witness.path):
+        remedy = "Let every node reach the witness, replace its credential, or choose another with 'cluster /quorum'."
     for node, problem in problems.items():
         if problem:
             yield Finding(FAIL, "quorum", f"{node} cannot use {device}: {problem}.", remedy)
@@ -76,12 +80,50 @@ def device_findings(access: ClusterAccess, *, may_write: bool) -> Iterator[Findi
         level = PASS if "://" in config.quorum.device and not config.quorum.device.startswith("iscsi:") else WARNING
         remedy = "Validate again when every node is up and runs this release." if level == WARNING else ""
         yield Finding(level, "quorum", f"Access to {device} was not checked on {', '.join(unknown)}.", remedy)
+    if may_write and not config.quorum.on_disk:
+        yield from _response_findings(access, [node for node, problem in problems.items() if problem == ""])
 
 
-def _share_marker(access: ClusterAccess, witness: Witness) -> Problems:
+def _response_findings(access: ClusterAccess, nodes: list[str]) -> Iterator[Finding]:
+    """Time trial decisions on these nodes, and compare the slowest node with what the lease leaves for a decision."""
+    config = access.config()
+    request = {"topic": "witness-time", **_witness_fields(config.witness, config.witness_credential)}
+    replies = access.inquire(request, nodes) if nodes else {}
+    remedy = "Choose a closer witness, or a longer lease with 'cluster /prop TimingProfile=PROFILE'."
+    for node, reply in replies.items():
+        if reply.get("trouble"):
+            yield Finding(WARNING, "quorum", f"A trial decision failed on {node}: {reply['trouble']}.", remedy)
+    times_ms = {node: reply["response_ms"] for node, reply in replies.items() if "response_ms" in reply}
+    if not times_ms:
+        return
+    slowest, allowed_ms = max(times_ms, key=times_ms.__getitem__), decision_allowance_ms(config.timing)
+    text = (
+        f"The witness takes {times_ms[slowest]} ms for a decision of {slowest}, and the lease of "
+        f"{config.timing.lease_ms} ms leaves {allowed_ms} ms"
+    )
+    if times_ms[slowest] <= allowed_ms:
+        yield Finding(PASS, "quorum", f"{text}.")
+    else:
+        yield Finding(WARNING, "quorum", f"{text}, so the surviving node's groups would be interrupted.", remedy)
+
+
+def decision_allowance_ms(timing: Timing) -> int:
+    """Return how much of its lease is left when the preferred half of a tie queries the witness.
+
+    The lease counts from this node's last acknowledged heartbeat, up to one interval before the silence begins.
+    """
+    used_ms = (SILENT_HEARTBEATS + 1) * timing.heartbeat_interval_ms
+    return round(max(timing.lease_ms - used_ms, LEASE_SHARE * timing.lease_ms))
+
+
+def _witness_fields(witness: Witness, credential: str) -> dict[str, str]:
+    return {"path": witness.path, "token": witness.token, "credential": credential}
+
+
+def witness_problems(access: ClusterAccess, witness: Witness, credential: str) -> Problems:
     """Write a marker file and have every node look for it. A node that sees only a copy of the directory fails."""
     me = access.config().node_name(access.node_id())
-    request = {"topic": "witness-marker", "path": witness.path, "token": witness.token, "marker": secrets.randbits(48)}
+    request = {"topic": "witness-marker", **_witness_fields(witness, credential), "marker": secrets.randbits(48)}
     written = _query_nodes(access, {**request, "step": "write"}, me)
     if written.get(me):
         return written
@@ -96,15 +138,6 @@ def disk_warnings(access: ClusterAccess, quorum: Quorum) -> list[str]:
     return [
         f"{node} cannot use the new quorum disk, so it cannot take over when the owner fails: {problem}."
         for node, problem in _query_nodes(access, {"topic": "quorum-disk", "quorum": to_plain(quorum)}).items()
-        if problem
-    ]
-
-
-def witness_warnings(access: ClusterAccess, witness: Witness) -> list[str]:
-    """Return a warning for each node that cannot use a newly prepared witness."""
-    return [
-        f"{node} cannot use the new witness, so it cannot break a tie: {problem}."
-        for node, problem in _share_marker(access, witness).items()
         if problem
     ]
 

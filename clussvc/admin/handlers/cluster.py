@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from clussvc import __version__
-from clussvc.admin.checks import quorum_checks
+from clussvc.admin.checks import quorum_checks, witness_choice
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.targets import Checked, check_all
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
@@ -64,6 +64,12 @@ LINES_MAX = 1_000
 PAGE_LINES, PAGE_WAIT_MS, PAGE_POLL_MS = 50, 5_000, 100
 
 """Cache of the failure tolerance. All clients share it, because a handler lives only as long as its connection."""
+
+
+def _accepted(found: Update | Report) -> Update:
+    if isinstance(found, Report):
+        raise Refused(found)
+    return found
 
 
 def _check(refusal: Report | None) -> None:
@@ -236,18 +242,22 @@ class ClusterHandler(Handler):
         serves. An empty path removes the witness. This node prepares the directory. ``force`` accepts a share whose
         server cannot be determined.
         """
-        if not path:
-            return updates.SetWitness(path="", token="")
+        return self._new_witness(path, "", force=force) if path else updates.SetWitness(path="", token="")
 
+    @change(Role.ADMINISTRATOR)
+    def set_witness_store(self, url: str, credential: str, force: bool = False) -> Any:
+        """Set a witness with a ``witness://``, ``s3://`` or ``azure://`` URL, after testing it. An empty ``url`` only
+        replaces the credential. ``force`` accepts a store without TLS, on a node, or that a node cannot use. Needs
+        level 2.
+        """
+        if url:
+            return self._new_witness(url, credential, force=force)
+        return _accepted(witness_choice.choose_credential(self.access, credential, force=force))
+
+    def _new_witness(self, path: str, credential: str, *, force: bool) -> DeferredUpdate:
         def prepared(identifier: str) -> Update:
-            token = hashlib.blake2b(identifier.encode(), digest_size=8).hexdigest()
-            _check(quorum_checks.refusal_without_quorum(self.access))
-            try:
-                self.access.prepare_witness(path, token, force=force)
-            except ClusterError as error:
-                raise Refused(reports.witness_refused(error.message)) from error
-            self.notes += quorum_checks.witness_warnings(self.access, Witness(path=path, token=token))
-            return updates.SetWitness(path=path, token=token)
+            witness = Witness(path=path, token=hashlib.blake2b(identifier.encode(), digest_size=8).hexdigest())
+            return _accepted(witness_choice.choose_witness(self.access, witness, credential, self.notes, force=force))
 
         return DeferredUpdate(prepared)
 

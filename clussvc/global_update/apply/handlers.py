@@ -119,6 +119,7 @@ from clussvc.global_update.updates import (
     SetTypeProperties,
     SetVoter,
     SetWitness,
+    SetWitnessCredential,
     StopNode,
     Update,
 )
@@ -189,6 +190,7 @@ HANDLERS: Final[Mapping[type[Any], Callable[[Config, Any], Result]]] = {
     SetLevel: cluster.set_level,
     SetQuorum: change.set_quorum,
     SetWitness: witness.set_witness,
+    SetWitnessCredential: witness.set_witness_credential,
     OpenWitness: witness.open_witness,
     CloseWitness: witness.close_witness,
     DropVote: witness.drop_vote,

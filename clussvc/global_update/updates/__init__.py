@@ -80,6 +80,7 @@ from clussvc.global_update.updates.quorum import (
     ReportQuorumAccess,
     SetQuorum,
     SetWitness,
+    SetWitnessCredential,
 )
 from clussvc.global_update.updates.relations import (
     AddDependency,
@@ -209,6 +210,7 @@ __all__ = [
     "SetTypeProperties",
     "SetVoter",
     "SetWitness",
+    "SetWitnessCredential",
     "StopNode",
     "Update",
 ]
@@ -286,6 +288,7 @@ Update = (
     | ReportLeaseNeed
     | ReportStall
     | SetWitness
+    | SetWitnessCredential
     | OpenWitness
     | CloseWitness
     | DropVote

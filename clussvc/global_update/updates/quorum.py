@@ -1,8 +1,8 @@
-"""Updates for the quorum model and the file share witness."""
+"""Updates for the quorum model and the witness."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from clussvc.model.ids import NodeId
 from clussvc.model.quorum import Quorum, QuorumKind
@@ -40,10 +40,21 @@ class ReportQuorumAccess:
 @tagged("SetWitness")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetWitness:
-    """Set a file share witness whose directory has been prepared. An empty path removes the witness."""
+    """Set a witness that has been prepared. An empty path removes the witness."""
 
     path: str
     token: str
+    credential: str = field(default="", repr=False)
+    """The secret, if the path is a URL."""
+
+
+@tagged("SetWitnessCredential")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetWitnessCredential:
+    """Replace the credential of the witness that has this token."""
+
+    token: str
+    credential: str = field(repr=False)
 
 
 @tagged("OpenWitness")

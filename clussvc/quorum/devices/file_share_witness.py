@@ -19,10 +19,8 @@ empty mount point is not mistaken for the share.
 from __future__ import annotations
 
 import errno
-import json
 import os
 import socket
-import zlib
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -33,12 +31,18 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
 from clussvc.model.witness import Witness
 from clussvc.quorum.devices.discovery import file_system_of, mount_source_of
+from clussvc.quorum.devices.witness_records import (
+    CONTENT_BYTES_MAX,
+    decision_name,
+    decision_of,
+    decode_record,
+    encode_decision,
+    encode_record,
+)
 from clussvc.quorum.virtual_voter import WitnessDecision
 
 DIRECTORY = "clussvc-witness"
 OWNER_FILE = "cluster.json"
-CONTENT_BYTES_MAX = 4_096
-VOTERS_MAX = 64
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -96,6 +100,15 @@ class FileShareWitness:
         with self._opened() as directory, suppress(FileNotFoundError):
             os.unlink(f".marker-{marker}", dir_fd=directory)
 
+    def rehearse(self, marker: int) -> None:
+        """Do about the work of a decision, so that its duration can be measured. Raises like :meth:`check`."""
+        self.write_marker(marker)
+        self.find_marker(marker)
+        self.remove_marker(marker)
+
+    def close(self) -> None:
+        """Do nothing: no file stays open between operations."""
+
     def restore(self, known: WitnessDecision) -> bool:
         """Rewrite a decision that the share has lost, and return whether that was necessary.
 
@@ -128,9 +141,9 @@ class FileShareWitness:
                 return found
             self._written += 1
             name = f".decision-{self._writer.node}-{self._writer.boot}-{self._written}"
-            _write(directory, name, _encoded(wanted))
+            _write(directory, name, encode_decision(wanted))
             try:
-                os.link(name, _name(wanted.version), src_dir_fd=directory, dst_dir_fd=directory)
+                os.link(name, decision_name(wanted.version), src_dir_fd=directory, dst_dir_fd=directory)
             except FileExistsError:
                 # Another node was first, or this node was and the reply got lost.
                 pass
@@ -167,15 +180,15 @@ class FileShareWitness:
             ) from error
 
     def _read(self, directory: int, version: int) -> WitnessDecision | None:
-        record = _read_record(directory, _name(version))
+        record = _read_record(directory, decision_name(version))
         if record is None:
             return None
-        decision = _decision_of(record)
+        decision = decision_of(record)
         if decision is None or decision.version != version:
             raise ClusterError(
                 "witness-damaged",
-                f"{self._directory / self._token / _name(version)} is damaged, so this tie cannot be broken. Start a "
-                "majority of the nodes, and set the witness again",
+                f"{self._directory / self._token / decision_name(version)} is damaged, so this tie cannot be broken. "
+                "Start a majority of the nodes, and set the witness again",
             )
         return decision
 
@@ -204,7 +217,7 @@ def prepare(
         opened = os.open(directory / token, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
             if _read_record(opened, "identity") is None:
-                _write(opened, "identity", _with_checksum({"cluster": cluster, "token": token}))
+                _write(opened, "identity", encode_record({"cluster": cluster, "token": token}))
             _check_exclusive_links(opened)
             os.fsync(opened)
         finally:
@@ -224,7 +237,7 @@ def _claim(directory: Path, cluster: str, name: str) -> None:
     try:
         record = _read_record(opened, OWNER_FILE)
         if record is None:
-            _write(opened, OWNER_FILE, _with_checksum({"cluster": cluster, "name": name}))
+            _write(opened, OWNER_FILE, encode_record({"cluster": cluster, "name": name}))
             record = _read_record(opened, OWNER_FILE)
         if record is None or record.get("cluster") != cluster:
             other = record.get("name") if record else "another cluster"
@@ -263,6 +276,11 @@ def not_independent_reason(path: str, nodes: Collection[str]) -> str:
     server = server_of(source)
     if not server:
         return f"is mounted from {source!r}, whose server cannot be determined"
+    return served_by_node(server, nodes)
+
+
+def served_by_node(server: str, nodes: Collection[str]) -> str:
+    """Return why a server cannot be a witness if it is one of the nodes, or else an empty string."""
     ours = {node.casefold() for node in nodes}
     addresses = _addresses_of(server)
     if found := sorted({server.casefold(), *addresses} & ours):
@@ -304,10 +322,6 @@ def _is_own(address: str) -> bool:
 # --- files ------------------------------------------------------------------------------------------------------------
 
 
-def _name(version: int) -> str:
-    return f"decision-{version}"
-
-
 def _write(directory: int, name: str, data: bytes) -> None:
     """Create a file and write it completely and durably."""
     file = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600, dir_fd=directory)
@@ -330,31 +344,4 @@ def _read_record(directory: int, name: str) -> dict[str, Any] | None:
         data = os.read(file, CONTENT_BYTES_MAX)
     finally:
         os.close(file)
-    text, _, seal = data.rpartition(b"\n")
-    if seal != b"%08x" % zlib.crc32(text):
-        return {}
-    try:
-        record = json.loads(text)
-    except ValueError:
-        return {}
-    return record if isinstance(record, dict) else {}
-
-
-def _with_checksum(values: dict[str, Any]) -> bytes:
-    text = json.dumps(values, sort_keys=True).encode()
-    return text + b"\n%08x" % zlib.crc32(text)
-
-
-def _encoded(decision: WitnessDecision) -> bytes:
-    return _with_checksum({"version": decision.version, "voters": sorted(decision.voters), "dropped": decision.dropped})
-
-
-def _decision_of(record: dict[str, Any]) -> WitnessDecision | None:
-    version, voters, dropped = record.get("version"), record.get("voters"), record.get("dropped")
-    if type(version) is not int or type(dropped) is not int or not isinstance(voters, list):
-        return None
-    if any(type(voter) is not int for voter in voters) or dropped not in voters or len(voters) % 2:
-        return None
-    if not 2 <= len(set(voters)) == len(voters) <= VOTERS_MAX:
-        return None
-    return WitnessDecision(version=version, voters=frozenset(map(NodeId, voters)), dropped=NodeId(dropped))
+    return decode_record(data)

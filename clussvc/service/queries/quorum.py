@@ -6,6 +6,7 @@ topic            reply
 quorum-access    the error (``trouble``) of the node's last check of the disk or witness
 quorum-disk      the error on opening the prepared disk of a ``quorum`` that is not in use yet
 witness-marker   the error on performing ``step`` (write, find, remove) with a ``marker`` file
+witness-time     how long a trial decision takes (``response_ms``), or the error
 round-trips      ``round_trips_ms`` to the other nodes, by name
 ===============  ===================================================================================================
 """
@@ -13,9 +14,11 @@ round-trips      ``round_trips_ms`` to the other nodes, by name
 from __future__ import annotations
 
 import queue
+import secrets
 import threading
 from collections.abc import Callable, Mapping
-from typing import Any, Final
+from contextlib import closing
+from typing import TYPE_CHECKING, Any, Final
 
 from clussvc import codec
 from clussvc.consensus.disk.device_worker import check_identity
@@ -25,8 +28,12 @@ from clussvc.model.quorum import Quorum
 from clussvc.model.witness import Witness
 from clussvc.ports import ClusterAccess
 from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter
+from clussvc.quorum.devices.witness_access import measure_decision_ms, open_witness
 from clussvc.setup.node_config import NodeConfig
 from clussvc.setup.quorum_choice import opener, standbys_can_read
+
+if TYPE_CHECKING:
+    from clussvc.quorum.devices.stores.witness import StoreWitness
 
 STORAGE_TIMEOUT_S: Final = 3.0
 """Timeout of a storage check. Storage that takes longer counts as unreachable."""
@@ -53,6 +60,7 @@ class QuorumQueries:
             "quorum-access": self._last_check,
             "quorum-disk": self._prepared_disk,
             "witness-marker": self._marker,
+            "witness-time": self._witness_time,
             "round-trips": self._round_trips,
         }
 
@@ -73,10 +81,26 @@ class QuorumQueries:
         return {"trouble": self._run_check(check) if standbys_can_read(quorum) else None}
 
     def _marker(self, question: Payload) -> Payload:
+        step, marker = ("write", "find", "remove").index(question["step"]), int(question["marker"])
+
+        def perform() -> None:
+            with closing(self._open_witness(question)) as access:
+                (access.write_marker, access.find_marker, access.remove_marker)[step](marker)
+
+        return {"trouble": self._run_check(perform)}
+
+    def _witness_time(self, question: Payload) -> Payload:
+        measured: dict[str, int] = {}
+
+        def measure() -> None:
+            with closing(self._open_witness(question)) as access:
+                measured["response_ms"] = measure_decision_ms(access, secrets.randbits(48))
+
+        return {"trouble": self._run_check(measure), **measured}
+
+    def _open_witness(self, question: Payload) -> FileShareWitness | StoreWitness:
         witness = Witness(path=question["path"], token=question["token"])
-        share = FileShareWitness(witness, self._node_config.cluster_id, self._writer)
-        step = {"write": share.write_marker, "find": share.find_marker, "remove": share.remove_marker}[question["step"]]
-        return {"trouble": self._run_check(lambda: step(int(question["marker"])))}
+        return open_witness(witness, self._node_config.cluster_id, self._writer, question.get("credential", ""))
 
     def _round_trips(self, question: Payload) -> Payload:
         config = self._access.config()

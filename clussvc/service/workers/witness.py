@@ -1,21 +1,30 @@
-"""File share witness access, in one thread that may hang for as long as the share does.
+"""Access to the witness, in a thread that may hang for as long as a share does.
 
-The thread answers the core's latest request, and otherwise checks every few seconds that the share is reachable.
-Results go into the inbox; the thread decides nothing.
+The thread answers the core's latest request, and otherwise checks every few seconds that the witness is reachable.
+Results go into the inbox; the thread decides nothing. A witness with a URL is checked in a second thread, so that a
+decision never waits for a slow check.
 """
 
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Collection
+from typing import TYPE_CHECKING
 
 from clussvc.core.events import Event, WitnessChecked
+from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.witness import Witness
+from clussvc.model.witness_url import is_store_url
 from clussvc.quorum.devices.file_share_witness import FileShareWitness, WitnessWriter
 from clussvc.quorum.devices.file_share_witness import prepare as prepare_witness
+from clussvc.quorum.devices.witness_access import open_witness
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import QueryWitness, WitnessAnswered
+
+if TYPE_CHECKING:
+    from clussvc.quorum.devices.stores.witness import StoreWitness
 
 CHECK_S = 5.0
 """Interval between checks, and how long a stop waits for a hung share."""
@@ -26,9 +35,23 @@ PREPARE_S = 10.0
 
 
 def prepare_with_timeout(
-    path: str, token: str, *, cluster: str, name: str, nodes: Collection[str], writer: WitnessWriter, force: bool
+    path: str,
+    token: str,
+    *,
+    cluster: str,
+    name: str,
+    nodes: Collection[str],
+    writer: WitnessWriter,
+    force: bool,
+    credential: str = "",
 ) -> None:
-    """Call ``prepare_witness`` with a timeout. A hung share also raises ClusterError(``witness-refused``)."""
+    """Create and test a witness of any kind. Raises ClusterError if it is unsuitable or hangs."""
+    if is_store_url(path):
+        from clussvc.quorum.devices.stores.preparation import prepare_store
+
+        # Each of its requests has a timeout.
+        prepare_store(Witness(path=path, token=token), credential, cluster=cluster, nodes=nodes, force=force)
+        return
     outcome: list[ClusterError | None] = []
 
     def prepare() -> None:
@@ -48,9 +71,21 @@ def prepare_with_timeout(
 
 
 class WitnessManager:
-    """The witness thread of one service. The methods are thread-safe and do not access the share themselves."""
+    """The witness thread of one service. The methods are thread-safe and do not access the witness themselves."""
 
-    def __init__(self, cluster: str, writer: WitnessWriter, notify: Callable[[Event], None]) -> None:
+    def __init__(
+        self,
+        cluster: str,
+        writer: WitnessWriter,
+        notify: Callable[[Event], None],
+        config: Callable[[], Config | None] = lambda: None,
+    ) -> None:
+        """``config`` returns the current configuration, which has the credential."""
+        self._config = config
+        self._opening = threading.RLock()
+        self._opened: tuple[tuple[str, str, str], FileShareWitness | StoreWitness] | None = None
+        """The access in use, with its path, token and credential."""
+        self._is_checking = False
         self._cluster = cluster
         self._writer = writer
         self._notify = notify
@@ -84,8 +119,10 @@ class WitnessManager:
             self._wake.notify()
         if self._thread.ident is not None:
             self._thread.join(CHECK_S)
+        self._close()
 
     def _run(self) -> None:
+        due_s = 0.0
         while True:
             with self._wake:
                 if not (self._stopping or self._request or self._check_now):
@@ -96,23 +133,68 @@ class WitnessManager:
                 witness = self._witness
             if request is not None:
                 self._answer(request)
-            elif witness is not None:
-                self._notify(WitnessChecked(problem=self._check(witness)))
+            if witness is None:
+                self._close()
+            elif not is_store_url(witness.path):
+                if request is None:
+                    self._notify(WitnessChecked(problem=self._check(witness)))
+            elif request is None or time.monotonic() >= due_s:
+                # A node without quorum keeps querying, and must still report why the witness does not help.
+                due_s = time.monotonic() + CHECK_S
+                self._start_store_check(witness)
+
+    def _open(self, witness: Witness) -> FileShareWitness | StoreWitness:
+        """Return the access to a witness. It is kept, with its connections, until the witness or credential changes."""
+        config = self._config()
+        with self._opening:
+            key, access = self._opened or (None, None)
+            if config is not None and (config.witness.path, config.witness.token) == (witness.path, witness.token):
+                credential = config.witness_credential
+            else:
+                # The witness is being replaced. The credential of one server must never be sent to another.
+                credential = key[2] if key is not None and key[:2] == (witness.path, witness.token) else ""
+            if access is None or key != (witness.path, witness.token, credential):
+                self._close()
+                access = open_witness(witness, self._cluster, self._writer, credential)
+                self._opened = (witness.path, witness.token, credential), access
+            return access
+
+    def _close(self) -> None:
+        with self._opening:
+            if self._opened is not None:
+                self._opened[1].close()
+            self._opened = None
 
     def _answer(self, question: QueryWitness) -> None:
-        share = FileShareWitness(question.witness, self._cluster, self._writer)
         decision, problem = None, ""
         try:
+            access = self._open(question.witness)
             if question.drop is None:
-                decision = share.read(question.version)
+                decision = access.read(question.version)
             else:
                 wanted = WitnessDecision(version=question.version, voters=question.voters, dropped=question.drop)
-                decision = share.decide(wanted)
+                decision = access.decide(wanted)
         except ClusterError as error:
             problem = error.message
         if decision is not None:
             self._known = question.witness.token, decision
         self._notify(WitnessAnswered(version=question.version, decision=decision, problem=problem))
+
+    def _start_store_check(self, witness: Witness) -> None:
+        def check() -> None:
+            problem = self._check(witness)
+            with self._wake:
+                self._is_checking = False
+                if self._witness is witness:
+                    self._notify(WitnessChecked(problem=problem))
+                else:
+                    self._check_now = True
+                    self._wake.notify()
+
+        with self._wake:
+            if not self._is_checking:
+                self._is_checking = True
+                threading.Thread(target=check, name="witness-check", daemon=True).start()
 
     def _check(self, witness: Witness) -> str:
         # A dead file server may block this thread for minutes, and the witness must not be shown as reachable
@@ -122,9 +204,9 @@ class WitnessManager:
         alarm.daemon = True
         alarm.start()
         try:
-            share = FileShareWitness(witness, self._cluster, self._writer)
-            share.check()
-            if self._known is not None and self._known[0] == witness.token and share.restore(self._known[1]):
+            access = self._open(witness)
+            access.check()
+            if self._known is not None and self._known[0] == witness.token and access.restore(self._known[1]):
                 return "it was restored from a backup and had lost a decision, which this node has written again"
         except ClusterError as error:
             return error.message

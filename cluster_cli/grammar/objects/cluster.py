@@ -163,12 +163,19 @@ CLUSTER = ObjectSpec(
             argument=Argument.REQUIRED,
             modifier=True,
             argument_help=":PATH",
-            help="With /quorum: a directory on a share that breaks ties in a majority node set, or 'none'.",
+            help="With /quorum: what breaks ties: a witness://, s3:// or azure:// URL, a shared directory, or 'none'.",
+        ).of("quorumresource"),
+        OptionSpec(
+            name="credential",
+            argument=Argument.REQUIRED,
+            modifier=True,
+            argument_help=":SECRET",
+            help="With /quorum: set the witness's credential. /secretfile:credential=FILE reads it from a file.",
         ).of("quorumresource"),
         OptionSpec(
             name="force",
             modifier=True,
-            help="With /quorum: overwrite data on the disk. With /witness: accept a share whose server is unknown.",
+            help="With /quorum: overwrite data on the disk. With /witness: accept one that may fail with a node.",
         ).of("quorumresource", "create", harmless=True),
         OptionSpec(
             name="listnetpriority",

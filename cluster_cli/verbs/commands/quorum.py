@@ -60,10 +60,22 @@ def set_(
 
 
 @quorum.change("set-witness")
-@argument("directory", FILE)
-def set_witness(call: Call, directory: str) -> Screen:
-    """Break ties with a directory on a share."""
-    return _with_units(call.run("cluster", quorumresource=True, witness=directory, force=call.force))
+@argument("location", FILE)
+@option("--credential-file", FILE, "Read the credential for a URL from this file; - is standard input.")
+def set_witness(call: Call, location: str, credential_file: str | None) -> Screen:
+    """Break ties with a witness daemon, object storage or a directory on a share.
+
+    LOCATION is witness://HOST[:PORT], s3://BUCKET?region=REGION, azure://ACCOUNT/CONTAINER, or a directory.
+    """
+    source = credential_file and f"credential={credential_file}"
+    return _with_units(call.run("cluster", quorumresource=True, witness=location, secretfile=source, force=call.force))
+
+
+@quorum.change("set-witness-credential")
+@argument("file", FILE)
+def set_witness_credential(call: Call, file: str) -> Screen:
+    """Replace the witness's credential with the one in a file; - is standard input."""
+    return _with_units(call.run("cluster", quorumresource=True, secretfile=f"credential={file}", force=call.force))
 
 
 @quorum.change("unset-witness")

@@ -1,4 +1,4 @@
-"""Handlers for the file share witness (docs/decisions/tie-breakers.md).
+"""Handlers for the witness (docs/decisions/tie-breakers.md).
 
 Administrators choose the witness, and the coordinator opens and closes it. While it is *open*, it may drop one vote of
 the current ``voters_version``. Every change of that version closes it, unless only the timing changes. So the voter
@@ -13,35 +13,58 @@ from dataclasses import replace
 from clussvc.global_update.apply.quorum.change import unsettled_nodes
 from clussvc.global_update.refusals import quorum_change_unfinished
 from clussvc.global_update.result import Accepted, Result, event_records, find_node, with_node
-from clussvc.global_update.updates import CloseWitness, DropVote, OpenWitness, SetWitness
+from clussvc.global_update.updates import CloseWitness, DropVote, OpenWitness, SetWitness, SetWitnessCredential
 from clussvc.model.config import Config
 from clussvc.model.quorum import QuorumKind
 from clussvc.model.reports import Report, Severity, bad_argument, last_node, stale, voters_changed, witness_refused
 from clussvc.model.witness import WITNESS_PATH_LENGTH_MAX, Witness
+from clussvc.model.witness_url import CREDENTIAL_LENGTH_MAX, is_store_url
 
 _TOKEN = re.compile(r"[0-9a-f]{16}", re.ASCII)
 
 
 def set_witness(config: Config, update: SetWitness) -> Result:
     """Set or remove the witness. Decisions of the previous witness become void."""
+    is_store = config.level >= 2 and is_store_url(update.path)
     if update.path and config.quorum.kind is not QuorumKind.MAJORITY:
         return witness_refused(f"the quorum is a {config.quorum.kind.value}, and only a majority node set counts votes")
-    if len(update.path) > WITNESS_PATH_LENGTH_MAX or (update.path and not update.path.startswith("/")):
+    if len(update.path) > WITNESS_PATH_LENGTH_MAX or (update.path and not (is_store or update.path.startswith("/"))):
         return bad_argument(f"The path of a witness is absolute and has at most {WITNESS_PATH_LENGTH_MAX} characters.")
     if update.path and not _TOKEN.fullmatch(update.token):
         return bad_argument("A witness needs the token of the folder that was prepared for it.")
+    if is_store != bool(update.credential) or len(update.credential) > CREDENTIAL_LENGTH_MAX:
+        return bad_argument("A witness with a URL needs a credential, and a directory takes none.")
     if not update.path and not config.witness.configured:
         return Accepted(config=config)
     if unsettled := unsettled_nodes(config):
         return quorum_change_unfinished(unsettled)
     witness = Witness(path=update.path, token=update.token) if update.path else Witness()
     message = (
-        f"The witness of cluster {config.name} is now the file share {update.path}."
+        f"The witness of cluster {config.name} is now {'' if is_store else 'the file share '}{update.path}."
         if update.path
         else f"Cluster {config.name} no longer has a witness."
     )
     return Accepted(
-        config=replace(config, witness=witness, witness_timing_changes=0, voters_version=config.voters_version + 1),
+        config=replace(
+            config,
+            witness=witness,
+            witness_credential=update.credential,
+            witness_timing_changes=0,
+            voters_version=config.voters_version + 1,
+        ),
+        records=event_records("cluster.witness", message, kind="cluster", subject=config.name),
+    )
+
+
+def set_witness_credential(config: Config, update: SetWitnessCredential) -> Result:
+    """Replace the credential. The witness stays open and keeps its decisions."""
+    if not is_store_url(config.witness.path) or update.token != config.witness.token:
+        return stale("the witness has been replaced")
+    if not 0 < len(update.credential) <= CREDENTIAL_LENGTH_MAX:
+        return bad_argument(f"The credential of a witness has 1 to {CREDENTIAL_LENGTH_MAX} characters.")
+    message = f"The credential for the witness {config.witness.path} was replaced."
+    return Accepted(
+        config=replace(config, witness_credential=update.credential),
         records=event_records("cluster.witness", message, kind="cluster", subject=config.name),
     )
 

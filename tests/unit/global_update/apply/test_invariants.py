@@ -110,6 +110,7 @@ from clussvc.global_update.updates import (
     SetTypeProperties,
     SetVoter,
     SetWitness,
+    SetWitnessCredential,
     StopNode,
     Update,
 )
@@ -326,6 +327,8 @@ LEAVES: st.SearchStrategy[Update] = st.one_of(
     ),
     st.builds(SetVoter, node=NODES, voter=st.booleans(), voters_version=st.integers(3, 7)),
     st.builds(SetWitness, path=st.sampled_from(["/srv/witness", "/other", "", "x"]), token=st.just("0" * 16)),
+    st.builds(SetWitness, path=st.just("witness://w"), token=st.just("0" * 16), credential=st.just("first")),
+    st.builds(SetWitnessCredential, token=st.sampled_from(["0" * 16, "x"]), credential=st.sampled_from(["", "next"])),
     st.builds(OpenWitness, voters_version=st.integers(3, 7)),
     st.builds(CloseWitness, voters_version=st.integers(3, 7)),
     st.builds(DropVote, node=NODES, voters_version=st.integers(3, 7)),

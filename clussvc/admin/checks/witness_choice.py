@@ -1,0 +1,61 @@
+"""Checks of a new witness, or of a new credential for it, before the change is proposed."""
+
+from __future__ import annotations
+
+from clussvc.admin.checks.quorum_checks import refusal_without_quorum, witness_problems
+from clussvc.global_update.updates import SetWitness, SetWitnessCredential
+from clussvc.model import reports
+from clussvc.model.errors import ClusterError
+from clussvc.model.reports import Report
+from clussvc.model.witness import WITNESS_PATH_LENGTH_MAX, Witness
+from clussvc.model.witness_url import is_store_url, parse_store_url
+from clussvc.ports import ClusterAccess
+
+
+def choose_witness(
+    access: ClusterAccess, witness: Witness, credential: str, notes: list[str], *, force: bool
+) -> SetWitness | Report:
+    """Prepare a witness from this node, and test it from every node. Warnings are added to ``notes``."""
+    config, is_store = access.config(), is_store_url(witness.path)
+    if not credential and witness.path == config.witness.path:
+        credential = config.witness_credential
+    if refusal := _argument_refusal(config.level, witness.path, credential) or refusal_without_quorum(access):
+        return refusal
+    try:
+        access.prepare_witness(witness.path, witness.token, force=force, credential=credential)
+    except ClusterError as error:
+        return reports.witness_refused(error.message)
+    for node, problem in witness_problems(access, witness, credential).items():
+        if problem and is_store and not force:
+            return reports.witness_refused(f"{node} cannot use it: {problem}. Use /force to accept that")
+        if problem:
+            notes.append(f"{node} cannot use the new witness, so it cannot break a tie: {problem}.")
+        elif problem is None and is_store:
+            notes.append(f"The witness was not tested from {node}; run 'cluster validate' when that node is up.")
+    return SetWitness(path=witness.path, token=witness.token, credential=credential)
+
+
+def choose_credential(access: ClusterAccess, credential: str, *, force: bool) -> SetWitnessCredential | Report:
+    """Test a new credential for the present witness from every node. ``force`` accepts it if they cannot use it."""
+    witness = access.config().witness
+    if not is_store_url(witness.path):
+        return reports.bad_argument("The cluster has no witness that takes a credential; also give /witness:URL.")
+    for node, problem in witness_problems(access, witness, credential).items():
+        if problem and not force:
+            message = f"The credential was not replaced, because {node} cannot use the witness with it: {problem}."
+            return Report(code="witness-refused", status=reports.witness_refused("").status, message=message)
+    return SetWitnessCredential(token=witness.token, credential=credential)
+
+
+def _argument_refusal(level: int, path: str, credential: str) -> Report | None:
+    if not is_store_url(path):
+        return reports.witness_refused("a directory takes no credential") if credential else None
+    if level < 2:
+        return reports.needs_level(2, level)
+    if len(path) > WITNESS_PATH_LENGTH_MAX:
+        return reports.witness_refused(f"its URL is longer than {WITNESS_PATH_LENGTH_MAX} characters")
+    try:
+        parse_store_url(path)
+    except ClusterError as error:
+        return reports.witness_refused(error.message)
+    return None if credential else reports.witness_refused("it needs a credential; add /secretfile:credential=FILE")

@@ -1,0 +1,105 @@
+"""Set-up of a witness in a store, with a test that the store lets exactly one of several concurrent writers win.
+
+Some stores ignore ``If-None-Match``, and some check it before they write without holding a lock. The second kind passes
+every sequential test, so writers are raced against each other, each on its own connection.
+"""
+
+from __future__ import annotations
+
+import secrets
+import threading
+import time
+from collections.abc import Collection, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
+from typing import Final
+
+from clussvc.model.errors import ClusterError
+from clussvc.model.witness import Witness
+from clussvc.model.witness_url import StoreKind, parse_store_url
+from clussvc.quorum.devices.file_share_witness import served_by_node
+from clussvc.quorum.devices.stores.objects import IDENTITY, TRIAL_PREFIX, ObjectStore
+from clussvc.quorum.devices.stores.witness import IGNORES_CONDITIONS, identity_record
+
+WRITERS: Final = 4
+RACES: Final = 40
+RACES_MIN: Final = 10
+RACING_S: Final = 12.0
+"""No race begins after this time. A store that has finished fewer than RACES_MIN by then is refused."""
+
+
+def prepare_store(witness: Witness, credential: str, *, cluster: str, nodes: Collection[str], force: bool) -> None:
+    """Create the witness in its store and test the store. Raises ClusterError with the reason if it is unsuitable.
+
+    ``force`` accepts a store without TLS, or on one of the ``nodes``. It never skips the test.
+    """
+    location = parse_store_url(witness.path)
+    with ExitStack() as stack:
+        stores = [
+            stack.enter_context(closing(ObjectStore(location, credential, witness.token))) for _ in range(WRITERS)
+        ]
+        if not force and not location.tls:
+            raise _refused(stores[0], "is reached without TLS; use https, or /force to accept that")
+        if not force and (reason := served_by_node(location.host, nodes)):
+            raise _refused(stores[0], f"{reason}; choose a third machine, or use /force to accept it")
+        _create_identity(stores[0], identity_record(cluster, witness.token))
+        _race_repeatedly(stores)
+
+
+def _create_identity(store: ObjectStore, identity: bytes) -> None:
+    store.create(IDENTITY, identity)
+    if store.read(IDENTITY) != identity:
+        raise _refused(store, "does not show what was just written there; choose another store")
+    if store.create(IDENTITY, identity):
+        raise _refused(store, IGNORES_CONDITIONS)
+    try:
+        absent = store.read("absent")
+    except ClusterError as error:
+        if store.location.kind is StoreKind.S3 and "HTTP 403" in error.message:
+            raise _refused(store, "does not report that an object is missing; also allow s3:ListBucket") from error
+        raise
+    if absent is not None:
+        raise _refused(store, "returns an object that was never written; check the URL")
+
+
+def _race_repeatedly(stores: Sequence[ObjectStore]) -> None:
+    deadline_s, done = time.monotonic() + RACING_S, 0
+    may_delete = True
+    with ThreadPoolExecutor(len(stores), "witness-race") as pool:
+        # Connect first, so that the writes of the first race also leave together.
+        list(pool.map(lambda store: store.read(IDENTITY), stores))
+        while done < RACES and time.monotonic() < deadline_s:
+            name = f"{TRIAL_PREFIX}{secrets.token_hex(8)}"
+            _race(pool, stores, name)
+            may_delete = may_delete and stores[0].discard(name)
+            done += 1
+    if done < RACES_MIN:
+        raise _refused(stores[0], f"is too slow: it finished only {done} test decisions in {RACING_S:.0f} s")
+
+
+def _race(pool: ThreadPoolExecutor, stores: Sequence[ObjectStore], name: str) -> None:
+    start = threading.Barrier(len(stores))
+    contents = [b"writer %d" % number for number in range(len(stores))]
+
+    def write(store: ObjectStore, content: bytes) -> tuple[bool, bytes | None]:
+        """Return whether the writer won, and the content on which it would act."""
+        start.wait()
+        won = store.create(name, content, repeat_if_late=False)
+        return won, content if won else store.read(name)
+
+    results = list(pool.map(write, stores, contents))
+    if (winners := sum(won for won, _ in results)) > 1:
+        raise _refused(
+            stores[0],
+            f"let {winners} of {len(stores)} concurrent conditional writes succeed, so it could decide for both "
+            "halves; upgrade it, or choose another store",
+        )
+    stored = stores[0].read(name)
+    if stored not in contents or any(seen != stored for _, seen in results):
+        raise _refused(
+            stores[0], "does not show all writers the same result of a concurrent write; choose another store"
+        )
+
+
+def _refused(store: ObjectStore, problem: str) -> ClusterError:
+    return ClusterError("witness-refused", f"{store.location.authority} {problem}")

@@ -1,0 +1,133 @@
+"""The command ``clussvc witness``: runs the daemon, and manages the credentials of its clusters."""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import os
+import signal
+import socket
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from clussvc.linux.files import sync_directory
+from clussvc.model.errors import ClusterError
+from clussvc.model.witness_url import DAEMON_PORT
+from clussvc.service.witness_daemon.clients import Clients
+from clussvc.service.witness_daemon.server import WitnessServer, log
+from clussvc.service.witness_daemon.storage import Storage
+
+DEFAULT_DATA: Final = Path("/var/lib/clussvc-witness")
+_ACTIONS: Final = {
+    "add": "print the credential for a new cluster",
+    "renew": "print another credential for a cluster; its earlier ones stay valid",
+    "retire": "revoke all credentials of a cluster except the newest",
+    "remove": "revoke all credentials of a cluster; its decisions are kept",
+}
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run the command with the arguments after ``witness``, and return its exit code."""
+    is_bare = not arguments or (arguments[0].startswith("--") and arguments[0] != "--help")
+    options = _parser().parse_args(["run", *arguments] if is_bare else arguments)
+    try:
+        data = _enter(options.data, create=options.action in ("run", "add"))
+        if options.action == "run":
+            _serve(data, options.address, options.port)
+        elif options.action == "list":
+            _list(data)
+        else:
+            _change(Clients(data), options.action, options.name.lower())
+    except ClusterError as error:
+        print(f"clussvc: {error}", file=sys.stderr)
+        return 1
+    except OSError as error:
+        print(f"clussvc: cannot use {options.data}: {error.strerror}", file=sys.stderr)
+        return 1
+    return 0
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(prog="clussvc witness", description="Break ties for clusters on other machines.")
+    actions = parser.add_subparsers(required=True, metavar="ACTION", dest="action")
+    run = actions.add_parser("run", help="run the witness daemon in the foreground (the default)")
+    run.add_argument("--address", default="", help="listen only on this address (default: all)")
+    run.add_argument("--port", type=_port, default=DAEMON_PORT, help=f"TCP port (default {DAEMON_PORT})")
+    actions.add_parser("list", help="list the clusters")
+    for action, does in _ACTIONS.items():
+        actions.add_parser(action, help=does).add_argument("name", help="a name for the cluster")
+    for each in actions.choices.values():
+        each.add_argument("--data", type=Path, default=DEFAULT_DATA, help=f"data directory (default {DEFAULT_DATA})")
+    return parser
+
+
+def _port(text: str) -> int:
+    if not (text.isdecimal() and 1 <= int(text) <= 65_535):
+        raise argparse.ArgumentTypeError("it must be a number from 1 to 65535")
+    return int(text)
+
+
+def _enter(data: Path, *, create: bool) -> Path:
+    """Initialise the data directory, and return its path from now on.
+
+    Root continues as the owner of the directory, so that the daemon can read the new files. That user may be unable to
+    reach the directory by its path, as with systemd's DynamicUser, so the path is then relative.
+    """
+    if create and not data.exists():
+        data.mkdir(mode=0o700, parents=True, exist_ok=True)
+        sync_directory(data.absolute().parent)
+    owner = data.stat()
+    if os.geteuid() == 0 and owner.st_uid != 0:
+        os.chdir(data)
+        os.setgroups([])
+        os.setgid(owner.st_gid)
+        os.setuid(owner.st_uid)
+        data = Path()
+    if create:
+        Clients(data).initialise()
+    return data
+
+
+def _serve(data: Path, address: str, port: int) -> None:
+    logging.basicConfig(level=logging.INFO, format="%(message)s")
+    stop_signals = {signal.SIGTERM, signal.SIGINT}
+    signal.pthread_sigmask(signal.SIG_BLOCK, stop_signals)
+    both = not address and socket.has_dualstack_ipv6()
+    family = socket.AF_INET6 if both or ":" in address else socket.AF_INET
+    try:
+        listener = socket.create_server((address, port), family=family, dualstack_ipv6=both)
+    except OSError as error:
+        reason = os.strerror(error.errno) if (error.errno or 0) > 0 else "unknown address"
+        raise ClusterError("listen-failed", f"cannot listen on {address or '*'}, port {port}: {reason}") from error
+    server = WitnessServer(data, listener).http
+    server.start()
+    log.info("The witness is listening on port %d.", port)
+    signal.sigwait(stop_signals)
+    server.stop()
+
+
+def _list(data: Path) -> None:
+    clients, storage = Clients(data), Storage(data)
+    names = clients.names()
+    width = max(map(len, ["Cluster", *names]))
+    print(f"{'Cluster':{width}}  Credentials  Decisions")
+    for name in names:
+        print(f"{name:{width}}  {len(clients.digests(name)):<11}  {storage.decisions(name)}")
+
+
+def _change(clients: Clients, action: str, name: str) -> None:
+    if action == "add":
+        print(clients.add(name).text)
+        hint = "On a node, run: cluster quorum set-witness witness://THIS_HOST --credential-file FILE"
+    elif action == "renew":
+        print(clients.renew(name).text)
+        hint = f"On a node, run 'cluster quorum set-witness-credential FILE'. Then run 'clussvc witness retire {name}'."
+    elif action == "retire":
+        clients.retire(name)
+        hint = f"Only the newest credential of {name} is valid now."
+    else:
+        clients.remove(name)
+        hint = f"{name} can no longer use this witness. Its decisions are kept."
+    print(hint, file=sys.stderr)

@@ -1,0 +1,1 @@
+"""The witness daemon and object storage as the witness of real clusters."""
