@@ -16,6 +16,7 @@ from clussvc.global_update.apply.replicas.outdated_history import await_position
 from clussvc.model.config import Config
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import NodeId
+from clussvc.quorum.non_voters import non_voters
 
 _INDEX = struct.Struct("<Q")
 
@@ -59,6 +60,11 @@ class ReplicatedState:
         node, boot = self._node_and_boot
         known = self._config.nodes.get(NodeId(node)) if self._config is not None else None
         return known is not None and known.boot == boot
+
+    @property
+    def non_voters(self) -> frozenset[int]:
+        """The nodes that receive the Raft log as learners."""
+        return non_voters(self._config)
 
     @property
     def mark(self) -> str:

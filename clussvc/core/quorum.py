@@ -25,6 +25,7 @@ from clussvc.quorum.disk.messages import DiskChecked, DiskLeaseRenewed, DiskLost
 from clussvc.quorum.disk_ownership import DiskOwnership
 from clussvc.quorum.lease import QuorumLease
 from clussvc.quorum.majority import votes_needed
+from clussvc.quorum.non_voters import may_own_quorum_disk
 from clussvc.quorum.ranking import wins_tie
 from clussvc.quorum.witness import WitnessAnswered, WitnessClient
 
@@ -218,7 +219,7 @@ class QuorumState:
         wanted = (
             context.phase in (NodePhase.ASKING, NodePhase.MEMBER)
             and not disk.owns
-            and (config is None or context.node in config.nodes)
+            and (config is None or may_own_quorum_disk(config, context.node))
             and context.now_ms >= disk.suspects_at_ms(context.table)
         )
         if disk.owns and disk.yields_to is None:

@@ -19,6 +19,7 @@ from clussvc.model.levels import LEVEL_MAX
 from clussvc.model.quorum import slowest_silence_ms
 from clussvc.model.settings import SELF_FENCE_MS
 from clussvc.model.states import HealthFault, NodePhase
+from clussvc.quorum.non_voters import unwanted_voters
 from clussvc.quorum.ranking import RANKING_LEVEL, vote_rank
 
 FORMATION_GRACE_MS = 3_000
@@ -296,11 +297,22 @@ def next_change(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: 
     if eviction := next_eviction(config):
         return eviction
     candidates = _vote_candidates(config, table, node=node, now_ms=now_ms)
+    if change := _weight_change(config, candidates):
+        return change
     if config.dynamic_votes and not config.quorum.on_disk:
         return _dynamic_change(config, candidates, node)
     if not candidates:
         return None
     return SetVoter(node=candidates[0], voter=True, voters_version=config.voters_version)
+
+
+def _weight_change(config: Config, candidates: list[NodeId]) -> SetVoter | None:
+    """Return the next step if a node with NodeWeight 0 has a vote: first add the other nodes' votes, then remove it."""
+    if all(node.weight or not node.voter for node in config.nodes.values()):
+        return None
+    steps = [(each, True) for each in candidates if not config.nodes[each].stopping]
+    steps += [(each.id, False) for each in unwanted_voters(config) if not down_voters_needed(config, each)]
+    return SetVoter(node=steps[0][0], voter=steps[0][1], voters_version=config.voters_version) if steps else None
 
 
 def all_use_current_voters(config: Config, table: HeartbeatTable, *, node: NodeId, now_ms: int) -> bool:
@@ -379,6 +391,7 @@ def _vote_candidates(config: Config, table: HeartbeatTable, *, node: NodeId, now
         candidate
         for candidate in up
         if not config.nodes[candidate].voter
+        and config.nodes[candidate].weight
         and all(
             receives_from(config, table, one, other, node=node, now_ms=now_ms)
             for peer in up

@@ -31,6 +31,7 @@ from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import PROFILES
 from clussvc.model.states import HealthFault, NodePhase
+from clussvc.quorum.non_voters import is_non_voter
 from clussvc.quorum.virtual_voter import (
     WitnessDecision,
     dropped_by,
@@ -100,7 +101,9 @@ def next_step(
         nodes=nodes,
         virtual_voter=virtual_voter,
         joiners=tuple(
-            each for each in config.nodes if each not in nodes and _is_awaited(config, table, node, each, now_ms)
+            each.id
+            for each in config.nodes.values()
+            if each.id not in nodes and not is_non_voter(each) and _is_awaited(config, table, node, each.id, now_ms)
         ),
         leavers=tuple(sorted(member for member in nodes if _leaves_the_log(config, table, node, member, now_ms))),
         change=next_change(config, table, node=node, now_ms=now_ms),
@@ -140,7 +143,7 @@ def _is_plain_majority(config: Config, log_members: frozenset[NodeId]) -> bool:
     """Return whether the log's members are exactly the nodes, all of which vote and stay, without a tie-breaker."""
     if config.dynamic_votes or config.witness.configured or config.nodes.keys() != log_members:
         return False
-    return all(each.voter and not each.evicting for each in config.nodes.values())
+    return all(each.voter and each.weight and not each.evicting for each in config.nodes.values())
 
 
 def _is_awaited(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId, now_ms: int) -> bool:
@@ -156,7 +159,7 @@ def _is_awaited(config: Config, table: HeartbeatTable, me: NodeId, node: NodeId,
 
 
 def _leaves_the_log(config: Config, table: HeartbeatTable, me: NodeId, member: NodeId, now_ms: int) -> bool:
-    """Return whether a member must leave the log: it was evicted or, with dynamic votes, is down and has no vote.
+    """Return whether a member must leave the log: it was evicted, is non-voting, or is down without its dynamic vote.
 
     A healthy node that is rejoining stays. After withdrawing it must follow the log for some time before it may request
     admission, which it never could if it were removed repeatedly.
@@ -164,6 +167,8 @@ def _leaves_the_log(config: Config, table: HeartbeatTable, me: NodeId, member: N
     known = config.nodes.get(member)
     if known is None:
         return member in config.evicted
+    if is_non_voter(known):
+        return True
     if not config.dynamic_votes or known.up or known.voter:
         return False
     heartbeat = table.last(member)

@@ -20,6 +20,7 @@ from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
 from clussvc.model.witness import Witness
+from clussvc.quorum.non_voters import is_non_voter
 from clussvc.quorum.ranking import wins_tie
 from clussvc.quorum.virtual_voter import WitnessDecision
 
@@ -30,6 +31,9 @@ starting slightly later than the rest.
 
 RETRY_MS = 250
 """Pause before querying again after the witness was unreachable or had no decision."""
+
+POLL_MS = 25
+"""The same pause for a non-voting node whose lease is running out."""
 
 SILENT_HEARTBEATS = 2.2
 """Intervals of silence after which a voter counts as being in the other partition. Two heartbeats are then missing."""
@@ -136,7 +140,11 @@ class WitnessClient:
                 at_ms = now_ms if first else self._second_query_ms(config, table, partition, until_ms)
         if holds and drop is None:
             return None
-        at_ms = max(at_ms, self._retry_ms)
+        retry_ms = self._retry_ms
+        if self._node in config.nodes and is_non_voter(config.nodes[self._node]):
+            # A non-voting node never decides a tie. It polls for its half's decision before its own lease expires.
+            drop, retry_ms = None, retry_ms - (RETRY_MS - POLL_MS if holds else 0)
+        at_ms = max(at_ms, retry_ms)
         if now_ms < at_ms:
             self.next_ms = min(at_ms, self.next_ms) if self.next_ms is not None else at_ms
             return None

@@ -1,7 +1,7 @@
 """Raft membership: computed from the snapshot and the journal, and changed one node at a time.
 
-Each membership change adds or removes a single server, so joint consensus is not needed. The log has no learner role
-for non-voting members.
+Each membership change adds or removes a single server, so joint consensus is not needed. Non-voting nodes are not
+members; they receive the log as learners.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ class RaftMembers:
         self._failure = failure
         self._now_s = now_s
         self._in_flight: Done | None = None
+        self._subject = 0
         self._deadline_s = 0.0
         self.submitted = False
         """Whether a change was requested since the last step."""
@@ -52,6 +53,13 @@ class RaftMembers:
     def current(self) -> frozenset[int]:
         """Return the members after the newest entry, committed or not."""
         return self.at(2**63)
+
+    def outsiders(self, nodes: frozenset[int], applied: int) -> frozenset[int]:
+        """Return those of the nodes that are not members, not about to be added, and whose removal is committed.
+
+        A node stops campaigning when it receives its own removal. Until that is committed, the others may need it.
+        """
+        return nodes - self.current() - self.at(applied) - ({self._subject} if self.changing else set())
 
     # --- Membership changes -------------------------------------------------------------------------------------------
 
@@ -88,9 +96,9 @@ class RaftMembers:
             return f"node {node_id} is not connected, and an unreachable member would block the cluster"
         return None
 
-    def begin(self, done: Done) -> Callback:
-        """Start a change, and return the callback for the library."""
-        self._in_flight = done
+    def begin(self, node_id: int, done: Done) -> Callback:
+        """Start to add or remove a node, and return the callback for the library."""
+        self._in_flight, self._subject = done, node_id
         self._deadline_s = self._now_s() + MEMBERSHIP_TIMEOUT_S
         self.submitted = True
         return self._failure.guarded(partial(self._done, done))

@@ -214,6 +214,7 @@ class RaftNode:
             on_forward=self._proposals.receive,
             on_reminder=self._reminded,
             joining=self._journal.identity.joining,
+            is_member=lambda: self._node_id in self._members.current(),
             # The only member of a log has acknowledged nothing to other nodes.
             reverted=prior.reverted and self._members.current() != {self._node_id},
             wall_s=wall_s,
@@ -322,6 +323,7 @@ class RaftNode:
         self._expire()
         self._proposals.route()
         self._compact_if_due()
+        self._update_learners()
         # Membership entries take effect when they are appended. If the library applied them again in this tick, it
         # could restore a change that a later entry has undone. So only a change that was just requested may take
         # effect. A leader that requests one has no unapplied membership entries.
@@ -345,6 +347,12 @@ class RaftNode:
         self._guard.flush()
         self._proposals.settle()
         self._failure.raise_if_any()
+
+    def _update_learners(self) -> None:
+        """As the leader, replicate to the non-voting nodes. The library must never know one as a member too."""
+        if self._guard.is_leader:
+            wanted = self._state_machine.non_voters
+            self._guard.learners.set(wanted and self._members.outsiders(wanted, self._raft.raftLastApplied))
 
     def next_wake_s(self) -> float:
         """Return the latest time for the next step, unless a frame or proposal arrives earlier."""
@@ -523,7 +531,13 @@ class RaftNode:
         self._change(node_id, done, adding=True)
 
     def remove_member(self, node_id: int, done: Done) -> None:
-        """Remove a member (leader only), which the caller should then stop. The leader cannot remove itself."""
+        """Remove a member (leader only).
+
+        The leader cannot remove itself. If it is a non-voting node, it resigns, so that the next leader can.
+        """
+        if node_id == self._node_id and node_id in self._state_machine.non_voters and self.is_leader_with_lease:
+            with node_context(self._context):
+                self._guard.resign()
         self._change(node_id, done, adding=False)
 
     def _change(self, node_id: int, done: Done, *, adding: bool) -> None:
@@ -531,7 +545,7 @@ class RaftNode:
         if refusal is not None:
             call_safely(done, Outcome(kind=OutcomeKind.REFUSED, detail=refusal))
             return
-        changed = self._members.begin(done)
+        changed = self._members.begin(node_id, done)
         act = self._raft.addNodeToCluster if adding else self._raft.removeNodeFromCluster
         with node_context(self._context):
             act(self._guard.peer(node_id), changed)
@@ -604,12 +618,14 @@ class RaftNode:
         Errors are recorded here, because the library swallows exceptions.
         """
         last, previous, _ = data
+        # A joining node is in its own first list of members. A learner may never be added, and must not believe it was.
+        unconfirmed = {self._node_id} if self._guard.awaits_membership() else set()
         try:
             snapshot = Snapshot(
                 cluster_id=self._cluster_id,
                 previous=previous,
                 last=last,
-                members=tuple(sorted(self._members.at(last[1]))),
+                members=tuple(sorted(self._members.at(last[1]) - unconfirmed)),
                 applied=self._applied,
                 image=self._state_machine.snapshot(),
             )

@@ -34,6 +34,10 @@ class StateMachine(Protocol):
     def readmitted(self) -> bool:
         """Whether a command has been applied that was certainly proposed after this run of the node started."""
 
+    @property
+    def non_voters(self) -> frozenset[int]:
+        """The nodes that receive the log as learners while they are not members of it."""
+
     def apply(self, index: int, command: bytes) -> bytes:
         """Apply command number ``index`` (1, 2, 3 … without gaps, the same on all nodes) and return its result."""
 

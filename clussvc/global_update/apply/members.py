@@ -120,6 +120,8 @@ def set_voter(config: Config, update: SetVoter) -> Result:
         return voters_changed()
     if node.voter == update.voter:
         return Accepted(config=config)
+    if update.voter and not node.weight:
+        return stale(f"the NodeWeight of {node.name} is 0")
     if unsettled := unsettled_nodes(config):
         return quorum_change_unfinished(unsettled)
     if config.witness_open:
@@ -153,6 +155,8 @@ def _vote_change_reason(node: Node, update: SetVoter) -> str:
         return "every node that is up uses the current set of voters"
     if node.evicting or node.stopping:
         return "it is leaving"
+    if not node.weight:
+        return "its NodeWeight is 0"
     return "an odd number of votes prevents a tie" if node.up else "it is down, and votes are dynamic"
 
 

@@ -21,6 +21,7 @@ class Counter:
     """A state machine that records its commands and wakes waiting tests."""
 
     retired = False
+    non_voters: frozenset[int] = frozenset()
 
     def __init__(self) -> None:
         self.history: list[bytes] = []

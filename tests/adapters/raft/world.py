@@ -118,6 +118,7 @@ class Recorder:
     """A state machine that records its history. A repeated command changes nothing and gets its first result."""
 
     retired = False
+    non_voters: frozenset[int] = frozenset()
 
     def __init__(self, world: World, node_id: int, life: int = 1) -> None:
         self.admission = b"life %d of node %d" % (life, node_id)

@@ -16,6 +16,7 @@ from clussvc.global_update.apply.entry import Applied, apply, cluster_exists
 from clussvc.global_update.updates import Proposal
 from clussvc.model.config import Config
 from clussvc.model.reports import Report
+from clussvc.quorum.non_voters import non_voters
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
 
@@ -72,6 +73,10 @@ class SimState:
     @property
     def retired(self) -> bool:
         return self._config is not None and self._config.quorum.generation > self._of_log
+
+    @property
+    def non_voters(self) -> frozenset[int]:
+        return non_voters(self._config)
 
     @property
     def mark(self) -> str:

@@ -5,7 +5,7 @@ others whether they would vote for it, and the library campaigns only if a major
 heard from a leader grants neither votes nor pre-votes (*stickiness*). Leader leases depend on that.
 
 The messages are Raft's RequestVote and PreVote. The election timeout is randomized, so that a split vote rarely
-repeats. There is no Raft leadership transfer.
+repeats. There is no Raft leadership transfer; a leader that must leave the log resigns.
 """
 
 from __future__ import annotations
@@ -32,6 +32,9 @@ VOTING_SHARE = 0.5
 TERM_S_MAX = 2**40
 """A wall-clock time beyond this is ignored as implausible."""
 
+ABSTENTION_TIMEOUTS = 6
+"""For how many minimum election timeouts a leader that has resigned leaves the election to the others."""
+
 _ANOTHER_ROUND = "pre-vote of another round or a non-member"
 
 
@@ -47,6 +50,7 @@ class Elections:
         rng: random.Random,
         wall_s: Callable[[], float],
         joining: bool,
+        is_member: Callable[[], bool],
         time_out: Callable[[RaftPeer | None], None],
     ) -> None:
         """``time_out`` makes the library campaign immediately, as if the given leader had told it to."""
@@ -56,6 +60,8 @@ class Elections:
         self._rng = rng
         self._wall_s = wall_s
         self._joining = joining
+        self._is_member = is_member
+        self._abstain_until_s = float("-inf")
         self._time_out = time_out
         self._leader: int | None = None
         self._leader_term = 0
@@ -169,7 +175,7 @@ class Elections:
         link = self._link
         self.reset_timer()
         others = link.other_members
-        if not link.all_others or (self._must_wait_for_the_log() and not self._votes.reverted):
+        if not link.all_others or (not self._may_campaign() and not self._votes.reverted):
             return
         self._round += 1
         self._await_outcome(FAST_ELECTION_STEP)
@@ -181,7 +187,17 @@ class Elections:
         if link.virtual_voters and self._leadership.is_majority(self._supporters):
             self._campaign()
 
-    def _must_wait_for_the_log(self) -> bool:
+    def _may_campaign(self) -> bool:
+        """Return whether this node is a member that may stand for election. A learner's own vote must never count."""
+        return not self.must_wait_for_the_log() and self._is_member() and self._link.now_s() >= self._abstain_until_s
+
+    def resign(self) -> None:
+        """Step down as the leader, and give the other members time to elect one of themselves."""
+        link = self._link
+        self._abstain_until_s = link.now_s() + ABSTENTION_TIMEOUTS * link.settings.election_timeout_s
+        self.adopt_term(link.node_id, link.term + 1)
+
+    def must_wait_for_the_log(self) -> bool:
         """Return whether this is a joining node whose member list is unconfirmed, because its log does not
         list it yet.
         """

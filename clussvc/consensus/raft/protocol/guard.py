@@ -18,7 +18,7 @@ The guard works around these library defects, each of which has a test of the sa
 This module connects the parts. ``link`` is their shared state and controls which peers the library sees as connected.
 ``elections`` and ``vote_safety`` decide when to request and grant votes. ``leader`` and ``snapshot_sender`` implement
 the leader role, and ``follower`` and ``snapshot_receiver`` the follower role. ``keep_alive`` handles the heartbeats
-of an idle log, and ``commit_delay`` saves messages in a burst of commands.
+of an idle log, ``commit_delay`` saves messages in a burst of commands, and ``learners`` serves non-voting nodes.
 
 Invariant: no message leaves the node before everything that it acknowledges is on stable storage (:meth:`Guard.flush`).
 A leader's appends acknowledge nothing, so the leader and its followers sync them at the same time.
@@ -42,6 +42,7 @@ from clussvc.consensus.raft.protocol.elections import Elections
 from clussvc.consensus.raft.protocol.follower import Follower
 from clussvc.consensus.raft.protocol.keep_alive import KeepAlive
 from clussvc.consensus.raft.protocol.leader import RaftLeader
+from clussvc.consensus.raft.protocol.learners import Learners
 from clussvc.consensus.raft.protocol.link import CANDIDATE, FOLLOWER, LEADER, LibraryLink
 from clussvc.consensus.raft.protocol.merging import merged
 from clussvc.consensus.raft.protocol.vote_safety import VoteSafety
@@ -69,6 +70,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
         on_forward: Callable[[int, wire.ForwardRequest | wire.ForwardReply], None],
         on_reminder: Callable[[int], None],
         joining: bool,
+        is_member: Callable[[], bool],
         reverted: bool,
         wall_s: Callable[[], float],
         seen: int,
@@ -98,9 +100,16 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
             rng=rng,
             wall_s=wall_s,
             joining=joining,
+            is_member=is_member,
             time_out=lambda leader: self.time_out(leader),
         )
         self._follower = Follower(self._link, self._votes, self._elections, decode_snapshot)
+        self.learners = Learners(
+            self._link,
+            self._leadership,
+            register=self._onReadonlyNodeConnected,
+            unregister=self._onReadonlyNodeDisconnected,
+        )
         self._commit_delay = CommitDelay()
         self.keep_alive = KeepAlive(self._link, self._elections, self._leadership, send)
 
@@ -134,6 +143,14 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
     def raise_term(self) -> None:
         """See :meth:`Elections.raise_term`."""
         self._elections.raise_term()
+
+    def resign(self) -> None:
+        """See :meth:`Elections.resign`."""
+        self._elections.resign()
+
+    def awaits_membership(self) -> bool:
+        """Return whether this is a joining node that the log has never listed as a member."""
+        return self._elections.must_wait_for_the_log()
 
     @property
     def installing(self) -> bool:
@@ -261,6 +278,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
     def state_changed(self, old: int, new: int) -> None:
         """Handle a change of the library's role. Called before a new leader's first append."""
         self._link.role = new
+        self.learners.set(frozenset())
         self._leadership.reset()
         for voter in sorted(self._link.virtual_voters):
             self._link.close(voter)
@@ -272,7 +290,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
         """Handle a new transport connection to a node."""
         link = self._link
         link.reachable.add(node_id)
-        if (link.role == LEADER or link.campaigning) and node_id in link.other_members:
+        if (link.role == LEADER or link.campaigning) and node_id in link.followers:
             link.open(node_id)
         if node_id in link.other_members:
             self._elections.peer_found()
@@ -324,7 +342,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
         link = self._link
         if message.term > link.term:
             self._elections.adopt_term(sender, message.term)
-        elif message.term < link.term or link.role != LEADER or sender not in link.other_members:
+        elif message.term < link.term or link.role != LEADER or sender not in link.followers:
             self.drops["reply of another term or a non-member"] += 1
         else:
             self._leadership.answered(sender, message)

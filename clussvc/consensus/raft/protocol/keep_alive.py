@@ -34,7 +34,7 @@ class KeepAlive:
         """Take over after a full step that has left every entry applied and nothing pending."""
         link = self._link
         self._leader = self._elections.leader()
-        self._followers = link.other_members if link.role == LEADER else frozenset()
+        self._followers = link.followers if link.role == LEADER else frozenset()
         if link.role == LEADER and (link.virtual_voters or not self._followers or not self._all_answer()):
             return
         if self._leader is not None:

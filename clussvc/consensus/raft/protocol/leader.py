@@ -84,14 +84,14 @@ class RaftLeader:
         due = self.appended_s + link.settings.heartbeat_s <= now < self.own_heartbeats_until_s
         if link.role == LEADER and due:
             self.appended_s = now
-            for peer in sorted(link.other_members):
+            for peer in sorted(link.followers):
                 link.queue_message(peer, wire.Alive(link.term, now))
 
     def reopen(self) -> None:
         """After a flush, reconnect the peers that were closed to interrupt the library."""
         link = self._link
         for peer in sorted(self._reopen):
-            if peer in link.other_members and peer in link.reachable and link.role == LEADER:
+            if peer in link.followers and peer in link.reachable and link.role == LEADER:
                 link.open(peer)
         self._reopen.clear()
 

@@ -63,6 +63,8 @@ class LibraryLink:
         """Whether the library is currently loading a received snapshot."""
         self.reachable: set[int] = set()
         """The nodes to which the transport has a connection."""
+        self.learners: frozenset[int] = frozenset()
+        """The nodes outside the members to which this leader replicates."""
         self.drops: Counter[str] = Counter()
         self._peers: dict[int, RaftPeer] = {}
         self._opened: set[int] = set()
@@ -99,6 +101,11 @@ class LibraryLink:
     def other_members(self) -> frozenset[int]:
         """The other members, without virtual voters."""
         return self._members()[1]
+
+    @property
+    def followers(self) -> frozenset[int]:
+        """The nodes to which a leader replicates: the other members and the learners."""
+        return self.other_members | self.learners if self.learners else self.other_members
 
     @property
     def virtual_voters(self) -> frozenset[int]:
