@@ -9,6 +9,7 @@ from functools import partial
 from clussvc.groups.planning.drain import waits_for_resume
 from clussvc.groups.planning.failover_delay import describe_wait
 from clussvc.groups.planning.placement import rejection
+from clussvc.groups.planning.sites import manual_failover_wait
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.reporting.suspended import describe_suspension
 from clussvc.health.constraint_problems import waiting_problem
@@ -202,6 +203,9 @@ def _why_no_owner(situation: Situation, group: Group, resources: list[Resource])
         causes = [stale[node][0] if node in stale else reason for node, reason in zip(free, reasons, strict=True)]
         cause = "; ".join(filter(None, causes[:4])) or "every node already has an instance"
         return cause, _step_to_get_owner(config, resources, free)
+    able = [node for node, reason in zip(free, reasons, strict=True) if not reason]
+    if waiting := manual_failover_wait(config, group, able):
+        return waiting
     if wait := describe_wait(config, group):
         return wait, f"To start it on another node now: {command('group', group.name, '/moveto')}"
     return None

@@ -13,6 +13,7 @@ from clussvc.groups.planning.constraints.preferences import avoided_nodes
 from clussvc.groups.planning.failover_policy import better_owners, failback, local_hour
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import obstacle
+from clussvc.groups.planning.sites import site_obstacle
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.explain import explain_group
 from clussvc.groups.reporting.resilience import problems_after, second_failure_problems
@@ -83,13 +84,13 @@ def describe_group_problems(found: Assessment, group: Group) -> Iterator[str]:
     for each in config.instances_of(group.id) if found.is_wanted(group) and config.instances_of(group.id) else [group]:
         if not found.is_wanted(each) and (resources := list(config.resources_of(each.id))):
             yield f"{_describe_stop(found, each.name, resources)} To start it: {command('group', each.name, '/online')}"
-    if group.owned is not None and group.move is None and group.preferred_owners[:1] not in ((), (group.owned,)):
+    if group.owned is not None and group.move is None and better_owners(config, group):
         yield from _describe_failback(found.config, group, found.situation.now_ms)
 
 
 def _describe_failback(config: Config, group: Group, now_ms: int) -> Iterator[str]:
     """Explain why a group stays away from the nodes that it prefers to its owner."""
-    resources, better = list(config.resources_of(group.id)), better_owners(group)
+    resources, better = list(config.resources_of(group.id)), better_owners(config, group)
     unready = {**unready_nodes(config, resources), **failed_network_nodes(config, resources)}
     assert group.owned is not None
     hosting = Hosting.of(config)
@@ -113,6 +114,8 @@ def _describe_failback(config: Config, group: Group, now_ms: int) -> Iterator[st
     if group.moved_by_hand:
         online = f" (online there since {format_time(since_ms)})" if since_ms else ""
         reason = f"it was moved manually{online}, and failback never undoes that"
+    elif site_obstacle(config, group, next(node for node in able if node not in failed)):
+        reason = "it changes its site only by a manual move (SiteFailover is manual)"
     elif not group.auto_failback:
         reason = "automatic failback is off (AutoFailbackType is 0)"
     elif not group.homecoming:

@@ -40,5 +40,33 @@ def site_names(config: Config) -> list[str]:
 
 
 def preferred_site_of(config: Config, group: Group) -> str:
-    """Return the group's PreferredSite, else the cluster's, else an empty text."""
-    return group.preferred_site.strip() or config.preferred_site.strip()
+    """Return the group's PreferredSite, else the cluster's, else an empty text.
+
+    The cluster's does not apply to a parallel group, whose instances would all end up in one site.
+    """
+    if group.preferred_site or group.parallel or group.instance_of is not None:
+        return group.preferred_site.strip()
+    return config.preferred_site.strip()
+
+
+def same_site(config: Config, node: NodeId | None) -> frozenset[NodeId]:
+    """Return the nodes in a node's site, including itself. There are none if it has no site or sites do not apply."""
+    known = config.nodes.get(node) if node is not None and config.level >= SITES_LEVEL else None
+    return nodes_in_site(config, site_of(known)) if known is not None else frozenset()
+
+
+def preferred_nodes(config: Config, group: Group) -> tuple[NodeId, ...]:
+    """Return the group's preferred owners in order, followed by the other nodes of its preferred site."""
+    site = preferred_site_of(config, group)
+    if not site:
+        return group.preferred_owners
+    return (*group.preferred_owners, *sorted(nodes_in_site(config, site).difference(group.preferred_owners)))
+
+
+def nodes_preferred_to(config: Config, group: Group, owner: NodeId | None) -> tuple[NodeId, ...]:
+    """Return the nodes that the group prefers to this one, best first. The nodes of its preferred site are equal."""
+    listed = group.preferred_owners
+    if owner in listed:
+        return listed[: listed.index(owner)]
+    nodes = preferred_nodes(config, group)
+    return listed if owner in nodes else nodes

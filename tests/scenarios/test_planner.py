@@ -11,6 +11,7 @@ given:
     SQL: {owner: NODE1, preferred: [NODE1, NODE3], resources: {APP: {possible: [NODE1]}}}
     WEB: {parallel: 2, at: [NODE1, null], resources: {SITE: {}}}     # WEB#1 is on NODE1, WEB#2 has no owner
     MAIN: {resources: {LEAD: {promotes: SITE, scores: {NODE1: 5}}}}  # a Leadership; {agent: NAME} is an OCF Agent
+  sites: {North: [NODE1, NODE2]}                     # with preferred_site: North; a group has site: and manual: true
   networks: {PUBLIC: {}, HEART: {role: 1}}           # a resource on one: {ADDRESS: {network: PUBLIC}}
 trials: {NODE1: [4, 2]}      # uptime of 4 s and two recent failures; other nodes count as stable
 level: 1                     # the functional level; default 0
@@ -51,6 +52,7 @@ from clussvc.global_update.updates import (
     ReportInterfaces,
     RequestFailover,
     ResumeNode,
+    SetGroupProperties,
     SetVoter,
     StopNode,
     Update,
@@ -74,7 +76,7 @@ ROUNDS_MAX = 20
 
 GROUP_KEYS = {
     "owner", "preferred", "anti_affinity", "resources", "failback", "threshold", "period_h", "failed_over_h_ago",
-    "by_hand", "halted", "homecoming", "wanted", "parallel", "at",
+    "by_hand", "halted", "homecoming", "wanted", "parallel", "at", "site", "manual",
 }  # fmt: skip
 RESOURCE_KEYS = {"possible", "state", "wanted", "needs", "network", "agent", "promotes", "scores"}
 FILE_KEYS = {"why", "given", "now", "utc_offset_min", "event", "trials", "level", "plan", "because", "then"}
@@ -97,7 +99,10 @@ class World:
             node_of(NodeId(place), name, words, networks=max(1, len(networks)))
             for place, (name, words) in enumerate(given["nodes"].items(), 1)
         ]
+        sites = {name: site for site, names in given.get("sites", {}).items() for name in names}
+        nodes = [replace(node, site=sites.get(node.name, "")) for node in nodes]
         self.config = Config(
+            preferred_site=given.get("preferred_site", ""),
             cluster=ClusterId("c"),
             name="C",
             level=scenario.get("level", 0),
@@ -153,6 +158,8 @@ class World:
             released=owner is None,
             released_because="" if owner else "the group was created",
             preferred_owners=self._nodes(words.get("preferred", [])),
+            preferred_site=words.get("site", ""),
+            site_failover="manual" if words.get("manual") else "automatic",
             anti_affinity=tuple(words.get("anti_affinity", [])),
             auto_failback=bool(failback),
             failback_window_start_h=start,
@@ -288,6 +295,8 @@ def happen(world: World, event: str) -> None:
         case [name, "moves", "to", node]:
             to = world.node(node)
             world.do(MoveGroup(group=GroupId(name), to=to, cause=MoveCause.ADMIN, because="ada moved it"))
+        case [name, "prefers", "site", site]:
+            world.do(SetGroupProperties(group=GroupId(name), common={"PreferredSite": site}))
         case [name, "is", "released"]:
             world.release(config.groups[GroupId(name)])
         case [name, "is", "created", "on", node]:

@@ -12,6 +12,7 @@ from clussvc.global_update.apply.network.networks import find_network, with_netw
 from clussvc.global_update.apply.quorum.change import check_quorum
 from clussvc.global_update.apply.quorum.timing import with_timing_settings
 from clussvc.global_update.apply.resource_types import with_types
+from clussvc.global_update.apply.sites import with_moves_to_new_site
 from clussvc.global_update.checks.names import check_name, check_new_name
 from clussvc.global_update.instances import (
     check_instance_names_free,
@@ -149,6 +150,8 @@ def set_cluster_properties(config: Config, update: SetClusterProperties) -> Resu
             f"{timing.profile} is faster than {config.timing.profile}, and leases that run now are longer;"
             " ask a node of a later release, which can make a running cluster faster",
         )
+    if "preferred_site" in common:
+        changed = with_moves_to_new_site(config, changed, changed.groups)
     names = ", ".join((*update.common, *update.private)) or "nothing"
     message = f"Properties of cluster {config.name} were set: {names}."
     return Accepted(

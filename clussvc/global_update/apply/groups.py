@@ -8,6 +8,7 @@ from dataclasses import replace
 from clussvc.constraints.availability import Availability, availability
 from clussvc.constraints.dependencies import all_firm_providers, instances_or_self
 from clussvc.global_update.apply.ownership import with_pending_move, without_failures
+from clussvc.global_update.apply.sites import with_moves_to_new_site
 from clussvc.global_update.checks.constraints import check_not_referenced, with_valid_constraints
 from clussvc.global_update.checks.eligibility import check_can_own, check_possible_owner
 from clussvc.global_update.checks.names import check_new_name
@@ -153,7 +154,7 @@ def set_group_properties(config: Config, update: SetGroupProperties) -> Result:
     names = ", ".join((*update.common, *update.private)) or "nothing"
     message = f"Properties of group {group.name} were set: {names}."
     return Accepted(
-        config=with_groups(config, [changed, *updated_instances]),
+        config=with_moves_to_new_site(config, with_groups(config, [changed, *updated_instances]), [group.id]),
         records=event_records("group.properties", message, kind="group", subject=group.name),
     )
 

@@ -56,7 +56,9 @@ from clussvc.model.resources.node_attributes import (
     attributes_of,
 )
 from clussvc.model.settings import QUARANTINE_THRESHOLD_MAX
+from clussvc.model.sites import nodes_preferred_to, preferred_nodes
 from clussvc.model.states import MoveCause
+from clussvc.quorum.non_voters import check_weight_removal
 
 
 def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
@@ -131,10 +133,7 @@ def _mark_for_failback(config: Config, node: Node) -> Config:
     """Mark the groups that prefer this node to their owner. Their failback policy decides whether they move."""
     marked = []
     for group in config.groups.values():
-        preferred = group.preferred_owners
-        if node.id not in preferred or group.owner == node.id or group.parallel:
-            continue
-        if group.owner in preferred and preferred.index(node.id) > preferred.index(group.owner):
+        if group.parallel or node.id not in nodes_preferred_to(config, group, group.owner):
             continue
         if group.instance_of is None or group is _worst_placed(config, group.instance_of, node.id):
             marked.append(replace(group, homecoming=True))
@@ -163,7 +162,7 @@ def _worst_placed(config: Config, parent: GroupId, node: NodeId) -> Group | None
         return None
 
     def rank(each: Group) -> tuple[int, int]:
-        preferred = each.preferred_owners
+        preferred = preferred_nodes(config, each)
         position = preferred.index(each.owned) if each.owned in preferred else len(preferred)
         return position, each.instance
 
@@ -441,6 +440,8 @@ def set_node_properties(config: Config, update: SetNodeProperties) -> Result:
     if isinstance(private, Report):
         return private
     given = replace(node, private=private, **common)  # type: ignore[arg-type]  # the table pairs fields and types
+    if node.weight and not given.weight and (bad := check_weight_removal(config, node)):
+        return bad
     changed = with_valid_limits(given)
     if isinstance(changed, Report):
         return changed

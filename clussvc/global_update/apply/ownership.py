@@ -29,6 +29,7 @@ from clussvc.model.config import Config, FailoverRequest, Group, Move, failovers
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.reports import Report, Severity, group_is_moving, stale
 from clussvc.model.settings import FAILOVER_HISTORY_MAX
+from clussvc.model.sites import nodes_preferred_to
 from clussvc.model.states import CONSTRAINT_CAUSES, MoveCause, StartWait
 
 DEPENDENCY_MOVES_MAX = 10
@@ -184,7 +185,7 @@ def _with_constraint_state(config: Config, before: Group, assigned: Group, at_ms
         wait = StartWait.PINNED if requested_start_node(before) == assigned.owner else StartWait.PLACED
     # A constraint may have kept it off a preferred owner, and its end is no event that would trigger the failback.
     diverted = wait is StartWait.PLACED and cause not in (MoveCause.RESOURCE_FAILURE, MoveCause.NETWORK_FAILURE)
-    diverted = diverted and assigned.auto_failback and assigned.preferred_owners[:1] not in ((), (assigned.owner,))
+    diverted = diverted and assigned.auto_failback and bool(nodes_preferred_to(config, assigned, assigned.owner))
     tracks = before.firm_local_dependencies or before.soft_local_dependencies or before.node_conditions
     counted = tracks and not stays and cause in (MoveCause.DEPENDENCY, MoveCause.FAILBACK)
     moves = (*before.dependency_moves, at_ms) if counted else before.dependency_moves

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from clussvc.groups.impact.values import Caution
 from clussvc.groups.planning.failover_policy import FAILBACK_PREFIX, better_owners
 from clussvc.model.config import Config, Group
+from clussvc.model.sites import preferred_nodes
 
 
 def failback_cautions(before: Config, after: Config) -> Iterator[Caution]:
@@ -17,20 +18,20 @@ def failback_cautions(before: Config, after: Config) -> Iterator[Caution]:
         if former is None or not group.auto_failback or group.owned is None:
             continue
         node = after.node_name(group.owned)
-        is_new_policy = not former.auto_failback or former.preferred_owners != group.preferred_owners
+        is_new_policy = not former.auto_failback or preferred_nodes(before, former) != preferred_nodes(after, group)
         if group.owned != former.owned:
             if group.placed_because.startswith(FAILBACK_PREFIX):
                 because = group.placed_because.removeprefix(FAILBACK_PREFIX)
                 yield Caution(code="failback", text=f"Group {group.name} would fail back to {node}: {because}.")
         elif is_new_policy and (outlook := _outlook(after, group)):
-            if group.preferred_owners and not group.moved_by_hand and not group.homecoming:
+            if preferred_nodes(after, group) and not group.moved_by_hand and not group.homecoming:
                 outlook += " To move it sooner, move it manually."
             yield Caution(code="failback", text=f"Group {group.name} would stay on {node} for now. {outlook}")
 
 
 def failback_despite_request(config: Config, group: Group) -> list[str]:
     """Return a note for a request that names the group's owner, if failback can still take the group from there."""
-    if not group.auto_failback or group.moved_by_hand or not better_owners(group):
+    if not group.auto_failback or group.moved_by_hand or not better_owners(config, group):
         return []
     return [
         f"This does not keep {group.name} on {config.node_name(group.owned)}. {_outlook(config, group)} To prevent "
@@ -40,9 +41,9 @@ def failback_despite_request(config: Config, group: Group) -> list[str]:
 
 def _outlook(config: Config, group: Group) -> str:
     """Return when the group will fail back, or nothing if it is on its first preferred owner."""
-    if not group.preferred_owners:
+    if not preferred_nodes(config, group):
         return "Failback has no effect until it has preferred owners."
-    better = " or ".join(map(config.node_name, better_owners(group)))
+    better = " or ".join(map(config.node_name, better_owners(config, group)))
     if not better:
         return ""
     if group.moved_by_hand:

@@ -9,8 +9,8 @@ that can run nowhere therefore costs little, and a group that can run on only on
 Failover times come from the coordinators' wall clocks, which may disagree. A time in the future is ignored, so no
 failover counts for longer than the period. At worst, a wrong clock allows a few extra failovers.
 
-Failback requires AutoFailbackType=1 and preferred owners. When a node that ranks above the current owner joins or is
-resumed, the group moves to the best preferred owner that can take it, either immediately or within the failback window.
+Failback requires AutoFailbackType=1, and preferred owners or a preferred site. When a node that ranks above the current
+owner joins or is resumed, the group moves to the best one that can take it, immediately or within the failback window.
 A group does not fail back while it is failed or moving, or after an administrator has moved it.
 """
 
@@ -25,9 +25,11 @@ from clussvc.groups.planning.constraints.preferences import avoided_nodes
 from clussvc.groups.planning.failback_delay import SILENT_RETRY_MS, failback_wait_ms
 from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import obstacle
+from clussvc.groups.planning.sites import site_obstacle
 from clussvc.groups.readiness import unready_nodes
 from clussvc.model.config import Config, Group, Resource, failback_window_open, failovers_in_period
 from clussvc.model.ids import NodeId
+from clussvc.model.sites import nodes_preferred_to, preferred_site_of
 from clussvc.model.states import ResourceState, StartWait
 from clussvc.model.view import NodeUptime
 
@@ -113,16 +115,17 @@ class Failback:
     opens_ms: int | None = None
 
 
-def better_owners(group: Group) -> tuple[NodeId, ...]:
-    """Return the preferred owners that rank above the group's owner, best first."""
-    order = group.preferred_owners
-    return order[: order.index(group.owned)] if group.owned in order else order
+def better_owners(config: Config, group: Group) -> tuple[NodeId, ...]:
+    """Return the preferred owners and nodes of the preferred site that rank above the group's owner, best first."""
+    return nodes_preferred_to(config, group, group.owned)
 
 
 def _failback_reason(config: Config, group: Group, target: NodeId) -> str:
     """Explain a failback. The log does not record which node triggered it, and that need not be the target."""
     name, owner = config.node_name(target), config.node_name(group.owned)
-    if better_owners(group) == (target,):
+    if target not in group.preferred_owners:
+        return f"{name} is in its preferred site {preferred_site_of(config, group)} and can take it"
+    if better_owners(config, group) == (target,):
         return f"{name} can take it again and is preferred to {owner}"
     return f"a node that it prefers to {owner} has joined or been resumed; {name} is the best one that can take it"
 
@@ -137,7 +140,7 @@ def failback(
     uptimes: Mapping[NodeId, NodeUptime] | None = None,
 ) -> Failback | None:
     """Return the node that the group should fail back to, or None if it stays."""
-    if not group.auto_failback or not group.preferred_owners or group.owned is None:
+    if not group.auto_failback or group.owned is None:
         return None
     if not group.homecoming or group.moved_by_hand:
         return None
@@ -146,12 +149,15 @@ def failback(
     needed = list(resources)
     if any(resource.state is ResourceState.FAILED for resource in needed):
         return None
-    higher = better_owners(group)
+    better_nodes = better_owners(config, group)
+    higher = [node for node in better_nodes if node in group.preferred_owners]
+    higher += sorted(set(better_nodes).difference(higher), key=lambda node: (hosting.outlook.load[node], node))
     avoided = {**failed_network_nodes(config, needed), **unready_nodes(config, needed)}
     for node in higher:
         if (
             node in avoided
             or obstacle(config, group, node, resources=needed, hosting=hosting) is not None
+            or site_obstacle(config, group, node) is not None
             or hosting.anti_affinity_conflict(group, node) is not None
             or node in avoided_nodes(hosting.outlook, group, (group.owned, node))
         ):

@@ -12,7 +12,8 @@ depends on why the group moves:
 
 "Any" is a hash of the group and its epoch, so that every node makes the same choice. From functional level 2 on, the
 candidates that are not preferred are first ordered by their number of groups, nodes on which the group has just failed
-come last, and ``FailoverOrder=best`` starts every search at the top.
+come last, and ``FailoverOrder=best`` starts every search at the top. Sites narrow the candidates before that order
+applies (:mod:`clussvc.groups.planning.sites`).
 
 Anti-affinity (AntiAffinityClassNames) is a soft constraint: the first candidate that hosts no group of the same class
 is chosen. The rule is ignored only if every candidate hosts one, or if the group keeps failing on all that do not.
@@ -42,6 +43,7 @@ from clussvc.groups.planning.constraints.displacement import cheapest_displaceme
 from clussvc.groups.planning.constraints.outlook import Outlook
 from clussvc.groups.planning.constraints.preferences import avoided_nodes
 from clussvc.groups.planning.hosting import Hosting
+from clussvc.groups.planning.sites import manual_move_command, outside_best_site, site_obstacle, site_remark
 from clussvc.groups.promotion import force_hint, is_leadership, promotion_obstacle, worse_candidates
 from clussvc.groups.readiness import unready_nodes
 from clussvc.groups.replica_users import READER_TYPE, reads_delayed_replica
@@ -180,6 +182,9 @@ def choose_target(
     eligible, reasons, displaced = _eligible(config, group, needed, hosting, sorted(config.nodes.keys() - exclude))
     if not eligible:
         because = _no_candidate_text(reasons, exclude) + force_hint(config, needed)
+        able = (node for node in node_list(config, group) if reasons.get(node) == site_obstacle(config, group, node))
+        if move := manual_move_command(config, group, able):
+            because += f"; to move it to another site, run: {move}"
         return Choice(node=None, because=because, rejected=tuple(reasons.items()))
     network_failed, not_ready = failed_network_nodes(config, resources), unready_nodes(config, resources)
     failed = _failed_nodes(resources) if cause is MoveCause.RESOURCE_FAILURE else set()
@@ -190,6 +195,8 @@ def choose_target(
         avoided = avoided_nodes(hosting.outlook, group, eligible)
         if not failed.issuperset(eligible - avoided.keys()):
             _narrow(eligible, reasons, avoided)
+    elsewhere = outside_best_site(config, group, cause, eligible, failed)
+    _narrow(eligible, reasons, elsewhere)
     ranked = _ranked(hosting.outlook, group, cause, eligible, failed)
     order = [node for node in ranked if node in eligible]
     if (node := _followed_node(hosting.outlook, group, cause, eligible - failed)) is not None:
@@ -198,6 +205,8 @@ def choose_target(
         node, avoided, remark = _with_anti_affinity(config, group, order, hosting, failed)
         reasons |= avoided
         chosen = _choice_text(hosting.outlook, group, cause, node, eligible, exclude)
+        if elsewhere:
+            chosen = chosen.replace(" that can", f"{site_remark(config, group, node)} that can", 1)
         what = f"{config.node_name(node)} is {chosen}{remark}"
     if victims := tuple(displaced.get(node, ())):
         what += f"; it displaces {', '.join(each.name for each in victims[:5])}"
@@ -207,7 +216,7 @@ def choose_target(
         what += f"; but {not_ready[node]}"
     earlier = ranked[: ranked.index(node)] if len(eligible) > 1 or node in group.preferred_owners else list(reasons)
     # Leave out the last owner and the requested target. The caller explains why the group does not go to those nodes.
-    known = (group.owner, group.move.to if group.move is not None else None)
+    known = (group.owner, group.move.to if group.move is not None else None, *elsewhere)
     skipped = [reasons[other] for other in earlier if other in reasons and other not in known]
     because = "; ".join(dict.fromkeys((what, *skipped)))
     return Choice(node=node, because=because, rejected=tuple(reasons.items()), displaced=victims)
@@ -218,7 +227,9 @@ def _eligible(
 ) -> tuple[set[NodeId], dict[NodeId, str], dict[NodeId, list[Group]]]:
     """Return the candidates, why the other nodes are none, and the groups to displace if no node has room."""
     reasons = {
-        node: reason for node in nodes if (reason := ownership_obstacle(config, group, node, resources, hosting))
+        node: reason
+        for node in nodes
+        if (reason := ownership_obstacle(config, group, node, resources, hosting) or site_obstacle(config, group, node))
     }
     displaced: dict[NodeId, list[Group]] = {}
     if _is_constrained(config, group):

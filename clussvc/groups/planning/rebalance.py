@@ -58,8 +58,11 @@ def _followers(draft: Draft, group: Group) -> list[Group]:
 
 
 def _prefers_another_node(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:
-    better = set(better_owners(group)).intersection(conflict_free_nodes(draft, group))
-    return ("it is not on its best available preferred owner", better) if better else None
+    better = set(better_owners(draft.config, group)).intersection(conflict_free_nodes(draft, group))
+    if not better:
+        return None
+    listed = not better.isdisjoint(group.preferred_owners)
+    return "it is not on its best available preferred owner" if listed else "it is not in its preferred site", better
 
 
 def _exceeds_limit(draft: Draft, group: Group, owner: NodeId) -> Improvement | None:

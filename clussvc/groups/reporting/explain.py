@@ -23,12 +23,14 @@ from clussvc.groups.planning.placement import (
     rejection,
 )
 from clussvc.groups.planning.planner import plan
+from clussvc.groups.planning.sites import describe_site_policy, site_obstacle
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.constraints import describe_constraints
 from clussvc.groups.reporting.waits import wait_of
 from clussvc.model.config import AUTOMATIC_DELAY, Config, Group, Resource, failovers_in_period
 from clussvc.model.ids import GroupId, NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.sites import nodes_preferred_to, preferred_nodes, same_site
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.model.view import NodeUptime
 
@@ -119,6 +121,10 @@ def _candidates(
             yield Candidate(node=name, able=True, words=f"{name} owns it{preference}{lost}")
             continue
         reason = obstacle(config, group, node, resources=resources, hosting=hosting)
+        if reason is None and site_obstacle(config, group, node) is not None:
+            words = f"{name} can take it only by a manual move, because SiteFailover is manual{preference}"
+            yield Candidate(node=name, able=True, words=words)
+            continue
         if reason is not None and (victims := _displaced_on(hosting, group, resources, node)):
             words = f"{name} can take it by displacing {victims}, if no other node has room{preference}"
             yield Candidate(node=name, able=True, words=words)
@@ -216,6 +222,7 @@ def _policies(
 ) -> Iterator[str]:
     yield from describe_constraints(hosting.outlook, group, now_ms)
     yield from filter(None, map(describe_unproven, resources if resources[1:] else ()))
+    yield from describe_site_policy(config, group)
     yield from _failover_order(config, group)
     allowance = failover_allowance(group, now_ms)
     due = allowance.allows(now_ms)
@@ -245,7 +252,7 @@ def _policies(
             if limit_ms
             else "Suspension: off (SuspendTimeout is 0), so it restarts whenever its owner loses the lease."
         )
-    yield _failback_text(group)
+    yield _failback_text(config, group)
     waiting = failback(config, group, resources=resources, hosting=hosting, now_ms=now_ms, uptimes=uptimes)
     if waiting is not None:
         yield f"{waiting.because[:1].upper()}{waiting.because[1:]}."
@@ -263,7 +270,8 @@ def _policies(
 
 def _failover_order(config: Config, group: Group) -> Iterator[str]:
     """Describe the order in which a failover tries the nodes, unless the owner is at the top of the list."""
-    listed = list(node_list(config, group))
+    near = same_site(config, group.owned)
+    listed = [node for node in node_list(config, group) if node in near or not near]
     if group.failover_order == "best":
         yield "Failover order: the most preferred node first (FailoverOrder is best)."
     elif group.owned is not None and group.owned in listed[1:]:
@@ -289,16 +297,16 @@ def _seconds(ms: int) -> str:
     return f"{-(-ms // 1000)} s"
 
 
-def _is_held_away(group: Group) -> bool:
+def _is_held_away(config: Config, group: Group) -> bool:
     """Return whether a manual move keeps the group from failing back to a node that it prefers."""
     node = group.move.to if group.move is not None else group.owner
-    return group.moved_by_hand and group.preferred_owners[:1] not in ((), (node,))
+    return group.moved_by_hand and bool(nodes_preferred_to(config, group, node))
 
 
-def _failback_text(group: Group) -> str:
+def _failback_text(config: Config, group: Group) -> str:
     if not group.auto_failback:
         return "Failback: off (AutoFailbackType is 0)."
-    if not group.preferred_owners:
+    if not preferred_nodes(config, group):
         return "Failback: never, because the group has no preferred owners."
     start, end = group.failback_window_start_h, group.failback_window_end_h
     always = start < 0 or end < 0 or start == end
@@ -309,7 +317,7 @@ def _failback_text(group: Group) -> str:
         )
     else:
         when += "as soon as a more preferred owner comes up"
-    manual = "; suspended, because an administrator moved the group" if _is_held_away(group) else ""
+    manual = "; suspended, because an administrator moved the group" if _is_held_away(config, group) else ""
     return f"Failback: {when}{manual}."
 
 
@@ -401,4 +409,4 @@ def _policies_of_instances(
         )
         if waiting is not None:
             yield f"{each.name}: {waiting.because}."
-    yield _failback_text(group)
+    yield _failback_text(config, group)

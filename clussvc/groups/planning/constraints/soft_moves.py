@@ -15,6 +15,7 @@ from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.model.config import Group
 from clussvc.model.ids import NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
+from clussvc.model.sites import nodes_preferred_to, same_site
 from clussvc.model.states import MoveCause
 
 
@@ -82,9 +83,13 @@ def restore_anti_affinity(draft: Draft, groups: Iterable[Group]) -> None:
 
 
 def conflict_free_nodes(draft: Draft, group: Group) -> list[NodeId]:
-    """Return the nodes that run no other group of this group's soft anti-affinity classes."""
-    conflict = draft.hosting.anti_affinity_conflict
-    return [node for node in draft.config.nodes if conflict(group, node, started_only=True) is None]
+    """Return the nodes that run no other group of this group's soft anti-affinity classes.
+
+    Nodes in other sites are left out, unless the group prefers them to its owner.
+    """
+    config, conflict = draft.config, draft.hosting.anti_affinity_conflict
+    near = {*(same_site(config, group.owned) or config.nodes), *nodes_preferred_to(config, group, group.owned)}
+    return [node for node in config.nodes if node in near and conflict(group, node, started_only=True) is None]
 
 
 def _yields_to(draft: Draft, group: Group, other: Group) -> bool:

@@ -1,0 +1,13 @@
+why: With manual failover, the group waits when its site is lost, and the reason gives the command.
+given:
+  nodes: {N1: up, N2: up, S1: up, S2: up}
+  sites: {North: [N1, N2], South: [S1, S2]}
+  groups:
+    SQL: {owner: S1, manual: true, resources: {APP: }}
+level: 2
+event: [S1 dies, S2 dies]
+plan:
+  - nobody takes SQL
+because:
+  - 'no node can take it: it does not leave site South by itself, because SiteFailover is manual; S1 is down; S2 is down; to move it to another site, run: cluster group SQL /moveto:N1'
+then: {SQL: null}

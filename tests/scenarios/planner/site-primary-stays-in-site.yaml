@@ -1,0 +1,16 @@
+why: Among equally good replicas, one in the primary's site is promoted.
+given:
+  nodes: {N1: up, N2: up, S1: up, S2: up}
+  sites: {North: [N1, N2], South: [S1, S2]}
+  groups:
+    DB: {parallel: 0, at: [N1, N2, S1, S2], resources: {COPY: }}
+    MAIN: {owner: N2, resources: {LEAD: {promotes: COPY, scores: {N1: 5, S1: 5, S2: 5}}}}
+level: 2
+event: [N2 dies]
+plan:
+  - assign MAIN to N1
+  - nobody takes DB#2
+because:
+  - N2 went down; N1 is the only node in site North that can take it
+  - 'no node can take it: N1 already has DB#1; N2 is down; S1 already has DB#3; S2 already has DB#4'
+then: {MAIN: N1, DB#1: N1, DB#2: null, DB#3: S1, DB#4: S2}
