@@ -38,7 +38,7 @@ from tests.simulation.faults.steps import (
     draw_quorum_changes,
     draw_steps,
 )
-from tests.simulation.groups import constraints
+from tests.simulation.groups import constraints, sites
 from tests.simulation.world import FenceAgent, World
 
 FAULT_PHASE_MS = 20_000
@@ -91,6 +91,9 @@ REPLICAS = "copies"
 CONSTRAINTS = "constraints"
 """The ``--log`` value for groups with random dependencies, priorities and limits, on any log."""
 
+SITES = "sites"
+"""The ``--log`` value for two sites, which must survive the loss of either site and of the link between them."""
+
 QUIET_MS = 2_000
 """How long the cluster must be idle at the end (ten times for ``wan``)."""
 
@@ -117,11 +120,14 @@ class Scenario:
     dynamic_votes: bool = False
     copies: bool = False
     constraints: bool = False
+    layout: sites.Layout | None = None
+    """The sites of the nodes, if they have any."""
     durability: str = "all"
     """The mode of the replicated database, one of ``MODES``."""
 
     def __str__(self) -> str:
         ties = f"{', a witness' if self.witness else ''}{', dynamic votes' if self.dynamic_votes else ''}"
+        ties += f", sites {self.layout.nodes}" if self.layout else ""
         return f"{self.nodes} nodes, {self.log} log{ties}, profile {self.timing.setting}, {len(self.steps)} steps"
 
 
@@ -140,6 +146,8 @@ class RunResult:
 
 def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None) -> Scenario:
     """Generate the scenario of a seed. ``nodes`` and ``log`` override the generated values."""
+    if log == SITES:
+        return draw_site_scenario(seed)
     if log in (REPLICAS, CONSTRAINTS):
         scenario = draw_scenario(seed, nodes=nodes)
         kept = (step for step in scenario.steps if step.kind not in ("administration", "eviction"))
@@ -203,6 +211,19 @@ def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None
     )
 
 
+def draw_site_scenario(seed: int, layout: sites.Layout | None = None) -> Scenario:
+    """Generate a scenario for two sites. The ordinary faults follow the loss of each site and of the link."""
+    layout = layout or sites.LAYOUTS[seed % len(sites.LAYOUTS)]
+    scenario = draw_scenario(seed, nodes=len(layout.sites), log="witness" if layout.witness else layout.log)
+    return replace(
+        scenario,
+        layout=layout,
+        dynamic_votes=layout.dynamic_votes,
+        # The lease of ``fast`` is too short for the round trip.
+        timing=LAN if scenario.timing is FAST else scenario.timing,
+    )
+
+
 def draw_parallel_groups(seed: int) -> tuple[tuple[int, int], ...]:
     """Generate one or two parallel groups. A separate random generator keeps the rest of the scenario unchanged."""
     rng = random.Random(f"parallel groups of {seed}")
@@ -223,7 +244,7 @@ def run_scenario(scenario: Scenario) -> RunResult:
         compaction_entries=scenario.compaction_entries,
         fencing=True,
         restarts=True,
-        newest=scenario.copies or scenario.constraints or scenario.timing.adaptive,
+        newest=scenario.copies or scenario.constraints or scenario.timing.adaptive or scenario.layout is not None,
     ) as world:
         result = RunResult(scenario=scenario)
         try:
@@ -285,6 +306,9 @@ class _ScenarioRunner:
             world.choose_witness(limit_ms=60_000 * self._factor)
         if self._scenario.timing.adaptive:
             self._choose_quiet_period()
+        if self._scenario.layout is not None:
+            sites.survive_site_faults(world, self._scenario.layout, self._scenario.seed)
+            sites.change_weights(world, self._scenario.seed, self._injector.administrator, FAULT_PHASE_MS)
         begin_ms = world.now_ms
         if self._scenario.parallel:
             self._change_instances()
@@ -306,6 +330,8 @@ class _ScenarioRunner:
         if database is not None:
             before = len(database.acknowledged)
             self._until(lambda: len(database.acknowledged) > before, lambda: "a commit")
+        if self._scenario.layout is not None:
+            sites.await_votes(world)
         self._wait_until_idle()
         world.run_for(max(0, SCENARIO_MS_MIN - world.now_ms))
         world.status.check_history()

@@ -65,6 +65,8 @@ class Network:
         """The (node, peer) pairs for which the node was notified that its connection is up."""
         self.slow_ms: dict[tuple[NodeId, NodeId], float] = {}
         """The extra delay of every datagram in a direction. It does not reorder them."""
+        self.distance_ms: dict[tuple[NodeId, NodeId], float] = {}
+        """The permanent delay of datagrams and streams in a direction, as between two sites."""
         self.loss = 0.0
         self.duplication = 0.0
         self.late = 0.0
@@ -104,7 +106,9 @@ class Network:
     def datagram(self, sender: NodeId, receiver: NodeId, arrive: Callable[[], None], network: int = 0) -> None:
         """Send a datagram on a network. It may be lost, duplicated or delayed."""
         rng = self._rng
-        if not (self.cut or self.cut_on or self.loss or self.duplication or self.late or self.slow_ms):
+        if not (
+            self.cut or self.cut_on or self.loss or self.duplication or self.late or self.slow_ms or self.distance_ms
+        ):
             low, high = self.delay_ms
             self._scheduler.later(low + (high - low) * rng.random(), arrive)
             return
@@ -113,6 +117,7 @@ class Network:
                 continue
             low, high = self.delay_ms
             delay_ms = low + (high - low) * rng.random() + self.slow_ms.get((sender, receiver), 0.0)
+            delay_ms += self.distance_ms.get((sender, receiver), 0.0)
             if self.late and rng.random() < self.late:
                 delay_ms += self.late_ms * rng.random()
             self._scheduler.later(delay_ms, arrive)
@@ -132,7 +137,7 @@ class Network:
 
     def _transmit(self, stream: _Stream, sender: NodeId, receiver: NodeId, frame: bytes) -> None:
         low, high = self.delay_ms
-        delay_ms = low + (high - low) * self._rng.random()
+        delay_ms = low + (high - low) * self._rng.random() + self.distance_ms.get((sender, receiver), 0.0)
         if self.loss and self._rng.random() < self.loss:
             # A lost segment is retransmitted, and the stream waits for it.
             delay_ms += 40 + 160 * self._rng.random()

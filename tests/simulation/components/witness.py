@@ -32,6 +32,8 @@ class SharedWitness:
         self.failing = 0.0
         """The share of requests that fail."""
         self.slow_ms = 0.0
+        self.round_trip_ms = 0.0
+        """The permanent delay of a witness at another site."""
         self.asked = 0
 
     def clear_faults(self) -> None:
@@ -46,7 +48,7 @@ class SharedWitness:
         self.asked += 1
         generation = machine.generation
         rng = world.random
-        wait_ms = rng.uniform(0.4, 6.0) + self.slow_ms * rng.random()
+        wait_ms = rng.uniform(0.4, 6.0) + self.slow_ms * rng.random() + self.round_trip_ms
         stalled_us = self.stalled_until_us.get(machine.id, -1) - world.scheduler.now_us
         wait_ms += max(0.0, stalled_us / 1000)
         fails = machine.id in self.cut_off or rng.random() < self.failing

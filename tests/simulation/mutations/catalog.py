@@ -91,6 +91,7 @@ from tests.simulation.mutations.quorum_change import QUORUM_MUTATIONS
 from tests.simulation.mutations.quorum_disk import DISK_MUTATIONS
 from tests.simulation.mutations.replication import REPLICA_MUTATIONS
 from tests.simulation.mutations.rollback import REVERT_MUTATIONS
+from tests.simulation.mutations.sites import SITE_MUTATIONS
 from tests.simulation.mutations.status import STATUS_MUTATIONS
 from tests.simulation.mutations.suspension import SUSPENSION_MUTATIONS
 from tests.simulation.mutations.witness import WITNESS_MUTATIONS
@@ -987,6 +988,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     ),
     *DISK_MUTATIONS,
     *WITNESS_MUTATIONS,
+    *SITE_MUTATIONS,
     *REVERT_MUTATIONS,
     *REPLICA_MUTATIONS,
     *SUSPENSION_MUTATIONS,
