@@ -122,6 +122,8 @@ class ResourceSpec:
     """For addresses and PostgreSQL primaries: the other nodes' addresses, each preceded by the name of its node."""
     excluded_nodes: tuple[tuple[str, str], ...] = ()
     """For a primary: the nodes that must stay out of the synchronous set, each with the reason."""
+    group_serves: bool = False
+    """For an address with a probe port and for a BGP route: the whole group serves clients on this node."""
     suspend_ms: int = 0
     """How long the resource may stay suspended after the lease expires. 0 terminates it instead."""
 

@@ -20,6 +20,7 @@ from clussvc.model.user_input.known_settings import (
 )
 from clussvc.model.user_input.spelling import closest_name
 from clussvc.resources.known_types import find_type
+from clussvc.resources.probe_ports import probe_port_mistakes
 from clussvc.resources.server_mistakes import server_mistakes
 
 _WITH_COMMAND_LINE: Final = frozenset({"Generic Application", "Scheduled Task", "Message Trigger"})
@@ -45,6 +46,8 @@ def mistakes_of(config: Config, owner: PropertyOwner, names: Collection[str] | N
         found += _misspellings(undeclared, [each.name for each in info.private] if info else [])
     else:
         found = [*setting_problems(config, owner, private), *(_of_group(owner) if isinstance(owner, Group) else ())]
+    if isinstance(owner, Resource | Config):
+        found += probe_port_mistakes(config, owner)
     return (each for each in found if wanted is None or each.name.casefold() in wanted)
 
 

@@ -26,6 +26,7 @@ from clussvc.groups.networks import peer_addresses, properties_on_node
 from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.group_changes import update_groups
 from clussvc.groups.owner.sequencer import COMMANDS_PER_STEP_MAX, FailoverTrigger, Sequencer
+from clussvc.groups.owner.serving import follows_group, group_serves
 from clussvc.groups.owner.suspended_groups import SuspendedGroups
 from clussvc.groups.owner.suspension import Suspension, begin_suspension, suspension_limit_ms
 from clussvc.groups.promotion import primary_address, replica_context
@@ -490,6 +491,8 @@ class OwnedGroups:
             for command in step.commands:
                 if isinstance(command, BringOnline):
                     sequencer.locals[command.resource].monitor = self._configured_monitor(command.resource)
+            # An unchanged specification is not sent again.
+            wanted.respecified += [each.id for each in members if follows_group(each) and ready(each.id)]
             wanted.commands += step.commands
             wanted.stable |= step.stable
             if group.failover_delay_s == AUTOMATIC_DELAY and sequencer.start_ms not in (None, group.start_ms):
@@ -616,8 +619,13 @@ class OwnedGroups:
             peer_addresses=peer_addresses(config, resource, self._node),
             excluded_nodes=tuple((config.node_name(node), why) for node, why in exclusions(config, resource).items()),
             journey=self._migrations.get(resource.id),
+            group_serves=follows_group(resource) and self._serves(config, resource),
             suspend_ms=limit_ms and limit_ms + SUSPENSION_MARGIN_MS,
         )
+
+    def _serves(self, config: Config, resource: Resource) -> bool:
+        sequencer = self._sequencers.get(resource.group)
+        return sequencer is not None and group_serves(config, resource, sequencer.locals)
 
     def _runs(self, resource_id: ResourceId) -> bool:
         sequencer = self._sequencer_of(resource_id)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import ipaddress
 from collections.abc import Iterator, Mapping
-from typing import Final
 
 from clussvc.groups.providers import mount_point_of
 from clussvc.insight.host.facts import Needs, Port, ServerFile
@@ -15,11 +14,7 @@ from clussvc.membership.fence_levels import fence_levels
 from clussvc.model.config import Config, Node, Resource
 from clussvc.model.resources.resource_type import claimed, complete_private
 from clussvc.resources.known_types import find_type
-
-_SETTINGS: Final = {"consoleport": "web console", "metricsport": "metrics"}
-_WELL_KNOWN: Final = {"File Server": 445, "File Share": 445, "NFS Share": 2049, "Kernel NFS Share": 2049}
-"""The TCP ports of types that have no property for them."""
-_ADDRESS_TYPES: Final = ("IP Address", "IPv6 Address")
+from clussvc.resources.probe_ports import ADDRESS_TYPES, CLUSTER_PORTS, WELL_KNOWN_PORTS, probe_port_of
 
 
 def node_ports(address: str, port: int, peers: tuple[str, ...]) -> Iterator[Port]:
@@ -41,9 +36,10 @@ def node_needs(config: Config, node: Node, *, admin_port: int, watchdog: str, se
         if each.instance_of is None and (each.possible_owners is None or node.id in each.possible_owners)
     ]
     floating: dict[str, list[str]] = {}
-    for each in (each for each in resources if each.type in _ADDRESS_TYPES):
+    for each in (each for each in resources if each.type in ADDRESS_TYPES):
         floating.setdefault(each.group, []).extend(_addresses(config, each))
     ports = [*_cluster_ports(config, node), *admin_ports(node.addresses[0], admin_port)]
+    ports += (port for each in resources for port in _probe_ports(config, node, each))
     units, servers, by_user = {}, {}, {user: name for name, server in SERVERS.items() for user in server.users}
     files: list[ServerFile] = []
     for each in resources:
@@ -54,7 +50,7 @@ def node_needs(config: Config, node: Node, *, admin_port: int, watchdog: str, se
             servers[server] = each.name
             if server in CHECKED_SERVERS:
                 files += server_files(server, values, mount_point_of(config, each, node.id))
-        if number := _port_number(values.get("Port", _WELL_KNOWN.get(each.type))):
+        if number := _port_number(values.get("Port", WELL_KNOWN_PORTS.get(each.type))):
             addresses = node.addresses[:1] if each.type == "PostgreSQL Copy" else floating.get(each.group, ())
             if server or each.type == "Container":
                 ports += (Port(protocol="tcp", number=number, purpose=each.name, address=one) for one in addresses)
@@ -74,8 +70,16 @@ def _cluster_ports(config: Config, node: Node) -> Iterator[Port]:
         peers = (each.addresses[at] for each in config.nodes.values() if each.id != node.id and each.addresses[at:])
         yield from node_ports(node.addresses[at], node.port, tuple(peers))
     for name, value in config.private.items():
-        if (purpose := _SETTINGS.get(name.casefold())) and (number := _port_number(value)):
+        if (purpose := CLUSTER_PORTS.get(name.casefold())) and (number := _port_number(value)):
             yield Port(protocol="tcp", number=number, purpose=purpose, address=node.addresses[0])
+
+
+def _probe_ports(config: Config, node: Node, resource: Resource) -> Iterator[Port]:
+    """Yield the probe port at the floating address and at the node's own, because load balancers use either."""
+    if number := probe_port_of(resource):
+        own = [each for each in node.addresses if (":" in each) == (resource.type == "IPv6 Address")]
+        for address in (*_addresses(config, resource), *own[:1]):
+            yield Port(protocol="tcp", number=number, purpose=f"probe port of {resource.name}", address=address)
 
 
 def _values(config: Config, resource: Resource) -> Mapping[str, object]:

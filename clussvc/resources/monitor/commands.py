@@ -25,7 +25,7 @@ from clussvc.resources.monitor.failsafe.crash_cleanup import CrashCleanup
 from clussvc.resources.monitor.failsafe.deadman import Deadman, StartGate
 from clussvc.resources.monitor.failsafe.terminate_requests import TerminateRequests
 from clussvc.resources.monitor.handle import ResourceHandle
-from clussvc.resources.monitor.resource_slot import Announcing, ResourceSlot
+from clussvc.resources.monitor.resource_slot import Announcing, FollowsGroup, ResourceSlot
 from clussvc.resources.monitor.state_table import StateTable
 from clussvc.resources.monitor.suspension.resumer import Resumer
 
@@ -69,6 +69,10 @@ class CommandHandler:
             slot.want_is_alive, slot.ignored_failure = True, ""
         if spec.leader is not None and spec.leader != slot.spec.leader:
             slot.want_is_alive = True  # The poll makes the replica switch to the new primary.
+        instance: object = slot.instance
+        if spec.group_serves != slot.spec.group_serves and isinstance(instance, FollowsGroup):
+            # Done here and not in a worker, so that it precedes the commands that stop the group's servers.
+            instance.set_group_serves(spec.group_serves)
         slot.spec = spec
         slot.want_close = False
         slot.want_reload = slot.state in (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)

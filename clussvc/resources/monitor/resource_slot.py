@@ -68,6 +68,14 @@ class Announcing(Protocol):
 
 
 @runtime_checkable
+class FollowsGroup(Protocol):
+    """Additional method of types that attract clients only while their whole group serves."""
+
+    def set_group_serves(self, serves: bool) -> None:
+        """Handle ``ResourceSpec.group_serves``, which is false when a run begins. Must not block."""
+
+
+@runtime_checkable
 class SlowlyChecked(Protocol):
     """Additional method of types whose health checks enforce their own timeouts."""
 

@@ -1,0 +1,48 @@
+"""Whether a group serves clients on its owner, for the resources that attract traffic to that node.
+
+An address comes online before the servers that depend on it, and goes offline after them. A probe port or a BGP route
+must do the opposite, so the owner tells these resources when the group as a whole starts and stops serving.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from clussvc.constraints.availability import essential_resources
+from clussvc.groups.providers import NAME_TYPE
+from clussvc.model.config import Config, Resource
+from clussvc.model.ids import ResourceId
+from clussvc.model.states import ResourceState
+from clussvc.resources.dependency import dependents_closure, graph_of
+from clussvc.resources.probe_ports import ADDRESS_TYPES, probe_port_of
+from clussvc.resources.restart_policy import RESTART_AND_FAIL_OVER
+from clussvc.resources.state_machine import LocalResource
+
+ROUTE_TYPE: Final = "BGP Route"
+
+
+def follows_group(resource: Resource) -> bool:
+    """Return whether the resource needs to know whether its group serves."""
+    return resource.type == ROUTE_TYPE or bool(probe_port_of(resource))
+
+
+def group_serves(config: Config, resource: Resource, locals_: Mapping[ResourceId, LocalResource]) -> bool:
+    """Return whether every resource that clients of this resource's group need is online and not being stopped.
+
+    Clients do not need a network name, whose DNS server may be slow. Nor do they need a resource that neither depends
+    on an address nor moves the group when it fails.
+    """
+    members = list(config.resources_of(resource.group))
+    addresses = (each.id for each in members if each.type in ADDRESS_TYPES)
+    at_address = set(dependents_closure(graph_of(members), addresses))
+    needed = (
+        each
+        for each in essential_resources(config, config.groups[resource.group])
+        if each.type != NAME_TYPE and (each.id in at_address or each.restart_action == RESTART_AND_FAIL_OVER)
+    )
+    return all(_runs(locals_.get(each.id)) for each in (resource, *needed))
+
+
+def _runs(local: LocalResource | None) -> bool:
+    return local is not None and local.state is ResourceState.ONLINE and not local.terminating
