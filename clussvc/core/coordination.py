@@ -28,6 +28,7 @@ from clussvc.membership.stall_grace import StallGrace
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
 from clussvc.model.states import NodePhase
+from clussvc.quorum.fence_tie_breaker import FenceTieBreaker
 from clussvc.quorum.virtual_voter import is_virtual_voter
 
 MEMBER_CHANGE_PAUSE_MS = 500
@@ -46,10 +47,11 @@ class CoordinatorRole:
         quorum: QuorumState,
         health: HealthSupervisor,
         heartbeats: HeartbeatControl,
+        tie_breaker: FenceTieBreaker,
         creation: tuple[RequestId, CreateCluster] | None,
     ) -> None:
         self._context, self._quorum, self._health, self._heartbeats = context, quorum, health, heartbeats
-        self._creation = creation
+        self._tie_breaker, self._creation = tie_breaker, creation
         self.uptime = UptimeTracker()
         self._down_timers = DownTimers()
         self._stall_grace = StallGrace()
@@ -164,6 +166,10 @@ class CoordinatorRole:
     def _fence_nodes(self, config: Config) -> list[NodeFenced | FencingFailed]:
         """Start the fence orders that are due, and return the updates that record the results of earlier ones."""
         context = self._context
+        if (fenced := self._tie_breaker.fenced(config)) is not None:
+            # Fencing the peer again would hit it while it boots.
+            self._fencing.reset()
+            return [fenced]
         if not config.fence_devices or not (context.leader.here or context.phase is NodePhase.MEMBER):
             self._fencing.reset()
             return []

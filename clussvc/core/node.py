@@ -8,6 +8,7 @@ This module dispatches events, starts and ends incarnations, and fixes the order
 ================  ======================================================================
 ``context``       shared state and the queue of actions
 ``quorum``        the quorum lease, the quorum disk and the witness
+``tie_fencing``   fencing as the tie-breaker of two nodes
 ``peers``         peer addresses, networks and interface reports
 ``resources``     resource monitors, their reports and the owned groups
 ``health``        node health and link diagnosis
@@ -67,6 +68,7 @@ from clussvc.core.peers import PeerNetwork
 from clussvc.core.quorum import QuorumState
 from clussvc.core.resources import STATE_REPORT, LocalResources
 from clussvc.core.shutdown import StopSequence
+from clussvc.core.tie_fencing import TieFencing
 from clussvc.core.timing import TimingMonitor
 from clussvc.global_update.format_versions import author_at_level
 from clussvc.global_update.proposals import Decided, Dropped, ProposalResult
@@ -134,7 +136,10 @@ class NodeCore:
         self._health = HealthSupervisor(context, self._quorum, self._network, probe)
         self._heartbeats = HeartbeatControl(context, self._quorum, self._health)
         self._timing = TimingMonitor(context)
-        self._coordinator = CoordinatorRole(context, self._quorum, self._health, self._heartbeats, found)
+        self._tie = TieFencing(context, self._quorum, self._health)
+        self._coordinator = CoordinatorRole(
+            context, self._quorum, self._health, self._heartbeats, self._tie.breaker, found
+        )
         self._checks = CommandChecks(context, self._health, self._heartbeats)
         self._stop = StopSequence(context, self._quorum, self._resources)
         self._outages = OutageTracker(context, outage)
@@ -200,6 +205,7 @@ class NodeCore:
             None if member else self._stop.deadline_ms,
             sender.next_probe_ms,
             self._quorum.witness.next_ms,
+            self._tie.breaker.next_ms,
             context.proposals.next_ms,
         )
         for at_ms in times:
@@ -275,6 +281,7 @@ class NodeCore:
             stalls=self._timing.stalls.count,
             outage_ms=now_ms - outage.began_ms if outage else None,
             outage_because=outage.because if outage else "",
+            tie=self._tie.breaker.describe(now_ms),
             note=self._describe_phase(),
         )
 
@@ -286,6 +293,7 @@ class NodeCore:
         problems = self._health.diagnosis.summary() if context.phase is not NodePhase.MEMBER else ""
         if context.phase is NodePhase.ASKING and access.disk_problem:
             problems = "; ".join(filter(None, (problems, access.disk_advice(context.name))))
+        problems = self._tie.breaker.describe(context.now_ms) or problems
         return context.admission.describe(self._resources.monitors.unready(context.config), missing, problems)
 
     # --- in-place restart (docs/decisions/restart-in-place.md) ------------------------------------------------------
@@ -363,6 +371,7 @@ class NodeCore:
                 self._command_arrived(event)
             case FenceFinished():
                 self._coordinator.fence_finished(event)
+                self._tie.fence_finished(event)
             case InterfacesChanged():
                 self._network.interfaces_changed(event)
             case HealthProbed():
@@ -505,6 +514,10 @@ class NodeCore:
     def _command_arrived(self, event: CommandArrived) -> None:
         context = self._context
         refusal = self._checks.refusal(event.update)
+        if refusal is None and self._tie.holds_confirmation(event):
+            return
+        if refusal is None and self._tie.breaker.in_tie:
+            refusal = reports.tie_not_broken(context.name, self._tie.breaker.describe(context.now_ms))
         if refusal is None and not context.admission.active:
             refusal = reports.no_quorum(context.name, f"{self._describe_phase()}; {self._inactive_reason()}")
         if refusal is not None:
@@ -629,6 +642,8 @@ class NodeCore:
         if quorum.disk is not None:
             quorum.manage_disk(holds_nothing=resources.holds_nothing, client_networks=network.client_networks_working)
         quorum.manage_witness()
+        if (confirmation := self._tie.step()) is not None:
+            self._command_arrived(confirmation)
         self._heartbeats.check_timing_trial()
         self._timing.step()
         if self._health.diagnosis.due(context.now_ms):

@@ -15,6 +15,11 @@ def fence_levels(config: Config, node: NodeId) -> list[tuple[FenceDevice, ...]]:
     return [level for level in levels if all(device.enabled for device in level)]
 
 
+def verified_levels(config: Config, node: NodeId) -> list[tuple[FenceDevice, ...]]:
+    """Return the usable levels whose devices all confirm that the machine is off. Only those may break a tie."""
+    return [level for level in fence_levels(config, node) if all(device.verify for device in level)]
+
+
 def disabled_devices(config: Config, node: NodeId) -> list[FenceDevice]:
     """Return the node's devices that have Enabled=0."""
     return [each for each in config.fence_devices_of(node) if not each.enabled]

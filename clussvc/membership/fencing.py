@@ -23,7 +23,7 @@ admission meanwhile runs no resources, so it is declared down and its groups do 
 A device's success is not trusted blindly. A node whose heartbeats arrive afterwards is not off.
 
 The sequence of levels is Pacemaker's fencing topology. Only a node with quorum fences, so the two sides of a partition
-cannot enter a fence race, and no fence delay is needed.
+cannot enter a fence race, and no fence delay is needed. The exception is :mod:`clussvc.quorum.fence_tie_breaker`.
 """
 
 from __future__ import annotations
@@ -68,6 +68,8 @@ class FenceOrder:
     ticket: int
     devices: tuple[FenceDevice, ...]
     reason: str
+    breaks_tie: bool = False
+    """Whether the order is to gain quorum. It then needs none, but only a device that cuts the power may be used."""
 
 
 def level_name(devices: Sequence[FenceDevice]) -> str:

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from clussvc.model.ids import ClusterId, FenceDeviceId, GroupId, NetworkId, NodeId, RequestId, ResourceId
 from clussvc.model.index import index_of
 from clussvc.model.monitor_messages import RESTART_PENDING_KEY, RESTART_PENDING_PREFIX, PropertyValue
-from clussvc.model.quorum import Quorum
+from clussvc.model.quorum import Quorum, QuorumKind
 from clussvc.model.reports import Report
 from clussvc.model.resources.failures import IGNORED_FAILURE, NodeFailure
 from clussvc.model.resources.replicas import ReplicaStatus, WalHistory
@@ -591,6 +591,10 @@ class Config:
     """If true, an unreachable node that has fence devices counts as down only after it was fenced or an administrator
     confirmed that it is down.
     """
+    fencing_tie_breaker: bool = False
+    """If true, either of two nodes may continue alone after it has fenced the other."""
+    fencing_tie_delay_s: int = 0
+    """How long the node that is not preferred waits before it fences; 0 means the Timeout of its own fence devices."""
     enforced_anti_affinity: bool = False
     """If true, all anti-affinity classes are strict."""
     preferred_site: str = ""
@@ -649,9 +653,20 @@ class Config:
         return all(node.stopping for node in self.nodes.values() if node.up)
 
     @property
+    def fencing_breaks_ties(self) -> bool:
+        """Whether fencing takes the place of a witness (docs/decisions/fencing-tie-breaker.md)."""
+        return self.fencing_tie_breaker and not self.witness.configured and self.quorum.kind is QuorumKind.MAJORITY
+
+    @property
+    def has_arbiter(self) -> bool:
+        """Whether a witness, or fencing in its place, can be opened for an even number of voters."""
+        return self.witness.configured or (self.fencing_breaks_ties and len(self.nodes) == 2)
+
+    @property
     def witness_open(self) -> bool:
-        """Whether the witness may break a tie for the current ``voters_version``, or already has."""
-        return self.witness.configured and self.witness.opened + self.witness_timing_changes == self.voters_version
+        """Whether the witness or fencing may break a tie for the current ``voters_version``, or already has."""
+        in_use = self.witness.configured or self.fencing_breaks_ties
+        return in_use and self.witness.opened + self.witness_timing_changes == self.voters_version
 
     @property
     def all_networks(self) -> tuple[Network, ...]:

@@ -188,6 +188,21 @@ CLUSTER_PROPERTIES: tuple[PropertyDef, ...] = (
         "fencing_required",
         "1: an unreachable node with fence devices counts as down only after it was fenced or confirmed to be down.",
     ),
+    _flag(
+        "FencingTieBreaker",
+        "fencing_tie_breaker",
+        "1: in a cluster of two nodes without a witness, a node continues alone after it has fenced the other.",
+        level=2,
+    ),
+    PropertyDef(
+        name="FencingTieDelay",
+        kind="D",
+        attribute="fencing_tie_delay_s",
+        default=0,
+        maximum=600,
+        level=2,
+        doc="Seconds that the node that is not preferred in a tie waits before it fences; 0: its own device's Timeout.",
+    ),
     PropertyDef(
         name="QuarantineThreshold",
         kind="D",

@@ -366,6 +366,11 @@ def no_quorum(node: str, detail: str) -> Report:
     )
 
 
+def tie_not_broken(node: str, detail: str) -> Report:
+    """One of two nodes has lost the other, and cannot change anything until it has fenced it."""
+    return Report(code="no-quorum", status=5050, message=f"Node {node} has no quorum: {detail}. Nothing was changed.")
+
+
 def outcome_unknown(detail: str) -> Report:
     """It is unknown whether the change took effect."""
     return Report(

@@ -88,5 +88,7 @@ class LiveView:
     outage_ms: int | None = None
     """For how long the node has been unable to run groups; None if it is a member, or the start is unknown."""
     outage_because: str = ""
+    tie: str = ""
+    """What the fencing tie-breaker is doing about an unreachable peer; empty if there is no tie to break."""
     note: str = ""
     """A sentence on why the node is not a member; empty if it is."""

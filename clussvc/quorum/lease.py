@@ -34,6 +34,8 @@ class QuorumLease:
         self._by_majority = False
         """Whether majority leases still count beside the disk, because this node has had no grant yet."""
         self._bridge_until_ms = -1
+        self.own_until_ms = -1
+        """Expiry of the lease that the node gives itself under the fencing tie-breaker."""
         self.settled_from_ms = -1
         """From when the node may announce that it relies on the disk alone."""
         self._begin(quorum, suspect_ms, drift_ppm, now_ms, first=False)
@@ -103,6 +105,8 @@ class QuorumLease:
         """Return until when the node may run resources without further heartbeats. Up to ``now_ms`` means no quorum."""
         if self.disk is None:
             until_ms = table.quorum_until_ms(voters, now_ms)
+            if self.own_until_ms > until_ms:
+                until_ms = self.own_until_ms
             return until_ms if until_ms > self._bridge_until_ms else self._bridge_until_ms
         if self.disk.yields_to is not None:
             return -1

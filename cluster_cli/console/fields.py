@@ -32,6 +32,8 @@ _LABELS: Final = {
     "UtcOffsetMinutes": "Time zone offset",
     "DynamicVotes": "Adjust votes automatically",
     "FencingRequired": "Wait for fencing",
+    "FencingTieBreaker": "Fencing breaks a tie of two nodes",
+    "FencingTieDelay": "Head start of the preferred node",
     "QuarantineThreshold": "Failures before quarantine",
     "QuarantinePeriod": "Period for counting failures",
     "QuarantineDuration": "Length of a quarantine",

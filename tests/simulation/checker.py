@@ -157,8 +157,10 @@ class InvariantChecker:
         """Requests that are in the log and were not refused."""
         self._denied: set[RequestId] = set()
         """Requests that were reported to an administrator as certainly not applied."""
-        self.witness: Mapping[int, WitnessDecision] = {}
-        """The true decisions on the witness share, by voters version."""
+        self.witness: dict[int, WitnessDecision] = {}
+        """The true decisions on the witness share, or the first ones made by fencing, by voters version."""
+        self._renews_own_lease: set[NodeId] = set()
+        """The nodes in whose configuration the fencing tie-breaker is open."""
         self._newest_config: Config | None = None
         """The configuration before the newest entry."""
         self.newest = 0
@@ -324,6 +326,14 @@ class InvariantChecker:
             if isinstance(update, NodeDown) and not update.stopped:
                 self._check_silence(machine, update)
 
+    def decided(self, machine: ObservedMachine, decision: WitnessDecision) -> None:
+        """Check that the two nodes do not both break a tie by fencing."""
+        if machine.config is None or not machine.config.fencing_breaks_ties:
+            return
+        self.counts["ties"] += 1
+        if self.witness.setdefault(decision.version, decision) != decision:
+            raise Violation("one decision", f"both nodes have dropped the other's vote in version {decision.version}")
+
     def command_sent(self, request: RequestId) -> None:
         """Record an administrator's request. The node may be frozen and process it much later."""
         self._asked_us.setdefault(request, self._now_us())
@@ -426,6 +436,7 @@ class InvariantChecker:
         now_us = self._now_us()
         for machine in self._machines():
             facts, config = self._facts[machine.id], machine.config
+            self._track_own_lease(machine, facts)
             if config is facts.config and now_us <= facts.leased_until_us and not self.witness:
                 continue
             # Track the timing even while nothing runs or the rules are suspended: its leases count later.
@@ -438,7 +449,18 @@ class InvariantChecker:
         """Record the machine's timing now. A timing that lasts only between two checks also produces leases."""
         facts = self._facts[machine.id]
         facts.leased_until_us = -1
+        self._track_own_lease(machine, facts)
         self._timings_of(machine, facts)
+
+    def _track_own_lease(self, machine: ObservedMachine, facts: _MachineFacts) -> None:
+        """Count a lease as renewed for as long as the node's configuration has the fencing tie-breaker open."""
+        if machine.id in self._renews_own_lease:
+            facts.voters_since_us = self._now_us()
+        config = machine.config
+        if config is not None and config.fencing_breaks_ties and config.witness_open:
+            self._renews_own_lease.add(machine.id)
+        else:
+            self._renews_own_lease.discard(machine.id)
 
     def _check_lease(self, machine: ObservedMachine, running: dict[ResourceId, int]) -> None:
         config = machine.config

@@ -143,6 +143,8 @@ class FenceAgent:
     false_success: bool = False
     """Whether that report is false."""
     takes_ms: float = 200.0
+    reports_after_ms: float = 0.0
+    """The time between the power-off and the report."""
 
 
 class World:
@@ -810,6 +812,7 @@ class World:
             case QueryWitness():
                 self.witness.ask(machine, action)
             case UseWitnessDecision():
+                self.checker.decided(machine, action.decision)
                 self.log.use_decision(machine, action.decision)
             case WatchWitness():
                 pass
@@ -859,6 +862,12 @@ class World:
             if feeds <= {name for name, kind in kinds.items() if kind.works and not kind.false_success}:
                 self.crash(victim.name)
                 self.start_later(victim)
+            if delay_ms := max(kind.reports_after_ms for kind in kinds.values()):
+                self.scheduler.later(delay_ms, report)
+            else:
+                report()
+
+        def report() -> None:
             if machine.generation == generation:
                 detail = "" if works else "the device does not answer"
                 self._dispatch(machine, FenceFinished(ticket=order.ticket, off=works, detail=detail))

@@ -35,6 +35,8 @@ class RestartState:
 
 def unsupported_reason(config: Config) -> str:
     """Return why no node of this cluster can restart in place, or an empty string if they can."""
+    if config.fencing_breaks_ties:
+        return "the fencing tie-breaker does not survive the restart of the process"
     if not config.quorum.replicated or config.witness.configured:
         return "a lease on a quorum disk or a witness does not survive the restart of the process"
     return ""

@@ -59,6 +59,8 @@ class FencingManager:
         self._last_failure: dict[str, str] = {}
         self._leaves_running: dict[str, bool] = {}
         """For each known agent, whether it only isolates a machine (fabric fencing) and leaves it running."""
+        self._cuts_power: set[str] = set()
+        """The agents whose metadata has shown that they may break a tie."""
         self._feeder: WatchdogFeeder | None = None
         self._watchdog: tuple[SelfFenceMethod, int] | None = None
         """The armed watchdog and its timeout in seconds, if its driver is reliable."""
@@ -165,18 +167,30 @@ class FencingManager:
 
     def _execute_order(self, order: FenceOrder, node: str) -> None:
         try:
-            self.switch_level_off(order.devices, node, order.reason)
+            if order.breaks_tie:
+                self._require_power_fencing(order.devices)
+            self.switch_level_off(order.devices, node, order.reason, needs_quorum=not order.breaks_tie)
         except ClusterError as error:
             self._on_result(FenceFinished(ticket=order.ticket, off=False, detail=error.message))
             return
         self._on_result(FenceFinished(ticket=order.ticket, off=True, detail=""))
 
-    def switch_level_off(self, devices: Sequence[FenceDevice], node: str, reason: str) -> None:
+    def _require_power_fencing(self, devices: Sequence[FenceDevice]) -> None:
+        """Raise ClusterError unless the metadata of every agent can be read, and shows that it cuts the power."""
+        for agent in {device.agent for device in devices} - self._cuts_power:
+            self._leaves_running[agent] = agents.read_metadata(agent).leaves_running
+            if self._leaves_running[agent]:
+                raise ClusterError("fence-failed", f"fence agent {agent} does not cut the power")
+            self._cuts_power.add(agent)
+
+    def switch_level_off(
+        self, devices: Sequence[FenceDevice], node: str, reason: str, *, needs_quorum: bool = True
+    ) -> None:
         """Power off all devices of a fencing level together. Those with Action=reboot are powered on again afterwards.
 
         Raises ClusterError unless all were off at the same time. Devices that did switch are then powered on again.
         """
-        problems = _for_each(devices, lambda device: self._switch_and_record(device, node, reason))
+        problems = _for_each(devices, lambda device: self._switch_and_record(device, node, reason, needs_quorum))
         switched = [device for device in devices if device.name not in problems]
         if not problems and len(devices) > 1:
             # One power feed may have come back before the last one went off, in which case the machine never lost
@@ -193,9 +207,9 @@ class FencingManager:
             work = (rebooting, lambda device: self._switch_on(device, node, "its Action is reboot"))
             threading.Thread(target=_for_each, args=work, name="fence-on", daemon=True).start()
 
-    def _switch_and_record(self, device: FenceDevice, node: str, reason: str) -> None:
+    def _switch_and_record(self, device: FenceDevice, node: str, reason: str, needs_quorum: bool) -> None:
         try:
-            self.switch_off(device, node)
+            self.switch_off(device, node, needs_quorum=needs_quorum)
         except ClusterError as error:
             log.error("fence.failed", node=node, device=device.name, because=error.message)
             # Required fencing is retried forever, and a broken device must not fill the history.
@@ -256,7 +270,7 @@ class FencingManager:
         if agents.is_off(device.agent, agent_parameters(device, "status", node), timeout_ms=left_ms):
             raise ClusterError("fence-says-off", f"fence agent {device.agent} reports that {node} is off")
 
-    def switch_off(self, device: FenceDevice, node: str) -> None:
+    def switch_off(self, device: FenceDevice, node: str, *, needs_quorum: bool = True) -> None:
         """Power off through one device and verify the result. Raises ClusterError."""
         # Read the agent's metadata in parallel, so that it does not delay the fencing.
         learning = threading.Thread(
@@ -270,7 +284,7 @@ class FencingManager:
             agent_parameters(device, "off", node),
             timeout_ms=device.timeout_ms,
             verify=device.verify,
-            guard=self._require_quorum,
+            guard=self._require_quorum if needs_quorum else lambda: None,
         )
         if learning.ident is not None:
             learning.join()

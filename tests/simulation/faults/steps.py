@@ -20,6 +20,7 @@ from tests.simulation.components.quorum_disk import SharedDisk
 from tests.simulation.faults.quorum_changes import KINDS as KINDS_OF_QUORUM
 from tests.simulation.faults.quorum_changes import change_quorum
 from tests.simulation.faults.snapshot_reverts import revert_machine
+from tests.simulation.faults.tie_fencing import FENCING_KINDS
 from tests.simulation.logs.disk import simulated_quorum, superblock
 from tests.simulation.logs.switching import SwitchingLog
 from tests.simulation.world import World
@@ -62,6 +63,7 @@ class FaultInjector:
                 | DISK_KINDS
                 | HEALTH_KINDS
                 | WITNESS_KINDS
+                | FENCING_KINDS
                 | QUORUM_KINDS
                 | REVERT_KINDS
                 | OUTAGE_KINDS

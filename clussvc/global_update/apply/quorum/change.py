@@ -56,8 +56,8 @@ def set_quorum(config: Config, update: SetQuorum) -> Result:
     before = config.quorum
     kind = update.kind or before.kind
     if kind is not before.kind:
-        if config.witness.configured:
-            return _refuse_with_witness(before, kind)
+        if config.witness.configured or config.fencing_breaks_ties:
+            return _refuse_with_witness(config, kind)
         if before.on_disk or kind is QuorumKind.DISK:
             return quorum_cannot_become(
                 before.kind.value, kind.value, "it has another log, which this release of clussvc prepares first"
@@ -134,13 +134,15 @@ def _check_single_node(config: Config, wanted: QuorumKind) -> Report | None:
     )
 
 
-def _refuse_with_witness(before: Quorum, wanted: QuorumKind) -> Report:
-    """Refuse the change because there is a witness.
+def _refuse_with_witness(config: Config, wanted: QuorumKind) -> Report:
+    """Refuse the change because there is a witness, or fencing in its place.
 
     A witness's decisions are valid only for a majority node set, and only for the current Raft log.
     """
     reason = "it has a witness; remove that first (cluster /quorum /witness:none)"
-    return quorum_cannot_become(before.kind.value, wanted.value, reason)
+    if config.fencing_breaks_ties:
+        reason = "fencing breaks its ties; turn that off first (cluster /prop FencingTieBreaker=0)"
+    return quorum_cannot_become(config.quorum.kind.value, wanted.value, reason)
 
 
 def _switch_log(config: Config, wanted: Quorum, voters_version: int, *, anew: bool) -> Result:
@@ -155,8 +157,8 @@ def _switch_log(config: Config, wanted: Quorum, voters_version: int, *, anew: bo
         return quorum_changed()
     if unsettled := unsettled_nodes(config):
         return quorum_change_unfinished(unsettled)
-    if config.witness.configured:
-        return _refuse_with_witness(before, wanted.kind)
+    if config.witness.configured or config.fencing_breaks_ties:
+        return _refuse_with_witness(config, wanted.kind)
     if anew and not (wanted.replicated and wanted.kind is before.kind):
         return quorum_cannot_become(before.kind.value, wanted.kind.value, "only a log among the nodes is begun anew")
     if wanted.same_log(before) and not anew:

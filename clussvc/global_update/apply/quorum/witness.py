@@ -69,15 +69,29 @@ def set_witness_credential(config: Config, update: SetWitnessCredential) -> Resu
     )
 
 
+def _arbiter(config: Config) -> str:
+    return "fencing" if config.fencing_breaks_ties else "the witness"
+
+
+def closed_for_new_process(config: Config) -> Config:
+    """Close the fencing tie-breaker, because a node is admitted with a new service process.
+
+    Only one process on each node may decide for a version (docs/decisions/fencing-tie-breaker.md).
+    """
+    if config.fencing_breaks_ties and config.witness_open:
+        return replace(config, voters_version=config.voters_version + 1)
+    return config
+
+
 def open_witness(config: Config, update: OpenWitness) -> Result:
     """Open the witness. The coordinator has verified that every up node uses this ``voters_version``."""
     if update.voters_version != config.voters_version:
         return voters_changed()
-    if not config.witness.configured or len(config.voters) % 2:
+    if not config.has_arbiter or len(config.voters) % 2:
         return stale("there is no witness, or the votes are an odd number")
     if config.witness_open:
         return Accepted(config=config)
-    message = f"With {len(config.voters)} votes, the witness may now break a tie."
+    message = f"With {len(config.voters)} votes, {_arbiter(config)} may now break a tie."
     return Accepted(
         config=replace(config, witness=replace(config.witness, opened=config.voters_version), witness_timing_changes=0),
         records=event_records("cluster.witness-open", message, kind="cluster", subject=config.name),
@@ -90,7 +104,7 @@ def close_witness(config: Config, update: CloseWitness) -> Result:
         return voters_changed()
     if not config.witness_open:
         return stale("the witness is closed")
-    message = "The witness cannot break a tie for now, because the voters are about to change."
+    message = f"{_arbiter(config).capitalize()} cannot break a tie for now, because the voters are about to change."
     return Accepted(
         config=replace(config, voters_version=config.voters_version + 1),
         records=event_records("cluster.witness-closed", message, kind="cluster", subject=config.name),
@@ -113,6 +127,8 @@ def drop_vote(config: Config, update: DropVote) -> Result:
     changed = replace(with_node(config, replace(node, voter=False)), voters_version=config.voters_version + 1)
     message = f"Node {node.name} no longer has a vote; the number of votes is {len(changed.voters)}."
     because = "half of the voters were unreachable, and the witness decided for the other half"
+    if config.fencing_breaks_ties:
+        because = "it was fenced or has stopped, and the other node continues alone"
     return Accepted(
         config=changed,
         records=event_records(
