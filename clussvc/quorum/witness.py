@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from clussvc.membership.heartbeat import HeartbeatTable
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId
+from clussvc.model.sites import nodes_in_site
 from clussvc.model.witness import Witness
 from clussvc.quorum.non_voters import is_non_voter
 from clussvc.quorum.ranking import wins_tie
@@ -42,6 +43,9 @@ SECOND_HEARTBEATS = 4.0
 """Intervals of silence after which the half that is not preferred queries the witness, or half a lease if that is
 longer. The two halves may have received their last heartbeats up to one interval apart.
 """
+
+OTHER_SITE_HEARTBEATS = 3.6
+"""Intervals of silence before which a half outside the preferred site never queries the witness."""
 
 LEASE_SHARE = 0.2
 """Fraction of a lease. When only this much of a lease is left, the voter that gave it counts as being in the other
@@ -138,6 +142,8 @@ class WitnessClient:
             if holds and drop is not None:
                 first = self._is_preferred(config, table, partition, leader, now_ms)
                 at_ms = now_ms if first else self._second_query_ms(config, table, partition, until_ms)
+            if drop is not None:
+                at_ms = max(at_ms, self._after_preferred_site_ms(config, table, partition))
         if holds and drop is None:
             return None
         retry_ms = self._retry_ms
@@ -178,6 +184,18 @@ class WitnessClient:
         """Return whether this half wins the tie. The reachable nodes without a vote belong to it too."""
         silent = table.unheard(int(SILENT_HEARTBEATS * config.timing.heartbeat_interval_ms), now_ms)
         return wins_tie(config, partition | (config.nodes.keys() - config.voters - set(silent)), leader)
+
+    def _after_preferred_site_ms(self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId]) -> int:
+        """Return when the preferred site has certainly queried the witness; 0 if it has no voter in the other half.
+
+        This wait holds even if the lease expires meanwhile. Leases from a distant site are so much shorter that both
+        halves would otherwise query at the same time.
+        """
+        preferred = nodes_in_site(config, config.preferred_site) & config.voters
+        if not preferred or preferred & partition:
+            return 0
+        quiet = [quiet_ms for each in preferred if (quiet_ms := table.quiet_from_ms(each)) is not None]
+        return max(quiet, default=0) + int(OTHER_SITE_HEARTBEATS * config.timing.heartbeat_interval_ms)
 
     def _second_query_ms(
         self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId], until_ms: int
