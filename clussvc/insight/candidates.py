@@ -12,19 +12,44 @@ from clussvc.insight.host.report import host_findings
 from clussvc.insight.network_paths import NetworkPath, Networks
 from clussvc.model.settings import AUTO, LAN, WAN, Timing, find_profile
 
+SUBNET_SEPARATOR = " + "
+"""It joins the subnets of a routed network in the network's name."""
+
 
 def common_networks(facts: Answers, wanted: Sequence[str] = ()) -> Networks:
     """Return the subnets in which every machine has a distinct address, which excludes container bridges.
 
     Unless subnets are ``wanted``, IPv6 is used only if there is no IPv4, because both usually share the same cables.
+    Machines without a common subnet form one routed network. If only one network is wanted, they may extend it.
     """
     found = {}
-    for subnet in wanted or next(iter(facts.values()))["homes"]:
-        addresses = {name: machine["homes"][subnet] for name, machine in facts.items() if subnet in machine["homes"]}
+    for network in wanted or next(iter(facts.values()))["homes"]:
+        addresses = {
+            name: machine["homes"][subnet]
+            for name, machine in facts.items()
+            for subnet in network.split(SUBNET_SEPARATOR)
+            if subnet in machine["homes"]
+        }
         if len(set(addresses.values())) == len(facts):
-            found[subnet] = addresses
+            found[network] = addresses
+    if not found and len(wanted) <= 1:
+        return _routed_network(facts, wanted[0].split(SUBNET_SEPARATOR) if wanted else [])
     chosen = [each for each in found if wanted or ":" not in each] or list(found)
     return {each: found[each] for each in (chosen if wanted or len(facts) > 1 else chosen[:1])}
+
+
+def _routed_network(facts: Answers, known: Sequence[str]) -> Networks:
+    """Return one network with each machine's address in a ``known`` subnet, or else the one of its default route."""
+    for ipv6 in {":" in each for each in known} or (False, True):
+        chosen = {}
+        for name, machine in facts.items():
+            own = [subnet for subnet in machine["homes"] if (":" in subnet) == ipv6]
+            if own:
+                chosen[name] = next((each for each in own if each in known), own[0])
+        addresses = {name: facts[name]["homes"][subnet] for name, subnet in chosen.items()}
+        if len(set(addresses.values())) == len(facts):
+            return {SUBNET_SEPARATOR.join(dict.fromkeys([*known, *chosen.values()])): addresses}
+    return {}
 
 
 def peers_of(name: str, networks: Networks) -> dict[str, list[str]]:
@@ -57,7 +82,10 @@ def candidate_findings(facts: Answers, networks: Networks, listening: Answers, t
         )
     if not networks:
         yield Finding(
-            FAIL, "networks", "The machines have no subnet in common.", "Use /create and /join on each, with /ipaddr."
+            FAIL,
+            "networks",
+            "No network was found on which each machine has an address of its own.",
+            "Use /create and /join on each, with /ipaddr.",
         )
     yield from reservation_findings(facts)
     yield from host_findings(facts, up=facts)

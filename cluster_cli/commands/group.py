@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
+from clussvc.model.resources.resource_type import NODE_ADDRESS
 from cluster_cli import render, secret_options
 from cluster_cli.commands import common, moving
 from cluster_cli.grammar.syntax import Invocation, split_list
@@ -109,6 +110,7 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
                 87, f"With /template, /secret must name values that were given: {', '.join(values)}.", "bad-argument"
             )
         resources = templates.find(chosen.argument or "").resources_for(name, values)
+        _require_level_for_subnets(session, resources)
         if "log" not in values:
             resources = [_for_level(session, each) for each in resources]
         changes += secret_options.marked_by_value(resources, [values[each] for each in secret])
@@ -127,6 +129,15 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
     common.wait_for_outcome(session, "group move", name, PLACED_WAIT_S)
     other_groups = [each[2] for each in changes[1:] if each[:2] == ("Group", "create")]
     return _table(session, name) if chosen is None else _created_screen(session, name, other_groups)
+
+
+def _require_level_for_subnets(session: Session, changes: Sequence[tuple[Any, ...]]) -> None:
+    """Refuse several addresses, or none, while the cluster may have nodes that cannot run such a group."""
+    several = any(each[1] == "set_alternatives" for each in changes)
+    none = any(each[:2] == ("Resource", "create") and each[3] == NODE_ADDRESS for each in changes)
+    if (several or none) and session.call("Cluster", "version").get("level", 0) < 2:
+        problem = f"A group with {'several addresses' if several else 'no address'} needs functional level 2."
+        raise CommandFailed(87, f"{problem} Give one address, or first run 'cluster /upgrade'.", "bad-argument")
 
 
 def _for_level(session: Session, change: tuple[Any, ...]) -> tuple[Any, ...]:

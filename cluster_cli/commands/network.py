@@ -20,6 +20,8 @@ def run(invocation: Invocation, session: Session) -> Screen:
     match action.name:
         case "status":
             screen = _table(session, name)
+            for one in (each for each in screen.data if each.get("subnets", [])[1:]):
+                session.note(f"{one['name']} is routed, and has the subnets {', '.join(one['subnets'])}.")
             subject = f"network '{screen.data[0]['name']}'" if name else "all available networks"
             return Screen(text=render.titled(f"Listing status for {subject}:", [screen.text]), data=screen.data)
         case "listinterfaces":

@@ -7,6 +7,7 @@ import json
 
 from clussvc.admin.client import certificate_folder
 from clussvc.global_update.checks.names import check_name
+from clussvc.insight.candidates import SUBNET_SEPARATOR
 from clussvc.insight.findings import FAIL, PASS
 from cluster_cli import ssh
 from cluster_cli.commands import certificates, node, validate
@@ -62,7 +63,7 @@ def add(invocation: Invocation, session: Session) -> Screen:
     if not (subnets := _subnets(session)):
         raise CommandFailed(87, "The cluster's subnets are not known; add the machines with /join.", "bad-argument")
     found = _validated(invocation, session, session.call("Cluster", "version")["cluster"], subnets)
-    if tuple(found.networks) != subnets:
+    if len(found.networks) != len(subnets):
         raise CommandFailed(
             87, f"Each machine needs an address in {', '.join(subnets)}; or use /join there.", "bad-argument"
         )
@@ -71,7 +72,11 @@ def add(invocation: Invocation, session: Session) -> Screen:
 
 def _subnets(session: Session) -> tuple[str, ...]:
     networks = [each for each in session.call("Network", "status") if each["address"]]
-    return tuple(str(ipaddress.ip_network(f"{each['address']}/{each['mask']}")) for each in networks)
+    # Nodes of earlier releases report only one subnet for each network.
+    return tuple(
+        SUBNET_SEPARATOR.join(each.get("subnets") or [str(ipaddress.ip_network(f"{each['address']}/{each['mask']}"))])
+        for each in networks
+    )
 
 
 def _validated(invocation: Invocation, session: Session, cluster: str, subnets: tuple[str, ...] = ()) -> Survey:

@@ -11,6 +11,7 @@ changes, which are made atomically.
 from __future__ import annotations
 
 import ipaddress
+import itertools
 import re
 import secrets
 import tomllib
@@ -19,6 +20,7 @@ from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
+from clussvc.model.resources.dependency_expression import format_expression
 from cluster_cli.grammar.syntax import split_list
 from cluster_cli.session import CommandFailed
 
@@ -40,7 +42,7 @@ class TemplateValue:
     default: str | None = None
     """The default; None if the value is required."""
     kind: str = "text"
-    """``text``; ``address``: an address with a prefix length; ``secret``: generated if it is not given."""
+    """``text``; ``address``: addresses with prefix lengths; ``secret``: generated if it is not given."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,6 +74,17 @@ class TemplateGroup:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class _Planned:
+    """A resource to be created, with the values for its placeholders."""
+
+    name: str
+    part: TemplateResource
+    known: Mapping[str, str]
+    one_of: str = ""
+    """The template value with several addresses, if the resource stands for one of them."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Template:
     """A parsed template file."""
 
@@ -97,19 +110,46 @@ class Template:
             groups += [("Group", "create", name, None)] if name != group else []
             groups.append(("Group", "set_properties", name, common, []))
             wanted += [("Group", "online", name, None)] if more.online else []
-        parts = [part for part in self.resources if not part.when or known[part.when]]
-        names = {_substituted(part.name, known) for part in parts}
+        parts = [one for part in self.resources for one in self._expanded(part, known)]
         created: list[tuple[Any, ...]] = []
+        for one in parts:
+            private = [_assigned(each, _substituted(str(text), one.known)) for each, text in one.part.private.items()]
+            common = [_assigned(each, _substituted(str(text), one.known)) for each, text in one.part.common.items()]
+            group_name = _substituted(one.part.group, known)
+            created.append(("Resource", "create", one.name, one.part.type, group_name, False, common, private))
+        return groups + created + self._dependencies(parts, known) + wanted
+
+    def _expanded(self, part: TemplateResource, known: Mapping[str, str]) -> Iterator[_Planned]:
+        """Yield the resources to create from one entry: none, one, or a numbered one for each of several addresses."""
+        name, (value, _, family) = _substituted(part.name, known), part.when.rpartition(".")
+        is_address = family in ("ipv4", "ipv6") and value in self.values and self.values[value].kind == "address"
+        addresses = _addresses_in(known[value]) if is_address else []
+        if addresses[1:]:
+            for number, text in enumerate(addresses, 1):
+                if (own := {**known, **_address_values(value, text)})[part.when]:
+                    yield _Planned(name=f"{name} {number}", part=part, known=own, one_of=value)
+        elif not part.when or known[part.when]:
+            yield _Planned(name=name, part=part, known=known)
+
+    def _dependencies(self, parts: list[_Planned], known: Mapping[str, str]) -> list[tuple[Any, ...]]:
+        """Return the changes that link the resources. Of several addresses, a dependent needs any one."""
         links: list[tuple[Any, ...]] = []
-        for part in parts:
-            name = _substituted(part.name, known)
-            private = [_assigned(each, _substituted(str(text), known)) for each, text in part.private.items()]
-            common = [_assigned(each, _substituted(str(text), known)) for each, text in part.common.items()]
-            group_name = _substituted(part.group, known)
-            created.append(("Resource", "create", name, part.type, group_name, False, common, private))
-            needs = (_substituted(each, known) for each in part.needs)
-            links += [("Resource", "add_dependency", name, each) for each in needs if each in names]
-        return groups + created + links + wanted
+        unused = {each.name: each.one_of for each in parts if each.one_of}
+        for one in parts:
+            needs = (_substituted(each, known) for each in one.part.needs)
+            below = [each for need in needs for each in parts if _substituted(each.part.name, known) == need]
+            links += [("Resource", "add_dependency", one.name, each.name) for each in below]
+            choices = [[each.name for each in below if each.one_of == value] for value in self.values]
+            choices = [names for names in choices if names[1:]]
+            if choices:
+                expression = format_expression(itertools.product(*choices))
+                links.append(("Resource", "set_alternatives", one.name, expression))
+                unused = {name: value for name, value in unused.items() if all(name not in each for each in choices)}
+        for value in unused.values():
+            remedy = "Add name=, or give" if value == "address" and "name" in self.values else "Give"
+            problem = f"{value}= has several addresses, but no resource of the group depends on them"
+            raise CommandFailed(87, f"Template {self.name}: {problem}. {remedy} only one.", "bad-argument")
+        return links
 
     def _complete(self, group: str, given: Mapping[str, str]) -> dict[str, str]:
         """Return all values, with defaults and derived values filled in."""
@@ -218,21 +258,36 @@ def _check(template: Template) -> None:
     for part in template.resources:
         texts = (part.name, part.group, *part.needs, *map(str, part.private.values()), f"{{{part.when or 'group'}}}")
         for found in _PLACEHOLDER.findall(" ".join(texts)):
-            if found not in known:
+            if not known.issuperset(found.split("|")):
                 raise ValueError(f"{part.name!r} uses the undeclared value {found!r}")
 
 
-_PLACEHOLDER: Final = re.compile(r"\{([\w.]+)\}")
+_PLACEHOLDER: Final = re.compile(r"\{([\w.]+(?:\|[\w.]+)*)\}")
 
 
 def _substituted(text: str, known: Mapping[str, str]) -> str:
-    return _PLACEHOLDER.sub(lambda found: known.get(found[1], found[0]), text)
+    """Replace the placeholders. ``{a|b}`` stands for the first of these values that is not empty."""
+
+    def value_of(found: re.Match[str]) -> str:
+        return next(filter(None, (known.get(name, found[0]) for name in found[1].split("|"))), "")
+
+    return _PLACEHOLDER.sub(value_of, text)
+
+
+def _addresses_in(text: str) -> list[str]:
+    return [each.strip() for each in text.split(",")] if text else []
 
 
 def _address_values(name: str, text: str) -> dict[str, str]:
-    """Return the values derived from an address: host, prefix length, IPv4 and IPv6. All are empty for no address."""
-    if not text:
-        return {f"{name}.{part}": "" for part in ("host", "prefix", "ipv4", "ipv6")} | {f"{name}.given": "0"}
+    """Return the values derived from an address: host, prefix length, IPv4 and IPv6. These are empty for no address and
+    for several.
+    """
+    if len(addresses := _addresses_in(text)) != 1:
+        hosts = {_address_values(name, each or "/")[f"{name}.host"] for each in addresses}
+        if len(hosts) < len(addresses):
+            raise ValueError("an address is given twice")
+        blank = {f"{name}.{part}": "" for part in ("host", "prefix", "ipv4", "ipv6")}
+        return blank | {f"{name}.given": "1" if text else "0", f"{name}.none": "" if text else "1"}
     try:
         interface = ipaddress.ip_interface(text)
     except ValueError:
@@ -247,6 +302,7 @@ def _address_values(name: str, text: str) -> dict[str, str]:
         f"{name}.ipv4": ipv4,
         f"{name}.ipv6": ipv6,
         f"{name}.given": "1",
+        f"{name}.none": "",
     }
 
 

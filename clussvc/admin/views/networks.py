@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from clussvc.admin.views.dto import Plain
-from clussvc.membership.connectivity import failure_reason, interface_states, network_state, reported_interface
+from clussvc.membership.connectivity import failure_reason, interface_states, network_state, reported_interface, subnets
 from clussvc.model.config import Config, Network, Node
 from clussvc.model.states import InterfaceState
 
@@ -24,6 +24,7 @@ def network_of(config: Config, network: Network) -> Plain:
         "priority": network.priority,
         "address": network.address,
         "mask": network.mask,
+        "subnets": [str(each) for each in sorted(subnets(config, network), key=lambda one: (one.version, one))],
         "ping_targets": list(network.ping_targets),
         "interfaces": len(states),
     }

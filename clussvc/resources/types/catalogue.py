@@ -41,6 +41,7 @@ BUILT_IN: Final[Mapping[str, str]] = {
     "Network Load Balancing": "network.network_load_balancing:NetworkLoadBalancing",
     "Network Name": "network.network_name:NetworkName",
     "NFS Share": "shares.nfs_share:NFSShare",
+    "Node Address": "network.node_address:NodeAddress",
     "Notify Command": "application.notify_command:NotifyCommand",
     "OCF Agent": "ocf.ocf_agent:OcfAgent",
     "PgBouncer Control": "postgresql.pgbouncer.control:PgBouncerControl",

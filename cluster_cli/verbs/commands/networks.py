@@ -29,7 +29,8 @@ def show(call: Call, network: str) -> Screen:
     """Show a network with the interfaces of the nodes."""
     (one,) = call.run("network", network).data
     interfaces = call.run("netinterface", network=network).data
-    facts = tables.facts([("Network", one["name"]), ("State", one["state"])], call.paint)
+    subnets = [("Subnets", ", ".join(one["subnets"]))] if one.get("subnets", [])[1:] else []
+    facts = tables.facts([("Network", one["name"]), ("State", one["state"]), *subnets], call.paint)
     return Screen(
         text="\n".join([*facts, "", call.table("netinterface", interfaces)]), data={**one, "interfaces": interfaces}
     )

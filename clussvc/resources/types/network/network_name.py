@@ -1,9 +1,9 @@
 """Network Name resource type: the host name of a virtual server, optionally published by dynamic DNS.
 
 The programs of the group can use it as their host name, even without a DNS server. If DNS servers are configured, the
-name, its aliases and its services are published there (:mod:`.dns`). The records point to addresses that move with the
-group, so a failover need not change them. They are removed only when an administrator takes the name offline. In all
-other cases the name returns soon, and clients would otherwise cache a negative answer.
+name, its aliases and its services are published there (:mod:`.dns`). The records point to the addresses that are
+online, so a failover changes them only if it leads to another subnet. They are removed only when an administrator takes
+the name offline. In all other cases the name returns soon, and clients would otherwise cache a negative answer.
 
 A slow or unreachable DNS server does not delay the group unless RequireDNS is 1; a thread retries later. The same
 thread verifies the records while the name is online, and publishes them again if they are wrong. It sends no
@@ -84,7 +84,15 @@ class NetworkName(ResourceType):
                 default=1200,
                 minimum=1,
                 maximum=604_800,
-                doc="The time to live of the records, in seconds.",
+                doc="The time to live of the records, in seconds. The default is 20 instead if the name depends on "
+                "alternative addresses or a Node Address.",
+            ),
+            PropertyInfo(
+                name="RegisterAllProvidersIP",
+                kind="D",
+                maximum=1,
+                doc="1: publish all alternative addresses, for clients that try each. 0 or unset: those that are "
+                "online.",
             ),
             PropertyInfo(
                 name="PublishPTRRecords",
@@ -114,7 +122,7 @@ class NetworkName(ResourceType):
         required_dependencies=(ADDRESS_TYPE,),
         resource_class="Network",
         claims=(ExclusiveClaim(kind="name", properties=("Name", "Aliases")),),
-        version=3,
+        version=4,
     )
 
     def __init__(self, resource: Resource) -> None:
@@ -132,6 +140,7 @@ class NetworkName(ResourceType):
         self._reloads: list[queue.SimpleQueue[ClusterError | None]] = []
         """Queues in which reloads wait for the outcome of the next publication."""
         self._thread: threading.Thread | None = None
+        self._noted_addresses: tuple[str, ...] = ()
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
@@ -150,7 +159,7 @@ class NetworkName(ResourceType):
 
     def online(self) -> None:
         """Start publishing. Wait for the result if RequireDNS is set, and otherwise only briefly."""
-        self._names = self._configured_names()
+        self._names, self._noted_addresses = self._configured_names(), self._addresses()
         name = self._names[0]
         if len(name) > NETBIOS_MAX:
             self.resource.log_warning(
@@ -218,7 +227,13 @@ class NetworkName(ResourceType):
         self._wake.set()
 
     def looks_alive(self) -> bool:
-        """Return whether the name is online. It cannot fail independently of its address."""
+        """Return whether the name is online. It cannot fail independently of its address.
+
+        If an alternative address has started or stopped, the records are corrected.
+        """
+        if (addresses := self._addresses()) != self._noted_addresses:
+            self._noted_addresses = addresses
+            self._wake.set()
         return self._online
 
     is_alive = looks_alive
@@ -324,7 +339,7 @@ class NetworkName(ResourceType):
 
     def _server(self, names: tuple[str, str] | None = None) -> VirtualServer:
         name, suffix = names or self._names
-        addresses = tuple(str(each.Address) for each in self.resource.providers(ADDRESS_TYPE))
+        addresses = self._addresses()
         reverse = addresses if self.resource.properties.get("PublishPTRRecords") == 1 else ()
         return VirtualServer(
             identity=self.resource.id,
@@ -333,6 +348,11 @@ class NetworkName(ResourceType):
             addresses=addresses,
             extras=(*reverse, *self._texts("Aliases"), *self._texts("Services")),
         )
+
+    def _addresses(self) -> tuple[str, ...]:
+        """Return the addresses to publish. When the last one has failed, they stay until the name is stopped."""
+        found = self.resource.current_providers(ADDRESS_TYPE) or self.resource.providers(ADDRESS_TYPE)
+        return tuple(str(each.Address) for each in found)
 
     def _texts(self, name: str) -> tuple[str, ...]:
         found = self.resource.properties.get(name) or ()

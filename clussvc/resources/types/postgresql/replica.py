@@ -92,7 +92,11 @@ class PostgreSQLReplica(ResourceType):
                 required=True,
                 doc="A directory on every node, for this database alone. The data are in its subdirectory data.",
             ),
-            PropertyInfo(name="LeaderAddress", kind="S", required=True, doc="The virtual address of the primary."),
+            PropertyInfo(
+                name="LeaderAddress",
+                kind="S",
+                doc="The floating address of the primary. If empty, replicas connect to the address of its node.",
+            ),
             PropertyInfo(
                 name="Password",
                 kind="S",
@@ -147,7 +151,7 @@ class PostgreSQLReplica(ResourceType):
             *(each for worker in WORKERS for each in worker.properties),
         ),
         claims=(ExclusiveClaim(kind="port", properties=("Port",), everywhere=True),),
-        version=4,
+        version=5,
     )
     processes_only: ClassVar[bool] = True
     suspension_limits: ClassVar[str] = "Not while it is being restarted, rewound or replaced by a base backup."

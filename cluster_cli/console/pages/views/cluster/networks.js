@@ -61,14 +61,16 @@ function interfaceRow({ node, state, address, adapter, because, does_not_hear: u
 }
 
 function networkCard(network, { interfaces, priorities, properties }, isCurrent) {
-  const { name, address, mask, role, ping_targets: targets } = network;
+  const { name, address, mask, subnets = [], role, ping_targets: targets } = network;
   const rank = priorities.indexOf(name) + 1;
   const description = properties.find((each) => each.object === name && each.name === "Description")?.value;
   const rows = interfaces.filter((each) => each.network === name).map((each) => interfaceRow(each, isCurrent));
   const title = h("span.titled", h("bdi", name), badge(isCurrent ? network.state : "Unknown"));
   const summary = facts([
     ["Role", ROLES[role]],
-    ["Subnet", address ? [h("span.mono", address), none(` mask ${mask}`)] : none("Not reported")],
+    subnets.length > 1
+      ? ["Subnets", h("span.mono", subnets.join(", "))]
+      : ["Subnet", address ? [h("span.mono", address), none(` mask ${mask}`)] : none("Not reported")],
     rank > 0 && priorities.length > 1 && ["Priority", `${rank} of ${priorities.length}`],
     ["Ping targets", targets.length ? joined(targets.map((each) => h("span.mono", each))) : none()],
     description && ["Description", h("bdi", description)],
