@@ -12,11 +12,11 @@ from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
 CANNOT_CHECK: Final = "cannot-check"
 """The error code of a checker that could not judge the values. They are accepted with a note."""
 INTERFACE_PROPERTIES: Final[Mapping[str, tuple[str, ...]]] = {
-    "IP Address": ("Network",),
-    "IPv6 Address": ("Network",),
+    "IP Address": ("Network", "Provider"),
+    "IPv6 Address": ("Network", "Provider"),
     "Network Load Balancing": ("Interface", "HostInterfaces"),
 }
-"""The types whose checkers look for a network interface, so that each node has its own answer."""
+"""The types whose checkers look for a network interface or call a cloud API, so each node has its own answer."""
 _REMARK_PREFIX: Final = "clussvc-remark:"
 
 

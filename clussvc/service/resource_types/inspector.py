@@ -20,6 +20,7 @@ from clussvc import codec
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.config_check import INTERFACE_PROPERTIES
 from clussvc.model.resources.probes import Activity, Evidence, ResourceProbe
 from clussvc.model.resources.resource_type import TypeDeclaration
 from clussvc.resources.sdk.probing import LIMIT_S as PROBE_LIMIT_S
@@ -32,6 +33,8 @@ REPLY_TIMEOUT_S: Final = 10.0
 """Timeout of one request, which covers starting the interpreter, importing a package and running a check."""
 READY_TIMEOUT_S: Final = 2.0
 """Timeout of a type's readiness check. A type that exceeds it is not called for its remaining resources."""
+CLOUD_READY_TIMEOUT_S: Final = 12.0
+"""Timeout of the readiness check of an address that a cloud API moves."""
 BATCH_SIZE: Final = 50
 """Maximum number of resources per request."""
 IDLE_S: Final = 30.0
@@ -127,14 +130,24 @@ class TypeInspector:
 
         Raises ClusterError(``type-stuck``).
         """
+        # These get a request each, so that a slow API does not make the other addresses count as not ready.
+        cloud = {
+            at: self._ready([(name, values)], CLOUD_READY_TIMEOUT_S)[0]
+            for at, (name, values) in enumerate(questions)
+            if name in INTERFACE_PROPERTIES and values.get("Provider")
+        }
+        others = iter(self._ready([each for at, each in enumerate(questions) if at not in cloud], READY_TIMEOUT_S))
+        return [cloud[at] if at in cloud else next(others) for at in range(len(questions))]
+
+    def _ready(
+        self, questions: Sequence[tuple[str, Mapping[str, PropertyValue]]], timeout_s: float
+    ) -> list[Sequence[str]]:
         found: list[Sequence[str]] = []
         for at in range(0, len(questions), BATCH_SIZE):
             some = [[name, codec.to_plain(dict(values))] for name, values in questions[at : at + BATCH_SIZE]]
-            limit_s = REPLY_TIMEOUT_S + READY_TIMEOUT_S * len({name for name, _ in some})
+            limit_s = REPLY_TIMEOUT_S + timeout_s * len({name for name, _ in some})
             with self._lock:
-                found += self._request({"ask": "ready", "resources": some, "limit_s": READY_TIMEOUT_S}, limit_s)[
-                    "problems"
-                ]
+                found += self._request({"ask": "ready", "resources": some, "limit_s": timeout_s}, limit_s)["problems"]
         return found
 
     def validate(

@@ -23,7 +23,8 @@ would look on the local segment for hosts that are behind its routers. With a lo
 neighbours would use the address as their source, and break when it moves.
 
 A host prefix (/32 or /128) is the exception: it adds no route, so it is used as configured and on any node. If routers
-deliver it, there is no segment on which to check or announce it.
+deliver it, there is no segment on which to check or announce it. With the property Provider, a cloud API
+directs it to this node (:mod:`.cloud.keeper`).
 """
 
 from __future__ import annotations
@@ -45,9 +46,12 @@ from clussvc.linux.net.rtnetlink import Address, Link
 from clussvc.model.errors import ClusterError
 from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.resources.cloud.settings import cloud_settings
 from clussvc.resources.type_info import PropertyInfo
 from clussvc.resources.types.base import STILL_RUNNING, Resource, ResourceType, text_property
 from clussvc.resources.types.config_check import Trial
+from clussvc.resources.types.network.cloud.keeper import AddressKeeper
+from clussvc.resources.types.network.cloud.providers import change_problems
 from clussvc.resources.types.network.interface_check import missing_interface
 
 DUPLICATE_PAUSE_S: Final = 0.1
@@ -114,6 +118,7 @@ class AddressType(ResourceType):
         """The address that a suspension has removed."""
         self._link: Link | None = None
         self._announcer: Announcer | None = None
+        self._keeper: AddressKeeper | None = None
         self._changes: socket.socket | None = None
         self._lock = threading.Lock()
         self._stopping = threading.Event()
@@ -152,8 +157,11 @@ class AddressType(ResourceType):
 
     @classmethod
     def check_config(cls, values: Mapping[str, PropertyValue], trial: Trial) -> Sequence[str]:
-        """Check that this node has the named interface or, for a running resource, one in the address's subnet."""
-        return missing_interface(trial, ("Network", "Address"), lambda: cls.ready(values))
+        """Check that this node has the named interface or, for a running resource, one in the address's subnet, and
+        that a cloud provider could move the address here.
+        """
+        missing = missing_interface(trial, ("Network", "Address"), lambda: cls.ready({**values, "Provider": ""}))
+        return missing or change_problems(values, trial.changed)
 
     def find_running(self) -> str:
         """Report an interface of this node that has the address."""
@@ -184,6 +192,10 @@ class AddressType(ResourceType):
         self.wait_until_usable()
         if self._announcer is not None:
             self._announcer.announce()
+        settings = cloud_settings({name: self.resource.properties[name] for name in self.resource.properties})
+        if settings.provider:
+            keeper = self._keeper = AddressKeeper(self.resource, settings)
+            keeper.take()
 
     def offline(self) -> None:
         """Remove the address."""
@@ -241,6 +253,7 @@ class AddressType(ResourceType):
     def close(self) -> None:
         """Stop watching the interface, in case neither ``offline`` nor ``terminate`` was called."""
         self._stop_watching()
+        self._stop_keeper()
 
     def looks_alive(self) -> bool:
         """Return whether the address is present and the link is up."""
@@ -266,6 +279,8 @@ class AddressType(ResourceType):
 
     def network_healed(self) -> None:
         """Announce the address again, several times, for hosts that were unreachable before."""
+        if (keeper := self._keeper) is not None:
+            keeper.check_soon()
         claim = self._announcer
         if claim is not None:
             # A link that goes down meanwhile is reported by the kernel's event.
@@ -354,7 +369,13 @@ class AddressType(ResourceType):
         if self._announcer is not None:
             self._announcer.end()
 
+    def _stop_keeper(self) -> None:
+        keeper, self._keeper = self._keeper, None
+        if keeper is not None:
+            keeper.stop()
+
     def _remove(self) -> None:
+        self._stop_keeper()
         self._stop_activity()
         with self._lock:
             self._stop_activity()  # A resume may have held the lock.

@@ -20,9 +20,11 @@ from clussvc.linux.net.interface_choice import InterfaceChoice
 from clussvc.linux.net.ipv4_claim import Ipv4Claim
 from clussvc.linux.net.rtnetlink import Link
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.cloud.settings import CLOUD_PROPERTIES, check_cloud_settings
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, text_property
 from clussvc.resources.types.network.address_base import CLAIMS, DUPLICATE_CHECK, NETWORK, AddressType, Announcer
+from clussvc.resources.types.network.cloud.providers import provider_problems
 from clussvc.resources.types.network.duplicate_check import CheckDuration
 from clussvc.resources.value_rules import check_ip_address, prefix_length
 
@@ -43,6 +45,7 @@ class IPAddress(AddressType):
             ),
             NETWORK,
             DUPLICATE_CHECK,
+            *CLOUD_PROPERTIES,
         ),
         resource_class="Network",
         claims=CLAIMS,
@@ -57,16 +60,16 @@ class IPAddress(AddressType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that the node has a working interface for the address."""
+        """Check that the node has a working interface for the address, and that its cloud provider could move it."""
         configured_prefix = prefix_length(str(values.get("SubnetMask") or ""))
         address = ipaddress.IPv4Address(str(values.get("Address") or "").strip())
         find_interface(address, str(values.get("Network") or "").strip(), configured_prefix or 32)
-        return ()
+        return provider_problems(values)
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
         """Check that the address and mask describe a host address."""
-        return check_ip_address(values)
+        return check_ip_address(values) or check_cloud_settings(values, prefix_length(str(values.get("SubnetMask"))))
 
     def configured_address(self) -> tuple[ipaddress.IPv4Address, int]:
         """Return the configured address and the prefix length of SubnetMask."""

@@ -21,9 +21,11 @@ from clussvc.linux.net.expiring_address import find_interface
 from clussvc.linux.net.interface_choice import InterfaceChoice
 from clussvc.linux.net.rtnetlink import NO_DUPLICATE_CHECK, NO_ROUTE, OPTIMISTIC, Link
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.resources.cloud.settings import CLOUD_PROPERTIES, check_cloud_settings
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
 from clussvc.resources.types.base import Resource, text_property
 from clussvc.resources.types.network.address_base import CLAIMS, DUPLICATE_CHECK, NETWORK, AddressType, Announcer
+from clussvc.resources.types.network.cloud.providers import provider_problems
 from clussvc.resources.types.network.duplicate_check import CheckDuration
 from clussvc.resources.value_rules import check_ipv6_address
 
@@ -46,6 +48,7 @@ class IPv6Address(AddressType):
             ),
             NETWORK,
             DUPLICATE_CHECK,
+            *CLOUD_PROPERTIES,
         ),
         resource_class="Network",
         claims=CLAIMS,
@@ -58,15 +61,15 @@ class IPv6Address(AddressType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that the node has a working interface for the address."""
+        """Check that the node has a working interface for the address, and that its cloud provider could move it."""
         address = ipaddress.IPv6Address(str(values.get("Address") or "").strip())
         find_interface(address, str(values.get("Network") or "").strip(), int(str(values.get("PrefixLength") or 64)))
-        return ()
+        return provider_problems(values)
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:
         """Check that the address is a host address."""
-        return check_ipv6_address(values)
+        return check_ipv6_address(values) or check_cloud_settings(values, int(str(values.get("PrefixLength") or 64)))
 
     def configured_address(self) -> tuple[ipaddress.IPv6Address, int]:
         """Return the configured address and prefix length."""
