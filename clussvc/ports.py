@@ -242,6 +242,9 @@ class AgentParameters(Protocol):
     def actions(self) -> frozenset[str]: ...
 
     @property
+    def leaves_running(self) -> bool: ...
+
+    @property
     def machine_parameter(self) -> str: ...
 
     @property

@@ -22,6 +22,11 @@ MANUAL_TIMEOUT_MS: Final = 40_000
 """Timeout per device while a client waits for the answer. The client gives up after 60 s."""
 VALIDATION_TIMEOUT_MS: Final = 10_000
 """Timeout for an agent to validate its parameters."""
+USUAL_POWER_TIMEOUT_S: Final = 20
+"""The default of the agents' parameter ``power_timeout``, which the default Timeout of a device matches."""
+LOGIN_MARGIN_S: Final = 30
+"""The time that a slower agent gets beyond its ``power_timeout``, to start and to log in."""
+TIMEOUT_MS_MAX: Final = 600_000
 POLL_INTERVAL_S: Final = 0.05
 RESERVED: Final = ("action",)
 """Parameters that the cluster supplies itself; ``apply`` refuses them with an explanation."""
@@ -136,6 +141,15 @@ def check_verification(known: AgentParameters, device: FenceDevice, verify: bool
         "can only reset, not power off" if "off" not in known.actions else "cannot report whether a machine is off"
     )
     return bad_property(owner, "Verify", f"{device.agent} {limitation}; set /prop Verify=0 to trust its exit code")
+
+
+def slow_timeout_ms(known: AgentParameters, given: Mapping[str, PropertyValue | None]) -> int | None:
+    """Return a Timeout for an agent that waits longer than usual for the power to go off, as cloud agents do."""
+    declared = next((each.default for each in known.help if each.name == "power_timeout"), "")
+    text = str(given.get("power_timeout") or declared)
+    if not (text.isascii() and text.isdecimal() and len(text) < 10) or int(text) <= USUAL_POWER_TIMEOUT_S:
+        return None
+    return min((int(text) + LOGIN_MARGIN_S) * 1_000, TIMEOUT_MS_MAX)
 
 
 def level_notes(config: Config, device: FenceDevice) -> list[str]:

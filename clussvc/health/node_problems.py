@@ -7,6 +7,7 @@ from functools import partial
 
 from clussvc.health.model import Health, Problem, Situation, command
 from clussvc.health.observed import is_current, silent_since_ms, unreachable_nodes, was_stopped
+from clussvc.health.two_nodes import lost_peer, survivor_advice
 from clussvc.membership.connectivity import failure_reason, interface_states, no_problems_reported
 from clussvc.model.config import Node
 from clussvc.model.maintenance_mode import maintenance_target
@@ -19,6 +20,19 @@ from clussvc.model.states import InterfaceState, NodePhase
 def quorum_problems(situation: Situation) -> Iterator[Problem]:
     """Report that the answering node is not a member with quorum, or is about to lose quorum."""
     config, view = situation.config, situation.view
+    peer = lost_peer(config, view)
+    if is_current(view) and view.tie and peer is not None:
+        yield Problem(
+            kind="cluster",
+            object=config.name,
+            node=config.node_name(view.node),
+            since_ms=silent_since_ms(view, peer.id, situation.now_ms),
+            code="quorum-tie",
+            health=Health.DEGRADED,
+            summary=f"{config.node_name(view.node)} keeps its groups running, but can change nothing",
+            cause=masked_text(view.tie),
+            next_step=survivor_advice(config, view, peer),
+        )
     if is_current(view):
         yield from _expiring_quorum(situation)
         return
@@ -48,9 +62,10 @@ def quorum_problems(situation: Situation) -> Iterator[Problem]:
                 f"it has {view.votes_held} of {view.votes_needed} required votes",
                 *_describe_missing(situation, missing),
                 *([masked_text(device)] if device else []),
+                *([masked_text(view.tie)] if view.tie else []),
             ]
         ),
-        next_step=_restore_quorum(missing),
+        next_step=survivor_advice(config, view, peer) if peer and not was_stopped(peer) else _restore_quorum(missing),
     )
 
 
@@ -64,7 +79,7 @@ def _expiring_quorum(situation: Situation) -> Iterator[Problem]:
         if peer.lease_ms > 0 and not peer.released
     ]
     # With a witness or dynamic votes, the lease may yet be replaced or become unnecessary.
-    if config.quorum.on_disk or config.dynamic_votes or view.witness_problem is not None:
+    if config.quorum.on_disk or config.dynamic_votes or config.has_arbiter or view.witness_problem is not None:
         return
     if not stopped or (votes := view.votes_held - len(stopped)) >= view.votes_needed:
         return

@@ -352,7 +352,7 @@ def _dynamic_change(config: Config, candidates: list[NodeId], coordinator: NodeI
     for voter in stopping:
         if len(voters) > 1 and not down_voters_needed(config, voter):
             return SetVoter(node=voter.id, voter=False, voters_version=version)
-    even_allowed = config.witness.configured
+    even_allowed = config.has_arbiter
     if candidates and (even_allowed or len(voters) % 2 == 0 or len(candidates) > 1):
         return SetVoter(node=candidates[0], voter=True, voters_version=version)
     if even_allowed or not all(voter.up for voter in voters):

@@ -141,7 +141,7 @@ def _is_reachable(
 
 def _is_plain_majority(config: Config, log_members: frozenset[NodeId]) -> bool:
     """Return whether the log's members are exactly the nodes, all of which vote and stay, without a tie-breaker."""
-    if config.dynamic_votes or config.witness.configured or config.nodes.keys() != log_members:
+    if config.dynamic_votes or config.has_arbiter or config.nodes.keys() != log_members:
         return False
     return all(each.voter and each.weight and not each.evicting for each in config.nodes.values())
 
@@ -181,7 +181,7 @@ def _while_open(state: _Situation, decision: WitnessDecision | None) -> VoteStep
     wanted = witness_voter(config.witness.opened)
     if decision is not None and decision.version == config.witness.opened:
         return VoteStep(update=DropVote(node=decision.dropped, voters_version=version))
-    if state.change_pending:
+    if state.change_pending or not config.has_arbiter:
         return VoteStep(update=CloseWitness(voters_version=version))
     if state.virtual_voter is not None and state.virtual_voter != wanted:
         return _remove_virtual_voter(state, decision)
@@ -196,7 +196,7 @@ def _while_closed(state: _Situation, decision: WitnessDecision | None) -> VoteSt
     config, virtual_voter = state.config, state.virtual_voter
     if virtual_voter is None:
         return _without_tie_breaker(state)
-    if version_of(virtual_voter) == config.voters_version and config.witness.configured:
+    if version_of(virtual_voter) == config.voters_version and config.has_arbiter:
         if state.change_pending or state.nodes != config.voters:
             return VoteStep(update=state.change, remove_log_members=(virtual_voter,))
         opened = OpenWitness(voters_version=config.voters_version) if state.settled else None
@@ -205,11 +205,11 @@ def _while_closed(state: _Situation, decision: WitnessDecision | None) -> VoteSt
     if dropped is not None and dropped not in state.nodes and state.joiners == (dropped,) and len(state.nodes) % 2:
         return VoteStep(update=state.change, add_log_members=state.joiners)
     waits = not state.joiners and not state.leavers and (state.change is not None or not state.settled)
-    if waits and dropped in config.voters and state.nodes == config.voters and config.witness.configured:
+    if waits and dropped in config.voters and state.nodes == config.voters and config.has_arbiter:
         # Until the witness can be opened for all voters, the log does not count the new node.
         return VoteStep(update=state.change)
     in_force = dropped is not None and dropped not in config.voters and state.nodes == config.voters | {dropped}
-    wanted = config.dynamic_votes or config.witness.configured
+    wanted = config.dynamic_votes or config.has_arbiter
     if in_force and wanted and not state.joiners and not set(state.leavers) - {dropped}:
         # This is the target state. The dropped node leaves the log when it is down.
         return VoteStep(update=state.change, remove_log_members=state.leavers)
@@ -235,7 +235,7 @@ def _remove_virtual_voter(state: _Situation, decision: WitnessDecision | None) -
 
 def _without_tie_breaker(state: _Situation) -> VoteStep:
     config = state.config
-    ties = config.dynamic_votes or config.witness.configured
+    ties = config.dynamic_votes or config.has_arbiter
     if ties and len(state.joiners) == 1 and not state.leavers and len(state.nodes) % 2:
         # Add the node with its vote dropped, so that the others can continue if it is lost again.
         return VoteStep(update=state.change, add_log_members=(dropped_vote_voter(state.joiners[0]),))
@@ -243,7 +243,7 @@ def _without_tie_breaker(state: _Situation) -> VoteStep:
         return VoteStep(update=state.change, add_log_members=state.joiners, remove_log_members=state.leavers)
     if not state.settled or len(state.nodes) % 2:
         return VoteStep()
-    if config.witness.configured and state.nodes == config.voters:
+    if config.has_arbiter and state.nodes == config.voters:
         return VoteStep(add_log_members=(witness_voter(config.voters_version),))
     without_vote = state.nodes - config.voters
     if config.dynamic_votes and len(without_vote) == 1 and config.voters <= state.nodes:

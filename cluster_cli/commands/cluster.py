@@ -225,6 +225,8 @@ def _quorum(invocation: Invocation, session: Session) -> Screen:
             ("Coordinator", data["coordinator"] or "(none known)"),
         ]
         lines += _tie_breakers(data)
+    for warning in data.get("warnings", ()):
+        session.note(f"{warning}.")
     return Screen(text=render.titled("Listing the quorum:", render.key_lines(lines)), data=data)
 
 
@@ -235,6 +237,8 @@ def _tie_breakers(data: Any) -> list[tuple[str, object]]:
         lines.append(("Without a vote", ", ".join(data["without_vote"])))
     if data["dynamic_votes"]:
         lines.append(("Dynamic votes", "on"))
+    if data.get("fencing_tie_breaker"):
+        lines.append(("Fencing", data["fencing_tie_breaker"]))
     if data["witness"]:
         state = "breaks a tie" if data["witness_open"] else "waits"
         if len(data["voters"]) % 2:

@@ -81,7 +81,7 @@ def status(session: Session, name: str | None) -> Screen:
     for node in screen.data:
         for shortcoming in node.get("shortcomings", ()):
             session.note(f"On node {node['name']} {shortcoming}.")
-        for note in node.get("notes", ()):
+        for note in (*node.get("notes", ()), *node.get("quorum_warnings", ())):
             session.note(f"{note}.")
     subject = f"node '{screen.data[0]['name']}'" if name else "all available nodes"
     return Screen(text=render.titled(f"Listing status for {subject}:", [screen.text]), data=screen.data)

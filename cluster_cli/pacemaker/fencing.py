@@ -17,6 +17,7 @@ from cluster_cli.pacemaker.cib import Cib, duration_ms, is_true, score_of, time_
 from cluster_cli.pacemaker.plan import ImportPlan, Stonith
 
 _REQUIRE: Final = "cluster /prop FencingRequired=1"
+_BREAK_TIES: Final = "cluster /prop FencingTieBreaker=1"
 _TIMEOUTS: Final = ("pcmk_off_timeout", "pcmk_reboot_timeout", "pcmk_on_timeout", "pcmk_status_timeout")
 _TRANSLATED: Final = frozenset(
     {"action", "pcmk_off_action", "pcmk_reboot_action", *_TIMEOUTS}
@@ -75,7 +76,7 @@ def leave_devices_out(plan: ImportPlan, reason: str) -> None:
         create = ["fence", name, "/create", f"/node:{device['node']}", f"/agent:{device['agent']}"]
         private = ["/priv", *_assignments(device["private"])] if device["private"] else []
         commands.append(shlex.join(["cluster", *create, "/prop", *_assignments(common), *private]))
-    plan.fence_commands[:] = [*commands, *(each for each in plan.fence_commands if each == _REQUIRE)]
+    plan.fence_commands[:] = [*commands, *(each for each in plan.fence_commands if each in (_REQUIRE, _BREAK_TIES))]
     plan.fence_changes.clear()
     plan.fence_notes.append("The import does not create the fence devices. Replace any SECRET in the commands below.")
     plan.untranslated.append(f"fence devices: {reason}")
@@ -143,7 +144,7 @@ def _translate_properties(cib: Cib, plan: ImportPlan) -> None:
     has_watchdog = is_true(cib.properties.get("have-watchdog"))
     if duration_ms(_property(cib, "watchdog-timeout", "0")) != 0 or has_watchdog:
         plan.untranslated.append(f"SBD's watchdog (have-watchdog, stonith-watchdog-timeout): {_SELF_FENCE}")
-    if time_ms(cib.properties.get("priority-fencing-delay", "0")):
+    if time_ms(cib.properties.get("priority-fencing-delay", "0")) and len(cib.nodes) != 2:
         plan.untranslated.append("priority-fencing-delay: quorum decides which side of a partition survives")
 
 
@@ -166,7 +167,21 @@ def _translate_policy(cib: Cib, plan: ImportPlan, nodes: Sequence[str]) -> None:
         "timeout is. clussvc then kills the service, but it cannot kill one that it adopted from Pacemaker.",
     ]
     if len(nodes) == 2:
-        plan.fence_notes.append("Two nodes need a witness or a quorum disk to fail over, even with fencing.")
+        _translate_two_nodes(cib, plan)
+
+
+def _translate_two_nodes(cib: Cib, plan: ImportPlan) -> None:
+    """Offer the counterpart of Corosync's ``two_node``, which the CIB does not show."""
+    if _REQUIRE not in plan.fence_commands:
+        plan.fence_notes.append("Two nodes need a witness, a quorum disk or FencingTieBreaker=1 to fail over.")
+        return
+    delay_s = min((time_ms(cib.properties.get("priority-fencing-delay", "0")) + 999) // 1_000, 600)
+    plan.fence_commands.append(_BREAK_TIES)
+    plan.fence_notes += [
+        "FencingTieBreaker=1 corresponds to Corosync's two_node: the node that runs the services fences first.",
+        "A witness or a quorum disk is better. If you set one up, leave that command out.",
+        *([f"For the head start of priority-fencing-delay, also set FencingTieDelay={delay_s}."] if delay_s else []),
+    ]
 
 
 def _can_be_fenced(plan: ImportPlan, node: str) -> bool:
@@ -250,7 +265,7 @@ def _obstacle(cib: Cib, device: Stonith, targets: Sequence[str]) -> str:
 def _report_attributes(plan: ImportPlan, device: Stonith) -> None:
     """Report the attributes that are neither translated nor irrelevant."""
     if device.parameters.keys() & _DELAYS:
-        plan.fence_notes.append("Fence delays are left out: only the side with quorum fences, so there is no race.")
+        plan.fence_notes.append("Fence delays are left out: quorum or FencingTieDelay decides who fences first.")
     unknown = [
         name
         for name, text in device.parameters.items()

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from tests.simulation.mutations.quorum_disk import DISK_COPIES, draw_disk_copies
 from tests.simulation.run import (
     CONSTRAINTS,
+    FENCING,
     LOCAL,
     REPLICAS,
     REVERTED,
@@ -49,6 +50,7 @@ def main() -> int:
             "disk-reservations",
             "disk-leases",
             DISK_COPIES,
+            FENCING,
             LOCAL,
             REPLICAS,
             CONSTRAINTS,

@@ -38,6 +38,7 @@ from tests.simulation.faults.steps import (
     draw_quorum_changes,
     draw_steps,
 )
+from tests.simulation.faults.tie_fencing import FENCING_KINDS, choose_fencing
 from tests.simulation.groups import constraints, sites
 from tests.simulation.world import FenceAgent, World
 
@@ -79,6 +80,9 @@ UNAIDED_RECOVERY_MS = 90_000
 TIE_BREAKERS = {"witness": (True, False), "dynamic": (False, True), "witness-dynamic": (True, True)}
 """The ``--log`` values for the Raft log with a witness, with dynamic votes, or with both."""
 
+FENCING = "fencing"
+"""The ``--log`` value for two nodes with the Raft log, whose tie-breaker is fencing."""
+
 REVERTED = "put-back"
 """The ``--log`` value for the Raft log on machines that are reverted to snapshots."""
 
@@ -118,6 +122,7 @@ class Scenario:
     """For each parallel group, its number of resources and its initial MaxInstances."""
     witness: bool = False
     dynamic_votes: bool = False
+    tie_fencing: bool = False
     copies: bool = False
     constraints: bool = False
     layout: sites.Layout | None = None
@@ -154,6 +159,11 @@ def draw_scenario(seed: int, *, nodes: int | None = None, log: str | None = None
         if log == CONSTRAINTS:
             return replace(scenario, steps=tuple(kept), constraints=True, groups=(), parallel=())
         return replace(scenario, steps=tuple(kept), copies=True, durability=list(MODES)[seed % len(MODES)])
+    if log == FENCING:
+        scenario = draw_scenario(seed, nodes=nodes or 2, log="dynamic")
+        more = draw_faults_of(FENCING_KINDS, f"ties of {seed}", until_ms=max(map(_start_ms, scenario.steps)))
+        both = tuple(sorted([*scenario.steps, *more], key=_start_ms))
+        return replace(scenario, steps=both, tie_fencing=True, fence_devices=False, dynamic_votes=seed % 4 == 3)
     nodes = 1 if log == LOCAL else nodes
     rng = random.Random(seed)
     drawn_nodes = rng.choices([1, 2, 3, 4, 5, 6, 7, 8, 9], [4, 12, 64, 8, 9, 1, 1, 0.5, 0.5])[0]
@@ -244,7 +254,11 @@ def run_scenario(scenario: Scenario) -> RunResult:
         compaction_entries=scenario.compaction_entries,
         fencing=True,
         restarts=True,
-        newest=scenario.copies or scenario.constraints or scenario.timing.adaptive or scenario.layout is not None,
+        newest=scenario.tie_fencing
+        or scenario.copies
+        or scenario.constraints
+        or scenario.timing.adaptive
+        or scenario.layout is not None,
     ) as world:
         result = RunResult(scenario=scenario)
         try:
@@ -304,6 +318,8 @@ class _ScenarioRunner:
             assert world.do(SetClusterProperties(common={"DynamicVotes": 1})) is None
         if self._scenario.witness:
             world.choose_witness(limit_ms=60_000 * self._factor)
+        if self._scenario.tie_fencing:
+            choose_fencing(world, delay_s=1, limit_ms=60_000 * self._factor)
         if self._scenario.timing.adaptive:
             self._choose_quiet_period()
         if self._scenario.layout is not None:

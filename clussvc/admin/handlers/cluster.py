@@ -11,6 +11,7 @@ from clussvc import __version__
 from clussvc.admin.checks import quorum_checks, witness_choice
 from clussvc.admin.checks.names import resolve_name
 from clussvc.admin.checks.targets import Checked, check_all
+from clussvc.admin.checks.tie_fencing import power_refusal
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.handlers.properties import private_changes_of, private_rows
 from clussvc.admin.handlers.waiting import wait_for_operation
@@ -47,6 +48,7 @@ from clussvc.groups.reporting.what_if import (
 )
 from clussvc.health.overview import overview
 from clussvc.health.tolerance import tolerance
+from clussvc.health.two_nodes import tie_warnings
 from clussvc.membership.fence_levels import requirement_warnings
 from clussvc.membership.timing_advice import advise, recommended_lease_ms
 from clussvc.model import reports
@@ -180,6 +182,9 @@ class ClusterHandler(Handler):
             _check(quorum_checks.timing_refusal(self.access, preview.config.timing))
             if preview.config.fencing_required and "fencingrequired" in map(str.casefold, update.common):
                 self.notes += requirement_warnings(preview.config)
+            if preview.config.fencing_tie_breaker and not self.config.fencing_tie_breaker:
+                _check(power_refusal(self.access, self.config.fence_devices.values()))
+                self.notes += [f"{each}." for each in tie_warnings(preview.config)]
         return update
 
     @change(Role.ADMINISTRATOR)

@@ -8,14 +8,18 @@ from typing import Any
 
 from clussvc.admin import fencing
 from clussvc.admin.checks.names import resolve_name
+from clussvc.admin.checks.tie_fencing import power_refusal
 from clussvc.admin.handlers.base import DeferredUpdate, Handler, Refused, change, query
 from clussvc.admin.handlers.properties import common_rows, private_rows, raise_if_refused
 from clussvc.admin.roles import Role
 from clussvc.admin.values import Assigned, common_changes, private_changes
 from clussvc.admin.views.dto import Plain
 from clussvc.global_update import updates
+from clussvc.global_update.apply.fencing import delete_fence_device, set_fence_device_properties
+from clussvc.global_update.result import Accepted, Result
 from clussvc.global_update.secret_values import wholly_secret
 from clussvc.global_update.updates import Update
+from clussvc.health.two_nodes import tie_warnings
 from clussvc.model import reports
 from clussvc.model.config import FenceDevice
 from clussvc.model.errors import ClusterError
@@ -90,8 +94,13 @@ class FenceHandler(Handler):
         bad = fencing.check_verification(known, blank, verify) or fencing.check_parameters(
             self.access, known, blank, parameters
         )
+        if bad is None and self.config.fencing_tie_breaker:
+            bad = power_refusal(self.access, [blank])
         if bad is not None:
             raise Refused(bad)
+        if "timeout" not in map(str.casefold, changes) and (timeout_ms := fencing.slow_timeout_ms(known, parameters)):
+            changes = {**changes, "Timeout": timeout_ms}
+            self.notes.append(f"Fence device {name} gets Timeout={timeout_ms}, because {agent} may take that long.")
         self.notes += fencing.level_notes(self.config, _with_order(blank, changes))
         return DeferredUpdate(
             lambda identifier: updates.CreateFenceDevice(
@@ -107,7 +116,9 @@ class FenceHandler(Handler):
     @change(Role.ADMINISTRATOR)
     def delete(self, name: str) -> Update:
         """Delete the device."""
-        return updates.DeleteFenceDevice(device=self.device(name).id)
+        update = updates.DeleteFenceDevice(device=self.device(name).id)
+        self._warn_of_tie(delete_fence_device(self.config, update))
+        return update
 
     @change(Role.ADMINISTRATOR)
     def set_properties(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:
@@ -120,7 +131,14 @@ class FenceHandler(Handler):
                 raise Refused(bad)
         if (ordered := _with_order(device, changes)) != device:
             self.notes += fencing.level_notes(self.config, ordered)
-        return updates.SetFenceDeviceProperties(device=device.id, common=changes)
+        update = updates.SetFenceDeviceProperties(device=device.id, common=changes)
+        self._warn_of_tie(set_fence_device_properties(self.config, update))
+        return update
+
+    def _warn_of_tie(self, result: Result) -> None:
+        """Add a note if the change leaves a node that the fencing tie-breaker cannot power off."""
+        if isinstance(result, Accepted):
+            self.notes += [f"{each}." for each in tie_warnings(result.config) if each not in tie_warnings(self.config)]
 
     @change(Role.ADMINISTRATOR)
     def set_private(self, name: str, assigned: list[Assigned], reset: list[str]) -> Update:

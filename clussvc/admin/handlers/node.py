@@ -6,6 +6,7 @@ import time
 
 from clussvc.admin import fencing
 from clussvc.admin.checks.targets import check_others, nodes_to_avoid
+from clussvc.admin.checks.tie_fencing import survivor_refusal
 from clussvc.admin.handlers.base import Handler, Refused, change, query
 from clussvc.admin.handlers.properties import common_rows, private_changes_of, private_rows
 from clussvc.admin.roles import Role
@@ -21,6 +22,7 @@ from clussvc.groups.planning.hosting import Hosting
 from clussvc.groups.planning.placement import choose_target
 from clussvc.groups.reporting.status import is_unused_default_group
 from clussvc.health.constraint_report import capacity_rows
+from clussvc.health.two_nodes import tie_warnings
 from clussvc.model import reports
 from clussvc.model.errors import ClusterError
 from clussvc.model.ids import RequestId
@@ -39,10 +41,12 @@ class NodeHandler(Handler):
         nodes = [self.node(name)] if name else [self.config.nodes[key] for key in sorted(self.config.nodes)]
         own = {"shortcomings": list(self.access.shortcomings())}
         wall_ms = time.time_ns() // 1_000_000
+        ties = {view.node: [view.tie] if view.tie else tie_warnings(self.config)}
         return [
             dto.node_of(node, view)
             | (own if node.id == view.node else {})
             | {"notes": [*fencing.node_notes(self.config, node, wall_ms), *dto.node_problems(node, view)]}
+            | ({"quorum_warnings": ties[node.id]} if ties.get(node.id) else {})
             for node in nodes
         ]
 
@@ -200,7 +204,10 @@ class NodeHandler(Handler):
     @change(Role.ADMINISTRATOR)
     def confirm_down(self, name: str) -> Update:
         """Declare the node down. The caller must have made sure that the machine is off."""
-        return updates.ConfirmNodeDown(node=self.node(name).id)
+        node = self.node(name)
+        if refusal := survivor_refusal(self.config, self.access.view(), node, confirming=True):
+            raise Refused(refusal)
+        return updates.ConfirmNodeDown(node=node.id)
 
     @change(Role.ADMINISTRATOR)
     def fence(self, name: str) -> fencing.Fenced:
@@ -210,6 +217,8 @@ class NodeHandler(Handler):
             raise Refused(
                 reports.bad_argument(f"Node {node.name} cannot fence itself; run the command on another node.")
             )
+        if refusal := survivor_refusal(self.config, self.access.view(), node, confirming=False):
+            raise Refused(refusal)
         if not self.config.fence_devices_of(node.id):
             raise Refused(reports.no_fence_device(node.name))
         if self.in_batch:

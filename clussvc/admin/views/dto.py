@@ -17,6 +17,7 @@ from clussvc.global_update.undo_marks import undone_change
 from clussvc.groups.reporting.status import GroupSummary, detail_of, single_group_summary
 from clussvc.groups.reporting.suspended import SUSPENDED, SUSPENDED_NUMBER
 from clussvc.health.observed import node_state
+from clussvc.health.two_nodes import tie_warnings
 from clussvc.model.aliases import aliases_of
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.errors import ClusterError
@@ -120,6 +121,15 @@ def _quorum_type(quorum: Quorum) -> str:
     return _QUORUM_TYPES[quorum.kind]
 
 
+def _fencing_state(config: Config) -> str:
+    """Return the state of fencing as the tie-breaker; empty if it is turned off."""
+    if not config.fencing_tie_breaker:
+        return ""
+    if config.fencing_breaks_ties and config.witness_open:
+        return "breaks a tie"
+    return "waits for two voters" if config.fencing_breaks_ties and config.has_arbiter else "not in use"
+
+
 def quorum_of(config: Config, view: LiveView) -> Plain:
     """Describe the quorum configuration and the current votes."""
     quorum = config.quorum
@@ -136,7 +146,9 @@ def quorum_of(config: Config, view: LiveView) -> Plain:
         "without_vote": [node.name for node in config.nodes.values() if not node.voter],
         "dynamic_votes": config.dynamic_votes,
         "witness": config.witness.path,
-        "witness_open": config.witness_open,
+        "witness_open": config.witness_open and config.witness.configured,
+        "fencing_tie_breaker": _fencing_state(config),
+        "warnings": [view.tie] if view.tie else tie_warnings(config),
         "witness_trouble": view.witness_problem,
         "asked_node": config.node_name(view.node),
         "votes_needed": view.votes_needed,

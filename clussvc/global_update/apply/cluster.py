@@ -142,6 +142,9 @@ def set_cluster_properties(config: Config, update: SetClusterProperties) -> Resu
         return private
     wanted = replace(config, private=private, **common)  # type: ignore[arg-type]  # the table pairs fields and types
     changed = with_timing_settings(config, wanted, profile_set="timing" in common)
+    if config.witness_open and config.fencing_breaks_ties != changed.fencing_breaks_ties:
+        # Close it, so that it is not open again as soon as the property is set again.
+        changed = replace(changed, voters_version=changed.voters_version + 1)
     timing = changed.timing
     if timing.faster_than(config.timing) and not update.quicker:
         return bad_property(

@@ -13,6 +13,7 @@ from dataclasses import replace
 
 from clussvc.constraints.availability import Availability, availability
 from clussvc.constraints.dependencies import dependents
+from clussvc.global_update.apply.quorum.witness import closed_for_new_process
 from clussvc.global_update.checks.constraints import with_valid_limits
 from clussvc.global_update.result import Accepted, Result, all_offline, event_records, find_node, with_groups, with_node
 from clussvc.global_update.stored_reasons import NODE_REJOINED, REJOINS_TOO_OFTEN
@@ -91,6 +92,7 @@ def node_up(config: Config, update: NodeUp, at_ms: int) -> Result:
         at_ms,
     )
     if update.boot != node.boot:
+        released = closed_for_new_process(released)
         ended = (each for each in released.groups.values() if each.may_resume and each.owner == node.id)
         released = with_groups(released, (replace(each, may_resume=False) for each in ended))
     released = _mark_for_failback(released, admitted)

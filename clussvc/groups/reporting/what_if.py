@@ -40,6 +40,7 @@ from clussvc.groups.planning.planner import plan
 from clussvc.groups.readiness import unready_nodes, unresolved_failures
 from clussvc.groups.reporting.conditional import conditional
 from clussvc.groups.reporting.ideal_owners import owner_updates
+from clussvc.membership.fence_levels import verified_levels
 from clussvc.membership.regroup import next_eviction
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
@@ -487,6 +488,13 @@ def quorum_outlook(config: Config) -> tuple[bool, str]:
     if is_majority([node.id for node in present], voters):
         return True, f"{votes}: the cluster keeps quorum."
     if config.witness_open and 2 * len(present) == len(voters) and present:
+        if config.fencing_breaks_ties:
+            (lost,) = (config.nodes[each] for each in voters - {present[0].id})
+            if lost.stopped:
+                return True, f"{votes}: the cluster keeps quorum, because {lost.name} stops cleanly."
+            if not verified_levels(config, lost.id):
+                return False, f"{votes}; {lost.name} cannot be fenced to break the tie, and every group would stop."
+            return True, f"{votes}: the cluster keeps quorum if {present[0].name} can fence {lost.name}."
         if all(node.quorum_trouble for node in present):
             return False, f"{votes}; {_names(present)} cannot use the witness, and every group would stop."
         return True, f"{votes}: the cluster keeps quorum if this half reaches the witness."

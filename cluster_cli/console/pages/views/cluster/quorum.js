@@ -21,13 +21,21 @@ function dynamicVotes(isOn) {
   });
 }
 
+function fencingTieBreaker(isOn) {
+  const label = `Turn ${isOn ? "off" : "on"} fencing as the tie-breaker`;
+  return entry(label, "edit", label, ["/prop", `FencingTieBreaker=${Number(!isOn)}`], {
+    intro: "One of two nodes then continues alone after it has powered the other off. A witness is the better choice.",
+    label: "Apply",
+  });
+}
+
 function header(health, details) {
   const mode = modeOf(health.quorum.type);
   const actions = may("administrator") && [
     button("Change mode", () => changeMode(mode), { icon: "quorum" }),
     mode === "majority" && details && [
       button("Change witness", () => changeWitness(details.witness), { icon: "edit" }),
-      menu("the quorum", [dynamicVotes(details.dynamic_votes)]),
+      menu("the quorum", [dynamicVotes(details.dynamic_votes), fencingTieBreaker(Boolean(details.fencing_tie_breaker))]),
     ],
   ];
   return pageHeader("Quorum and fencing", { subtitle: MODES[mode][1], actions });
@@ -36,7 +44,7 @@ function header(health, details) {
 // A disk, a witness or dynamic votes can save quorum with fewer votes, so only a plain majority has a simple margin.
 function margin({ held, type, votes, needed }, details) {
   const isPlain = modeOf(type) === "majority" && details && !details.witness && !details.dynamic_votes;
-  return held && isPlain ? votes - needed : null;
+  return held && isPlain && details.fencing_tie_breaker !== "breaks a tie" ? votes - needed : null;
 }
 
 function figures({ cluster, health }, details) {
@@ -69,6 +77,7 @@ function settings(details, { cluster, health }) {
     device && ["Guarded by", reservations ? "Persistent reservations" : `A lease of ${duration(holdMs)}`],
     isMajority && ["Witness", witnessText(details)],
     isMajority && ["Dynamic votes", details.dynamic_votes ? "On" : "Off"],
+    details.fencing_tie_breaker && ["Fencing", capitalized(details.fencing_tie_breaker)],
     ["A node is down after", `${duration(cluster.down_after_ms)} of silence (timing ${cluster.timing_profile})`],
   ]);
 }
