@@ -1,0 +1,31 @@
+"""What the resources of a mirrored disk need to know from the Raft log."""
+
+from __future__ import annotations
+
+from clussvc.global_update.instances import primary_resource_of, replicas_of
+from clussvc.model.config import Config, Resource
+from clussvc.model.resources.mirrors import MIRROR_REPLICA, MIRRORED_DISK
+from clussvc.model.resources.replicas import MirrorView
+from clussvc.model.states import ResourceState
+
+_RUNNING = (ResourceState.ONLINE, ResourceState.ONLINE_PENDING)
+
+
+def mirror_view(config: Config, resource: Resource) -> MirrorView | None:
+    """Return the view for a Mirror Replica that a Mirrored Disk uses, and None for any other resource."""
+    disk = primary_resource_of(config, resource) if resource.type == MIRROR_REPLICA and config.level >= 2 else None
+    if disk is None or disk.type != MIRRORED_DISK:
+        return None
+    owner = config.groups[disk.group].owned if disk.state is ResourceState.ONLINE else None
+    running = (config.groups[each.group].owned for each in replicas_of(config, disk) if each.state in _RUNNING)
+    return MirrorView(
+        in_sync=tuple(map(config.node_name, disk.in_step)),
+        owner="" if owner is None else config.node_name(owner),
+        available=tuple(sorted(config.node_name(each) for each in running if each and config.nodes[each].up)),
+        size_bytes=mirror_size(disk),
+    )
+
+
+def mirror_size(disk: Resource) -> int:
+    """Return the size in bytes that the owner of a Mirrored Disk last reported, or 0."""
+    return max([0, *(each.fitness for each in disk.standings)])

@@ -1,0 +1,268 @@
+"""DRBD's tools: the configuration file of one two-node device, its commands and its metadata.
+
+DRBD 8.4, which is part of Linux, and DRBD 9 differ in a few options and in the arguments of drbdsetup.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import shutil
+import subprocess
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from clussvc.linux.host.distribution import package_hint
+from clussvc.model.errors import ClusterError
+
+RUN_DIRECTORY: Final = Path("/run/clussvc-drbd")
+"""Configuration files are volatile and outside /etc/drbd.d, so that nothing but the cluster starts a device."""
+STATE_DIRECTORY: Final = Path("/var/lib/drbd")
+PROC_FILE: Final = Path("/proc/drbd")
+COMMAND_TIMEOUT_S: Final = 120.0
+PROGRAMS: Final = ("drbdadm", "drbdsetup", "drbdmeta")
+_PEER_IS_OUTDATED: Final = 4
+"""The exit status with which a fence-peer handler lets DRBD go on without its peer."""
+
+
+def run(argv: Sequence[str]) -> tuple[int, str]:
+    """Run a command, and return its status and output. Raises ClusterError: ``program-not-found``, ``command-stuck``."""
+    try:
+        done = subprocess.run(
+            argv,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            check=False,
+            timeout=COMMAND_TIMEOUT_S,
+            env={**os.environ, "LC_ALL": "C"},
+        )
+    except FileNotFoundError as error:
+        raise ClusterError("program-not-found", f"there is no program {argv[0]} on this node") from error
+    except subprocess.TimeoutExpired as error:
+        raise ClusterError("command-stuck", f"{argv[0]} did not finish within {COMMAND_TIMEOUT_S:g} s") from error
+    return done.returncode, done.stdout.decode(errors="replace").strip()
+
+
+def _must(*argv: str) -> str:
+    status, output = run(argv)
+    if status:
+        # drbdadm quotes the command that failed, which may contain the secret.
+        shown = re.sub(r"--shared-secret=\S+", "--shared-secret=***", " ".join(output.split()))
+        raise ClusterError("drbd-failed", f"'{' '.join(argv)}' failed: {shown}")
+    return output
+
+
+def missing_software() -> str:
+    """Return what this node lacks to run DRBD, with the remedy, or an empty string. Loads nothing."""
+    if not all(map(shutil.which, PROGRAMS)):
+        return f"DRBD's tools are not installed: install the package {package_hint('drbd-utils')}"
+    if not PROC_FILE.exists() and (not shutil.which("modprobe") or run(("modprobe", "--dry-run", "drbd"))[0]):
+        return (
+            f"the kernel {os.uname().release} has no module drbd: install the package with that module, or boot a "
+            "kernel that has it"
+        )
+    return ""
+
+
+def load() -> int:
+    """Load the kernel module, and return its major version. Raises ClusterError: ``no-drbd``, ``drbd-failed``."""
+    if problem := missing_software():
+        raise ClusterError("no-drbd", problem)
+    if not PROC_FILE.exists():
+        _must("modprobe", "drbd")
+    found = re.match(r"version: (\d+)", PROC_FILE.read_text())
+    return int(found[1]) if found else 8
+
+
+def _endpoint(address: str, port: int, separator: str) -> str:
+    return f"ipv6{separator}[{address}]:{port}" if ":" in address else f"ipv4{separator}{address}:{port}"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Device:
+    """One DRBD device on this node. Commands raise ClusterError(``drbd-failed``) and the errors of ``run``."""
+
+    port: int
+    """The TCP port, which is also the minor number."""
+    version: int
+    disk: str
+    address: str
+    peer_address: str
+
+    @property
+    def name(self) -> str:
+        """DRBD's name of the resource."""
+        return f"clussvc{self.port}"
+
+    @property
+    def path(self) -> str:
+        """The block device."""
+        return f"/dev/drbd{self.port}"
+
+    @property
+    def _config_file(self) -> Path:
+        return RUN_DIRECTORY / f"{self.name}.conf"
+
+    @property
+    def _permit_file(self) -> Path:
+        return RUN_DIRECTORY / f"{self.name}.alone"
+
+    @property
+    def _own_name(self) -> str:
+        """How drbdsetup names the resource in a change of role."""
+        return self.name if self.version >= 9 else str(self.port)
+
+    @property
+    def _node_id(self) -> int:
+        return int(self.address > self.peer_address)
+
+    def config_text(self, *, host: str, secret: str, timeout_s: int, rate_mb: int, failure_file: Path) -> str:
+        """Return the configuration. The caller has checked that no value needs quoting."""
+        is_9, fencing = self.version >= 9, "fencing resource-and-stonith;"
+
+        def section(name: str, address: str, node_id: int) -> str:
+            return (
+                f'on "{name}" {{ device minor {self.port}; disk "{self.disk}"; meta-disk internal; '
+                f"address {_endpoint(address, self.port, ' ')};{f' node-id {node_id};' if is_9 else ''} }}"
+            )
+
+        return f"""# Written by clussvc, which replaces it at every start.
+global {{ usage-count no; }}
+resource {self.name} {{
+  options {{ on-no-data-accessible io-error; {"auto-promote no;" if is_9 else ""} }}
+  handlers {{
+    fence-peer "test -e {self._permit_file} && exit {_PEER_IS_OUTDATED}; exit 1";
+    local-io-error "touch {failure_file}; sync {failure_file} {failure_file.parent}";
+  }}
+  disk {{
+    on-io-error call-local-io-error; {"" if is_9 else fencing}
+    resync-rate {rate_mb}M; c-max-rate {rate_mb}M; c-min-rate {max(rate_mb * 1024 // 10, 250)}k; c-fill-target 1M;
+  }}
+  net {{
+    protocol C; {fencing if is_9 else ""}
+    cram-hmac-alg sha256; shared-secret "{secret}"; verify-alg sha256;
+    after-sb-0pri disconnect; after-sb-1pri discard-secondary; after-sb-2pri disconnect; rr-conflict disconnect;
+    connect-int 2; ping-int 1; ping-timeout {timeout_s * 10}; timeout {timeout_s * 20}; ko-count 5; max-buffers 8000;
+  }}
+  {section(host, self.address, self._node_id)}
+  {section("clussvc-peer", self.peer_address, 1 - self._node_id)}
+}}
+"""
+
+    def write_config(self, text: str) -> None:
+        """Replace the configuration file. Raises OSError."""
+        RUN_DIRECTORY.mkdir(mode=0o700, exist_ok=True)
+        self._permit_file.unlink(missing_ok=True)
+        draft = self._config_file.with_suffix(".new")
+        draft.touch(mode=0o600)
+        draft.write_text(text)
+        draft.replace(self._config_file)
+
+    def _adm(self, *words: str) -> None:
+        _must("drbdadm", "-c", str(self._config_file), *words, self.name)
+
+    def status(self) -> str:
+        """Return the state in the format of ``drbdsetup events2``. It names no device if that is not configured."""
+        return _must("drbdsetup", "events2", "--now", "--statistics", self.name)
+
+    def watch(self) -> subprocess.Popen[bytes]:
+        """Start a process that prints a line for each change of state."""
+        argv = ("drbdsetup", "events2", self.name)
+        return subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+
+    def attach(self) -> None:
+        """Create the device and attach its disk, without connecting."""
+        self._adm("new-resource")
+        self._adm("new-minor")
+        if self.version >= 9:
+            self._adm("new-peer")
+            self._adm("new-path")
+            self._adm("peer-device-options")
+        self._adm("attach")
+
+    def connect(self, *, as_target: bool = False) -> None:
+        """Start connecting to the peer."""
+        self._adm("connect", *(("--discard-my-data",) if as_target else ()))
+
+    def disconnect(self) -> None:
+        """Drop the link without telling the peer. After a negotiated disconnect, a primary would not hold writes."""
+        ends = [_endpoint(each, self.port, ":") for each in (self.address, self.peer_address)]
+        link = (self.name, str(1 - self._node_id)) if self.version >= 9 else ends
+        # This fails if there is no link. Callers read the state afterwards.
+        run(("drbdsetup", "disconnect", *link, "--force=yes"))
+
+    def promote(self, *, alone: bool, force: bool) -> None:
+        """Become primary. DRBD refuses that without a link, unless ``alone`` is set."""
+        try:
+            if alone:
+                self._permit_file.touch()
+            _must("drbdsetup", "primary", self._own_name, *(("--force=yes",) if force else ()))
+        finally:
+            self._permit_file.unlink(missing_ok=True)
+
+    def demote(self) -> None:
+        """Become secondary."""
+        _must("drbdsetup", "secondary", self._own_name)
+
+    def resume(self) -> None:
+        """Complete the held writes without the peer."""
+        _must("drbdsetup", "resume-io", str(self.port))
+
+    def detach(self) -> None:
+        """Detach the disk at once, as in a crash."""
+        _must("drbdsetup", "detach", str(self.port), "--force=yes")
+
+    def down(self) -> None:
+        """Remove the device."""
+        _must("drbdsetup", "down", self.name)
+
+    def remove_config(self) -> None:
+        """Delete the configuration file, which holds the secret."""
+        self._config_file.unlink(missing_ok=True)
+
+    def apply_options(self) -> None:
+        """Apply the disk options of the configuration file."""
+        self._adm("peer-device-options" if self.version >= 9 else "disk-options")
+
+    def resize(self) -> None:
+        """Grow the device to the size of the smaller disk."""
+        self._adm("resize")
+
+    def verify(self) -> None:
+        """Start comparing the two disks from their beginning."""
+        self._adm("verify", "--start=0")
+
+    def verified_percent(self) -> int | None:
+        """Return the progress of a comparison, if DRBD reports it."""
+        if self.version >= 9:
+            found = re.search(r"done:(\d+)", run(("drbdsetup", "status", self.name))[1])
+        else:
+            found = re.search(rf"^ *{self.port}: cs:Verify.*\n.*\n.*verified: *(\d+)", PROC_FILE.read_text(), re.M)
+        return int(found[1]) if found else None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Metadata:
+    """DRBD's metadata at the end of a disk that is not attached."""
+
+    disk: str
+    minor: int
+    version: int
+
+    def _argv(self, *words: str) -> tuple[str, ...]:
+        layout = "v09" if self.version >= 9 else "v08"
+        return ("drbdmeta", "--force", str(self.minor), layout, self.disk, "internal", *words)
+
+    def follow_growth(self) -> None:
+        """Move the metadata to the new end of a disk that grew while DRBD did not use it."""
+        with contextlib.suppress(ClusterError):
+            run(self._argv("check-resize"))
+
+    def create(self, label: int) -> None:
+        """Write new metadata, in which the disk is blank. ``label`` is the 64-bit number that identifies the disk."""
+        _must(*self._argv("create-md", *(("1",) if self.version >= 9 else ())))
+        _must(*self._argv("write-dev-uuid", f"{label:016X}"))

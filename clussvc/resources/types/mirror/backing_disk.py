@@ -1,0 +1,118 @@
+"""The local disk of a mirror: whether it may be used, and whether it is the one that was in sync.
+
+DRBD's metadata have a 64-bit *label*. Its upper half is the mirror's id, and its lower half tells the disks of one
+mirror apart. The node keeps the label of the disk that was last in sync, and a marker of I/O errors, on its system disk.
+"""
+
+from __future__ import annotations
+
+import os
+import secrets
+import stat
+import struct
+from pathlib import Path
+from typing import Final
+
+from clussvc.linux.storage import drbd
+from clussvc.linux.storage.file_systems import is_write_protected, size_of
+from clussvc.model.resources.mirrors import DISK_BYTES_MIN, format_size, usable_bytes
+from clussvc.model.resources.probes import Activity
+from clussvc.resources.replicas.mirror import Trust
+from clussvc.resources.types.disk.layers import find_use
+
+BLANK_BYTES: Final = 1 << 20
+"""A disk is blank if it has no known signature and begins with this many zeros."""
+_SUPERBLOCK: Final = struct.Struct(">40xQ12xI")
+"""The label and the magic number, in the last whole block of the disk."""
+_MAGIC_NUMBERS: Final = range(0x8374026A, 0x8374026E)
+
+
+def read_label(disk: str) -> int | None:
+    """Return the label, or None if the disk has no DRBD metadata. Raises OSError."""
+    with open(disk, "rb", buffering=0) as file:
+        offset = file.seek(0, os.SEEK_END) // 4096 * 4096 - 4096
+        if offset < 0:
+            return None
+        # DRBD writes past the page cache.
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        label, magic = _SUPERBLOCK.unpack(os.pread(file.fileno(), _SUPERBLOCK.size, offset))
+    return label if magic in _MAGIC_NUMBERS else None
+
+
+def new_label(mirror_id: str) -> int:
+    """Return a label for a new disk of the mirror."""
+    return int(mirror_id, 16) << 32 | secrets.randbits(32)
+
+
+def problem_with(disk: str, mirror_id: str, needed_bytes: int) -> str:
+    """Return why the disk cannot be part of the mirror, with the remedy, or an empty string. Changes nothing.
+
+    ``needed_bytes`` is the size of the mirrored device, or 0 for a new one.
+    """
+    try:
+        if not stat.S_ISBLK(os.stat(disk).st_mode):
+            return f"{disk} is not a block device: name a disk, a partition or a logical volume"
+        if use := find_use(disk):
+            return f"{use.text if isinstance(use, Activity) else use}: choose an unused disk"
+        if is_write_protected(disk):
+            return f"{disk} is write-protected: choose another disk"
+        size = size_of(disk)
+        if size < DISK_BYTES_MIN or usable_bytes(size) < needed_bytes:
+            needed = max(DISK_BYTES_MIN, needed_bytes + size - usable_bytes(size))
+            return f"{disk} is too small: it has {size} bytes, and the mirror needs {needed} ({format_size(needed)})"
+        return _foreign_content(disk, mirror_id)
+    except OSError as error:
+        return f"{disk} cannot be read: {error.strerror}"
+
+
+def _foreign_content(disk: str, mirror_id: str) -> str:
+    erase = f"Choose another disk, or erase it if its data are not needed: wipefs -a {disk} && blkdiscard -fz -l 1M {disk}"
+    if (label := read_label(disk)) is not None:
+        found = f"{label >> 32:08x}"
+        return "" if found == mirror_id.lower() else f"{disk} belongs to another DRBD mirror (id {found}). {erase}"
+    status, output = drbd.run(("wipefs", "--no-act", "--noheadings", "--output", "TYPE", disk))
+    if status:
+        return f"{disk} cannot be examined: {output}"
+    if output:
+        return f"{disk} holds data ({', '.join(dict.fromkeys(output.split()))}). {erase}"
+    with open(disk, "rb") as file:
+        return f"{disk} holds data of an unknown kind. {erase}" if any(file.read(BLANK_BYTES)) else ""
+
+
+class DiskRecord:
+    """What this node has recorded about its disk of one mirror. The methods raise OSError."""
+
+    def __init__(self, mirror_id: str, directory: Path = drbd.STATE_DIRECTORY) -> None:
+        self._label_file = directory / f"clussvc-{mirror_id.lower()}.disk"
+        self.failure_file = self._label_file.with_suffix(".failed")
+        """It exists after an I/O error. DRBD's handler creates it as well, even if the cluster service is gone."""
+
+    def trust(self, label: int) -> Trust:
+        """Judge the disk with this label."""
+        if self._label_file.exists() and self._label_file.read_text().strip() != f"{label:016x}":
+            return Trust.REPLACED
+        return Trust.FAILED if self.failure_file.exists() else Trust.TRUSTED
+
+    def note_in_sync(self, label: int) -> None:
+        """Record that the disk with this label has all writes."""
+        self._write(self._label_file, f"{label:016x}\n")
+        self.failure_file.unlink(missing_ok=True)
+
+    def note_failure(self) -> None:
+        """Record that the disk has missed writes."""
+        self._write(self.failure_file, "")
+
+    @staticmethod
+    def _write(path: Path, text: str) -> None:
+        path.parent.mkdir(exist_ok=True)
+        draft = path.with_suffix(".new")
+        with open(draft, "w", encoding="ascii") as file:
+            file.write(text)
+            file.flush()
+            os.fsync(file.fileno())
+        draft.replace(path)
+        directory = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        try:
+            os.fsync(directory)
+        finally:
+            os.close(directory)

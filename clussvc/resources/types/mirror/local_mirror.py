@@ -1,0 +1,310 @@
+"""One node's end of a mirror: the DRBD device, and the thread that performs the steps of
+:mod:`clussvc.resources.replicas.mirror`.
+
+The Mirror Replica starts it. On the node that owns the group, the Mirrored Disk in the same monitor sets ``owner``, whose
+steps then replace those of a standby. The device is removed when both resources have stopped.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import select
+import subprocess
+import threading
+import time
+from typing import Final, Protocol
+
+from clussvc.linux.storage.drbd import Device, Metadata
+from clussvc.linux.storage.file_systems import rescan_size, size_of
+from clussvc.model.errors import ClusterError
+from clussvc.model.resources.mirrors import usable_bytes
+from clussvc.model.resources.replicas import MirrorView, ReplicaStatus
+from clussvc.resources.replicas.mirror import Disk, DrbdState, Link, Step, Trust, disk_problem, standby_step
+from clussvc.resources.types.base import Resource
+from clussvc.resources.types.mirror import backing_disk
+from clussvc.resources.types.mirror.settings import Settings
+from clussvc.resources.types.mirror.status import read_state
+
+TICK_S: Final = 0.05
+"""How soon the thread notices news from the cluster. DRBD's events wake it at once."""
+POLL_S: Final = 3.0
+"""How often it reads the state without an event, for progress and growth."""
+RETRY_S: Final = 1.0
+GROWTH_BYTES_MIN: Final = 1 << 20
+REJECTIONS_MAX: Final = 3
+"""After this many refused connections, a disk outside the set is treated as blank."""
+STEP_WARNING: Final = "mirror-step"
+
+RUNNING: Final[dict[int, LocalMirror]] = {}
+"""The latest mirror of this monitor on each port."""
+
+
+class Owner(Protocol):
+    """The part of the Mirrored Disk that runs in the mirror's thread."""
+
+    def step(self, state: DrbdState) -> bool:
+        """Perform the next step, and return whether there was one."""
+
+    @property
+    def news(self) -> object:
+        """A value that changes when a step may be due."""
+
+
+def take_down(device: Device) -> None:
+    """Remove the device, unless it is in use. Raises ClusterError."""
+    if (state := read_state(device)) is None:
+        return
+    if state.primary:
+        device.demote()
+    device.disconnect()
+    if state.held:
+        device.resume()
+    device.down()
+
+
+class LocalMirror:
+    """The DRBD device of one mirror on this node."""
+
+    def __init__(self, resource: Resource, settings: Settings) -> None:
+        self._resource = resource
+        self.settings = self.wanted = settings
+        """The settings in use, and those that the thread is to apply."""
+        self.lock = threading.Lock()
+        """Held for each step and for a promotion, so that each acts on the state that it has read."""
+        self.owner: Owner | None = None
+        self.abandoned = False
+        """Set when the disk is detached on purpose. The device is then created again."""
+        self._record = backing_disk.DiskRecord(settings.mirror_id)
+        self._label = 0
+        self._label_recorded = False
+        self._resized_at_bytes = 0
+        self._rejections = 0
+        self._connecting = False
+        self._reported_problem = ""
+        self._stopping = False
+        self._events: subprocess.Popen[bytes] | None = None
+        self._thread = threading.Thread(target=self._run, name=f"mirror-{settings.device.port}", daemon=True)
+
+    @property
+    def name(self) -> str:
+        """The name of the replica resource."""
+        return self._resource.base_name
+
+    @property
+    def device(self) -> Device:
+        """The DRBD device."""
+        return self.settings.device
+
+    @property
+    def view(self) -> MirrorView | None:
+        """The latest news from the Raft log; None if no Mirrored Disk uses this replica."""
+        return self._resource.mirror
+
+    @property
+    def peer_name(self) -> str:
+        """The name of the other node if it is up and runs its replica, or else an empty string."""
+        available = self.view.available if self.view else ()
+        return next((each for each in available if each.casefold() == self.settings.peer), "")
+
+    @property
+    def trust(self) -> Trust:
+        """What this node has recorded about the attached disk."""
+        return self._record.trust(self._label)
+
+    @property
+    def runs(self) -> bool:
+        """Whether the thread has started and not ended."""
+        return self._thread.is_alive()
+
+    def start(self) -> None:
+        """Attach the disk and start the thread. Raises ClusterError and OSError."""
+        self._attach()
+        self._thread.start()
+
+    def stop(self, limit_s: float) -> None:
+        """Have the thread remove the device once the Mirrored Disk has released it, and wait for that."""
+        self._stopping = True
+        if self.runs and self.owner is None:
+            self._thread.join(limit_s)
+
+    def note_in_sync(self) -> None:
+        """Record that the attached disk has all writes."""
+        if not self._label_recorded:
+            self._record.note_in_sync(self._label)
+            self._label_recorded = True
+
+    def fail(self) -> str:
+        """Record and report that DRBD has lost the disk. Returns the message."""
+        self._record.note_failure()
+        text = f"the disk {self.device.disk} has failed or was detached: see the kernel log (dmesg)"
+        if not self._stopping:
+            self._resource.failed(text)
+        return text
+
+    def _attach(self, *, as_blank: bool = False) -> None:
+        take_down(self.device)
+        self.settings = settings = self.wanted
+        device = settings.device
+        self._write_config()
+        metadata = Metadata(disk=device.disk, minor=device.port, version=device.version)
+        if os.path.exists(device.disk) and backing_disk.read_label(device.disk) is None:
+            metadata.follow_growth()
+        if problem := backing_disk.problem_with(device.disk, settings.mirror_id, self.view.size_bytes if self.view else 0):
+            raise ClusterError("bad-disk", problem)
+        label = None if as_blank else backing_disk.read_label(device.disk)
+        if label is None:
+            self._resource.log_information(f"preparing {device.disk} as a blank disk of the mirror")
+            metadata.create(label := backing_disk.new_label(settings.mirror_id))
+        device.attach()
+        self._label, self._label_recorded = label, False
+        self.abandoned = self._connecting = False
+
+    def _write_config(self) -> None:
+        settings = self.settings
+        text = settings.device.config_text(
+            host=os.uname().nodename,
+            secret=settings.secret,
+            timeout_s=settings.timeout_s,
+            rate_mb=settings.rate_mb,
+            failure_file=self._record.failure_file,
+        )
+        settings.device.write_config(text)
+
+    # --- The thread ---------------------------------------------------------------------------------------------------
+
+    def _run(self) -> None:
+        try:
+            while not self._stopping or self.owner is not None:
+                news = self._news()
+                try:
+                    with self.lock:
+                        acted = self._step()
+                    self._resource.clear_warning(STEP_WARNING)
+                    if not acted:
+                        self._wait(news)
+                except (ClusterError, OSError) as error:
+                    text = error.message if isinstance(error, ClusterError) else str(error)
+                    self._resource.raise_warning(STEP_WARNING, text)
+                    time.sleep(RETRY_S)
+        finally:
+            self._stop_watching()
+        try:
+            take_down(self.device)
+            self.device.remove_config()
+        except ClusterError as error:
+            self._resource.log_warning(f"{self.device.path} was not removed: {error.message}")
+
+    def _news(self) -> object:
+        owner = self.owner
+        return self.view, self.wanted, self._stopping, self.abandoned, owner and (owner, owner.news)
+
+    def _wait(self, news: object) -> None:
+        """Wait for an event of DRBD, a change of ``news``, or the next poll."""
+        if self._events is None:
+            self._events = self.device.watch()
+        assert self._events.stdout is not None
+        pipe, deadline_s = select.poll(), time.monotonic() + POLL_S
+        pipe.register(self._events.stdout, select.POLLIN)
+        while self._news() == news and time.monotonic() < deadline_s:
+            if pipe.poll(TICK_S * 1000):
+                if not os.read(self._events.stdout.fileno(), 65_536):
+                    self._stop_watching()
+                    time.sleep(RETRY_S)
+                return
+
+    def _stop_watching(self) -> None:
+        events, self._events = self._events, None
+        if events is not None:
+            with events:
+                events.kill()
+
+    def _step(self) -> bool:
+        state, owner = read_state(self.device), self.owner
+        if owner is not None:
+            if self.abandoned:
+                return False
+            state = state or DrbdState(disk=Disk.MISSING)
+            return owner.step(state) or self._apply_settings() or self._follow_growth(state)
+        if self._stopping:
+            return False
+        if state is None or self.abandoned or (state.held and not state.primary) or self.wanted != self.settings:
+            self._attach_again()
+            return not self._stopping
+        return self._standby_step(state) or self._follow_growth(state)
+
+    def _attach_again(self, *, as_blank: bool = False) -> None:
+        try:
+            self._attach(as_blank=as_blank)
+        except (ClusterError, OSError) as error:
+            self._resource.failed(error.message if isinstance(error, ClusterError) else str(error))
+            self._stopping = True
+
+    def _apply_settings(self) -> bool:
+        """Apply changed settings on the owner, except another local disk. That waits until the group has left."""
+        wanted = self.wanted
+        if wanted == self.settings or wanted.device.disk != self.device.disk:
+            return False
+        self.device.disconnect()
+        self.settings = wanted
+        self._write_config()
+        self.device.apply_options()
+        return True
+
+    def _standby_step(self, state: DrbdState) -> bool:
+        view, node = self.view, self._resource.node_name
+        if view is None:
+            return False
+        if state.mirrored:
+            self.note_in_sync()
+        self._report_problem(state, view)
+        if state.link is Link.CONNECTED:
+            self._rejections, self._connecting = 0, False
+        step = standby_step(state, node=node, in_sync=frozenset(view.in_sync), owner=view.owner)
+        if step is Step.FAIL:
+            self.fail()
+            self._stopping = True
+        elif step is Step.DEMOTE:
+            self.device.demote()
+        elif step is Step.DISCONNECT:
+            self._connecting = False
+            self.device.disconnect()
+        elif step is not None:
+            self._connect(as_target=step is Step.CONNECT_AS_TARGET)
+        return step is not None
+
+    def _connect(self, *, as_target: bool) -> None:
+        if self._connecting:
+            # DRBD has given up by itself, as it does if the two disks have no history in common.
+            self._connecting = False
+            self._rejections += 1
+            if as_target and self._rejections == REJECTIONS_MAX:
+                self._resource.report_event(f"DRBD cannot resynchronise {self.device.disk}, so all of it is copied")
+                self._attach_again(as_blank=True)
+            else:
+                time.sleep(RETRY_S)
+            return
+        self.device.connect(as_target=as_target)
+        self._connecting = True
+
+    def _report_problem(self, state: DrbdState, view: MirrorView) -> None:
+        """Tell the planner if this node is in the set but cannot mount the disk, so that it prefers the other one."""
+        node, problem = self._resource.node_name, ""
+        if node in view.in_sync and not view.owner:
+            problem = disk_problem(state.disk, self.trust, only_member=len(view.in_sync) == 1)
+        if problem and problem != self._reported_problem:
+            self._resource.tell_standings([ReplicaStatus(node=node, fitness=-1, words=f"has a disk that {problem}")])
+        self._reported_problem = problem
+
+    def _follow_growth(self, state: DrbdState) -> bool:
+        """Offer DRBD the new size of the local disk. The device grows when the second node has done so."""
+        if not state.mirrored or state.verifying or not (state.primary or state.peer_primary):
+            return False
+        with contextlib.suppress(OSError):
+            rescan_size(os.path.realpath(self.device.disk))
+            size = size_of(self.device.disk)
+            if size != self._resized_at_bytes and usable_bytes(size) - state.size_bytes >= GROWTH_BYTES_MIN:
+                self.device.resize()
+                self._resized_at_bytes = size
+                return True
+        return False

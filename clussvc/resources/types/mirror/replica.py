@@ -1,0 +1,157 @@
+"""Mirror Replica resource type: the local disk of a mirror, with one instance on each of its two nodes.
+
+A replica never mounts anything and never makes DRBD primary, so it cannot cause two owners. Its stop therefore does not
+have to be confirmed, and a node that has lost its lease does not wait for it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar, Final
+
+from clussvc.linux.storage import drbd
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.mirrors import FIRST_PORT, MIRROR_REPLICA
+from clussvc.model.resources.resource_type import ExclusiveClaim
+from clussvc.model.states import StateChangeReason
+from clussvc.resources.reloading import needing_restart
+from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo
+from clussvc.resources.types.base import Resource, ResourceType
+from clussvc.resources.types.mirror import settings
+from clussvc.resources.types.mirror.local_mirror import RUNNING, LocalMirror
+from clussvc.resources.types.mirror.settings import Settings
+from clussvc.resources.types.mirror.status import read_state
+
+OFFLINE_S: Final = 30.0
+TERMINATE_S: Final = 1.0
+
+
+class MirrorReplica(ResourceType):
+    """One node's disk of a Mirrored Disk."""
+
+    info: ClassVar[ResourceTypeInfo] = ResourceTypeInfo(
+        name=MIRROR_REPLICA,
+        description="The local disk of a Mirrored Disk on each of two nodes (DRBD). It runs in a parallel group.",
+        private=(
+            PropertyInfo(name="Disks", kind="M", required=True, doc="NODE=DEVICE for each of the two nodes."),
+            PropertyInfo(
+                name="Addresses", kind="M", required=True, doc="NODE=ADDRESS for each node: the replication link."
+            ),
+            PropertyInfo(
+                name="Port",
+                kind="D",
+                default=FIRST_PORT,
+                minimum=1024,
+                maximum=65535,
+                doc="The TCP port of the replication link. The device is /dev/drbdPORT.",
+            ),
+            PropertyInfo(
+                name="MirrorId",
+                kind="S",
+                required=True,
+                doc="8 hexadecimal digits that mark the disks of this mirror. A disk with another mark is refused.",
+            ),
+            PropertyInfo(
+                name="Secret",
+                kind="S",
+                required=True,
+                secret=True,
+                doc="Authenticates the two nodes to each other. The data are not encrypted.",
+            ),
+            PropertyInfo(
+                name="PeerTimeout",
+                kind="D",
+                default=3,
+                minimum=1,
+                maximum=30,
+                doc="Seconds without an answer on the replication link until the owner continues alone.",
+            ),
+            PropertyInfo(
+                name="ResyncRateMB",
+                kind="D",
+                default=100,
+                minimum=1,
+                maximum=4096,
+                doc="The highest speed of a resynchronisation or verification, in MiB per second.",
+            ),
+        ),
+        resource_class="Storage",
+        claims=(
+            ExclusiveClaim(kind="disk", properties=("Disks", "MirrorId")),
+            ExclusiveClaim(kind="port", properties=("Port",), everywhere=True),
+        ),
+    )
+    suspension_limits: ClassVar[str] = "DRBD writes to the disk by itself."
+
+    def __init__(self, resource: Resource) -> None:
+        super().__init__(resource)
+        self._mirror: LocalMirror | None = None
+
+    @classmethod
+    def check(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check the syntax of the disks, addresses, id and secret."""
+        return list(settings.problems(values))
+
+    @classmethod
+    def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
+        """Check that the node has DRBD's tools and kernel module."""
+        return [problem] if (problem := drbd.missing_software()) else []
+
+    def _settings(self) -> Settings:
+        properties = self.resource.properties
+        return Settings.of({name: properties[name] for name in properties}, self.resource.node_name, drbd.load())
+
+    def online(self) -> None:
+        """Attach the disk. A blank disk is prepared first, and any other foreign disk is refused."""
+        resource = self.resource
+        if not resource.instance:
+            raise ClusterError("not-parallel", "a replica runs on both nodes: set GroupType=parallel on its group")
+        wanted = self._settings()
+        previous = RUNNING.get(wanted.device.port)
+        resource.wait_until(lambda: previous is None or not previous.runs)
+        resource.remember(dataclasses.asdict(wanted.device))
+        self._mirror = RUNNING[wanted.device.port] = mirror = LocalMirror(resource, wanted)
+        try:
+            mirror.start()
+        except OSError as error:
+            raise ClusterError("bad-disk", f"{wanted.device.disk} cannot be used: {error}") from error
+
+    def reload(self, changed: Sequence[str]) -> bool:
+        """Apply another disk, address, secret, timeout or rate. The link is reconnected for that."""
+        if self._mirror is None or needing_restart(self.info.name, changed):
+            return False
+        self.check_again()
+        self._mirror.wanted = self._settings()
+        return True
+
+    def looks_alive(self) -> bool:
+        """Check that the mirror's thread runs. It reports a failure of the disk by itself."""
+        return self._mirror is not None and self._mirror.runs
+
+    def is_alive(self) -> bool:
+        """Check as ``looks_alive`` does."""
+        return self.looks_alive()
+
+    def offline(self) -> None:
+        """Disconnect and remove the device."""
+        self._stop(OFFLINE_S)
+
+    def terminate(self) -> None:
+        """Like ``offline``, without waiting long."""
+        self._stop(0 if self.resource.reason is StateChangeReason.RUNDOWN else TERMINATE_S)
+
+    def _stop(self, limit_s: float) -> None:
+        if self._mirror is not None:
+            self._mirror.stop(limit_s)
+        self.resource.forget()
+
+    @classmethod
+    def clean(cls, record: Mapping[str, Any]) -> None:
+        """Drop the link that a dead monitor left. The next start removes the device."""
+        device = drbd.Device(**record)
+        with contextlib.suppress(ClusterError):
+            if (state := read_state(device)) is not None and not state.primary:
+                device.disconnect()

@@ -1,0 +1,71 @@
+"""The properties of a Mirror Replica: their validation, and their meaning on one node."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+from clussvc.linux.storage.drbd import Device
+from clussvc.model.errors import ClusterError
+from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.mirrors import by_node
+
+DISK_PATH: Final = re.compile(r"/dev/[\w/.:+=@#-]+", re.ASCII)
+"""Values go into DRBD's configuration file and from there into commands, so they are limited to plain characters."""
+
+
+def problems(values: Mapping[str, PropertyValue]) -> Iterator[str]:
+    """Yield the problems of the properties that show without looking at a node."""
+    disks, addresses = by_node(values["Disks"]), by_node(values["Addresses"])
+    if len(disks) != 2 or len(tuple(values["Disks"])) != 2:  # type: ignore[arg-type]
+        yield "Disks must name the disks of exactly two nodes, such as NODE1=/dev/sdb,NODE2=/dev/sdb"
+    elif addresses.keys() != disks.keys():
+        yield "Addresses must name the same two nodes as Disks, such as NODE1=10.0.1.1,NODE2=10.0.1.2"
+    for disk in disks.values():
+        if not DISK_PATH.fullmatch(disk):
+            yield f"Disks has {disk!r}; a disk must be a path below /dev, without spaces or quotes"
+    try:
+        parsed = {ipaddress.ip_address(each.replace("%", "?")) for each in addresses.values()}
+        if len(parsed) != len(addresses) or len({each.version for each in parsed}) > 1:
+            yield "Addresses must be two different addresses, both IPv4 or both IPv6"
+    except ValueError:
+        yield "Addresses must give an IP address for each node, such as NODE1=10.0.1.1,NODE2=10.0.1.2"
+    if not re.fullmatch(r"[0-9a-fA-F]{8}", str(values["MirrorId"])):
+        yield f"MirrorId is {values['MirrorId']!r}; it must be 8 hexadecimal digits"
+    if not re.fullmatch(r"[\w+/=-]{16,63}", str(values["Secret"]), re.ASCII):
+        yield "Secret must have 16 to 63 characters: letters, digits and + / = - _"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Settings:
+    """The properties as they apply on one node."""
+
+    device: Device
+    peer: str
+    """The case-folded name of the other node."""
+    mirror_id: str
+    secret: str = field(repr=False)
+    timeout_s: int
+    rate_mb: int
+
+    @classmethod
+    def of(cls, values: Mapping[str, PropertyValue], node: str, version: int) -> Settings:
+        """Read valid properties. Raises ClusterError(``bad-property``) if the node is not part of the mirror."""
+        disks, addresses, own = by_node(values["Disks"]), by_node(values["Addresses"]), node.casefold()
+        if own not in disks:
+            raise ClusterError("bad-property", f"Disks names no disk for {node}: remove {node} from the possible owners")
+        (peer,) = disks.keys() - {own}
+        port = int(str(values["Port"]))
+        return cls(
+            device=Device(
+                port=port, version=version, disk=disks[own], address=addresses[own], peer_address=addresses[peer]
+            ),
+            peer=peer,
+            mirror_id=str(values["MirrorId"]),
+            secret=str(values["Secret"]),
+            timeout_s=int(str(values["PeerTimeout"])),
+            rate_mb=int(str(values["ResyncRateMB"])),
+        )
