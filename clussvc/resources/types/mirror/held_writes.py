@@ -28,6 +28,7 @@ from clussvc.resources.types.base import STILL_RUNNING
 from clussvc.resources.types.mirror.status import read_state
 
 POLL_S: Final = 0.01
+RETRY_S: Final = 0.5
 SHUTDOWN_S: Final = 0.02
 """The shutdown takes effect at once, but ext4 then waits for a write of its own."""
 DRAIN_S: Final = 0.5
@@ -53,15 +54,17 @@ def unmount(
     threading.Thread(target=run, name="unmount", daemon=True).start()
     while not done.done() and not is_overdue():
         wait([done], POLL_S)
-    if not done.done() or done.exception() is not None:
+    abandoned = False
+    while not done.done():
         try:
-            abandoned = _abandon(device, on_detach)
+            abandoned = abandoned or _abandon(device, on_detach)
         except (ClusterError, OSError) as error:
             raise ClusterError(STILL_RUNNING, f"the writes to {device.path} cannot be ended: {error}") from error
-        if abandoned and done.exception() is not None:
-            release()
-            return
-    done.result()
+        wait([done], RETRY_S)
+    if abandoned and done.exception() is not None:
+        release()  # Its users could not be killed while their writes were held.
+    else:
+        done.result()
 
 
 def _abandon(device: Device, on_detach: Callable[[], None]) -> bool:

@@ -1,0 +1,70 @@
+"""The API object Mirror: the state of mirrored disks, and the check of a disk before it is used for one."""
+
+from __future__ import annotations
+
+import ipaddress
+from dataclasses import asdict
+from typing import Final
+
+from clussvc.admin.handlers.base import Handler, Refused, query
+from clussvc.admin.roles import Role
+from clussvc.admin.views.dto import Plain
+from clussvc.health.mirrors import mirrors
+from clussvc.model import reports
+from clussvc.model.reports import Report
+from clussvc.model.resources.mirrors import MIRROR_TOPIC
+
+_STATUS_NOT_SUPPORTED: Final = 50
+_STATUS_NOT_FOUND: Final = 5007
+_STATUS_NODE_UNREACHABLE: Final = 5051
+
+
+class MirrorHandler(Handler):
+    """Mirrored disks, for the ``cluster mirror`` commands."""
+
+    @query()
+    def status(self, name: str | None = None) -> list[Plain]:
+        """Return all mirrored disks, or those with this name or in this group, each with its two ``nodes``."""
+        known = mirrors(self.config)
+        found = [each for each in known if not name or name.casefold() in (each.name.casefold(), each.group.casefold())]
+        if name and not found:
+            message = f"There is no mirrored disk {name!r}, nor a group of that name with one. See: cluster mirror"
+            raise Refused(Report(code="mirror-not-found", status=_STATUS_NOT_FOUND, message=message))
+        return [{**asdict(each), "nodes": [asdict(one) for one in each.nodes]} for each in found]
+
+    @query(Role.ADMINISTRATOR)
+    def check_disk(
+        self,
+        node: str,
+        disk: str,
+        mirror_id: str = "",
+        needed_bytes: int = 0,
+        network: str = "",
+        port: int = 0,
+        file_system: str = "",
+    ) -> Plain:
+        """Return the ``problems`` that keep a disk out of a mirror, its ``size_bytes``, and the node's ``address`` in
+        ``network``. Nothing is changed.
+        """
+        if self.config.level < 2:
+            message = "A mirrored disk needs functional level 2. Upgrade every node, then run 'cluster /upgrade'."
+            raise Refused(Report(code="not-supported", status=_STATUS_NOT_SUPPORTED, message=message))
+        try:
+            ipaddress.ip_network(network or "::", strict=False)
+        except ValueError as error:
+            raise Refused(reports.bad_argument(f"{network!r} is not a network, such as 10.0.1.0/24.")) from error
+        name = self.node(node).name
+        question = {
+            "topic": MIRROR_TOPIC,
+            "disk": disk,
+            "mirror_id": mirror_id,
+            "needed_bytes": needed_bytes,
+            "network": network,
+            "ports": [port] if port else [],
+            "programs": [f"mkfs.{file_system}"] if file_system else [],
+        }
+        answer = self.access.inquire(question, [name])[name]
+        if "silent" in answer:
+            message = f"{name} did not answer: {answer['silent']}. Repeat the command when the node is up."
+            raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
+        return {"node": name, **{key: answer[key] for key in ("problems", "size_bytes", "address")}}

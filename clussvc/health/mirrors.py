@@ -1,0 +1,103 @@
+"""The state of each mirrored disk, for ``cluster mirror`` and for metrics. It follows from the configuration alone."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from clussvc.global_update.instances import replicas_of
+from clussvc.groups.mirrors import mirror_size
+from clussvc.model.config import Config, Resource
+from clussvc.model.resources.mirrors import MIRRORED_DISK, Verification, by_node
+from clussvc.model.resources.resource_type import complete_private
+from clussvc.model.states import ResourceState
+from clussvc.resources.known_types import find_type
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MirrorNode:
+    """One of the two ends of a mirror."""
+
+    node: str
+    disk: str
+    address: str
+    role: str
+    """``owner``, ``standby``, or empty if its replica does not run."""
+    in_sync: bool
+    status: str
+    """Words that follow "the replica on NODE"."""
+    out_of_sync_bytes: int | None
+    instance: str
+    """The name of the node's instance of the replica group, or an empty string."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Mirror:
+    """One mirrored disk."""
+
+    name: str
+    group: str
+    state: str
+    replica: str
+    mirror_id: str
+    port: int
+    size_bytes: int
+    verifying: bool
+    differing_bytes: int | None
+    """What the last verification found; None if there is no result."""
+    nodes: tuple[MirrorNode, ...]
+
+
+def mirrors(config: Config) -> list[Mirror]:
+    """Return all mirrored disks that have a replica resource."""
+    found = (_mirror(config, each) for each in config.resources.values() if each.type == MIRRORED_DISK)
+    return [each for each in found if each is not None]
+
+
+def _mirror(config: Config, disk: Resource) -> Mirror | None:
+    replica = config.resource_named(str(disk.private.get("Of", "")))
+    if replica is None or (info := find_type(config, replica.type)) is None:
+        return None
+    values, verification = complete_private(info, replica.private), Verification.of(disk.private)
+    addresses = by_node(values.get("Addresses"))
+    ends = (_end(config, disk, key, path, addresses.get(key, "")) for key, path in by_node(values.get("Disks")).items())
+    return Mirror(
+        name=disk.name,
+        group=config.groups[disk.group].name,
+        state=disk.state.value,
+        replica=replica.name,
+        mirror_id=str(values.get("MirrorId", "")),
+        port=int(str(values.get("Port", 0))),
+        size_bytes=mirror_size(disk),
+        verifying=verification.pending,
+        differing_bytes=verification.differing_bytes,
+        nodes=tuple(ends),
+    )
+
+
+def _end(config: Config, disk: Resource, name: str, path: str, address: str) -> MirrorNode:
+    node = next((each for each in config.nodes.values() if each.name.casefold() == name), None)
+    instance = next((each for each in replicas_of(config, disk) if node and config.groups[each.group].owned == node.id), None)
+    reported = next((each for each in disk.standings if each.node.casefold() == name), None)
+    in_sync, is_online = node is not None and node.id in disk.in_step, disk.state is ResourceState.ONLINE
+    role, behind = "", None
+    if node is None:
+        status = "is gone, because its node was evicted"
+    elif not node.up:
+        status = "is down with its node"
+    elif instance is None or instance.state is not ResourceState.ONLINE:
+        status = "is not running" + (f": {instance.detail}" if instance and instance.detail else "")
+    else:
+        role = "owner" if is_online and config.groups[disk.group].owned == node.id else "standby"
+        status = "is in sync" if in_sync else "is out of sync"
+        if reported is not None and (is_online or reported.fitness < 0):
+            status, behind = reported.words, mirror_size(disk) - max(reported.fitness, 0)
+    return MirrorNode(
+        node=node.name if node else name,
+        disk=path,
+        address=address,
+        role=role,
+        in_sync=in_sync,
+        status=status,
+        out_of_sync_bytes=behind,
+        instance=config.groups[instance.group].name if instance else "",
+    )

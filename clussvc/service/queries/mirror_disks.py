@@ -1,0 +1,38 @@
+"""The ``mirror disk`` node query: whether a disk of this node can become part of a mirror. It changes nothing."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from clussvc.linux.net.rtnetlink import own_addresses
+from clussvc.linux.storage import drbd
+from clussvc.linux.storage.file_systems import size_of
+from clussvc.model.errors import ClusterError
+
+
+def answer_mirror_disk(node_addresses: Sequence[str], question: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the ``problems``, the ``size_bytes`` of the ``disk``, and this node's ``address`` in ``network``."""
+    from clussvc.resources.types.mirror.backing_disk import problem_with
+    from clussvc.resources.types.needs import missing
+
+    disk, network = str(question["disk"]), str(question["network"])
+    try:
+        of_disk = problem_with(disk, str(question["mirror_id"]), int(question["needed_bytes"]))
+        problems = [drbd.missing_software(), of_disk]
+    except ClusterError as error:
+        problems = [of_disk := error.message]
+    address = _address_in(network, node_addresses) if network else node_addresses[0]
+    if not address:
+        problems.append(f"it has no address in {network}: configure one, or choose another network")
+    problems += missing(programs=question["programs"], ports=question["ports"])
+    return {"problems": [*filter(None, problems)], "size_bytes": 0 if of_disk else size_of(disk), "address": address}
+
+
+def _address_in(network: str, node_addresses: Sequence[str]) -> str:
+    """Return an address of the node in the network. Its own ones are preferred, because others may be floating."""
+    wanted = ipaddress.ip_network(network, strict=False)
+    found = [each for each in own_addresses() if each.address in wanted and not each.temporary]
+    found.sort(key=lambda each: (str(each.address) not in node_addresses, each.secondary))
+    return str(found[0].address) if found else ""
