@@ -30,6 +30,7 @@ _MODULES: Final = {
     "group": "group",
     "resource": "resource",
     "fence": "fence",
+    "mirror": "mirror",
     "resourcetype": "restype",
     "network": "network",
     "netinterface": "network",

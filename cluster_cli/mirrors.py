@@ -98,7 +98,10 @@ def changes_for(session: Session, request: MirrorRequest, *, group: str, name: s
         raise _bad(f"A disk of {format_size(sizes[0])} is too small for XFS, which needs {format_size(XFS_BYTES_MIN)}.")
     if sizes[0] < sizes[1] * SIZE_TOLERANCE:
         session.note(f"The disks differ in size, so only {format_size(sizes[0])} of {format_size(sizes[1])} are used.")
-    replicas, replica = _unused(f"{group} Mirror", session.call("Group", "status")), _unused(f"{name} Replica", resources)
+    replicas, replica = (
+        _unused(f"{group} Mirror", session.call("Group", "status")),
+        _unused(f"{name} Replica", resources),
+    )
     of_replica = [
         assigned("Disks", [f"{node}={disk}" for node, disk in disks.items()]),
         assigned("Addresses", [f"{each['node']}={each['address']}" for each in found]),
@@ -130,7 +133,9 @@ def in_place_of_disk(session: Session, changes: Sequence[Change], values: Mappin
             result.append(change)
             continue
         request = MirrorRequest(
-            disks=values["mirror"], network=values.get("mirror_network", ""), file_system=private.get("FileSystem") or "ext4"
+            disks=values["mirror"],
+            network=values.get("mirror_network", ""),
+            file_system=private.get("FileSystem") or "ext4",
         )
         result += changes_for(session, request, group=change[4], name=change[2], mount=private.get("MountPoint", ""))
         rest = [each for each in change[-1] if each["name"] not in ("Disk", "MountPoint", "FileSystem")]

@@ -10,6 +10,7 @@ from clussvc.groups.networks import client_address, properties_on_node
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId, ResourceId
 from clussvc.model.monitor_messages import PropertyValue, ProviderSpec
+from clussvc.model.resources.mirrors import DISK_TYPES, MIRRORED_DISK, PHYSICAL_DISK
 from clussvc.model.resources.resource_type import ADDRESS_TYPE, NODE_ADDRESS, complete_private, stands_for
 from clussvc.resources.dependency import graph_of, is_optional, providers_closure
 from clussvc.resources.known_types import find_type
@@ -46,7 +47,7 @@ def readiness_values(config: Config, resource: Resource, node: NodeId) -> dict[s
 
 def mount_point_of(config: Config, resource: Resource, node: NodeId) -> str:
     """Return the mount point of the nearest disk on which the resource depends, or an empty string."""
-    disks = (each for each in providers_of(config, resource, node) if each.type == "Physical Disk")
+    disks = (each for each in providers_of(config, resource, node) if each.type in DISK_TYPES)
     return str(next((each.private.get("MountPoint", "") for each in disks), ""))
 
 
@@ -70,11 +71,8 @@ def providers_of(
                 bytes_left -= size
         info = find_type(config, provider.type)
         address = info is not None and info.name != ADDRESS_TYPE and stands_for(info, ADDRESS_TYPE)
-        specs.append(
-            ProviderSpec(
-                name=provider.name, type=provider.type, private=private, stands_for=ADDRESS_TYPE if address else ""
-            )
-        )
+        substitute = ADDRESS_TYPE if address else PHYSICAL_DISK if provider.type == MIRRORED_DISK else ""
+        specs.append(ProviderSpec(name=provider.name, type=provider.type, private=private, stands_for=substitute))
     return tuple(specs)
 
 

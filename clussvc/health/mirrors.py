@@ -76,7 +76,9 @@ def _mirror(config: Config, disk: Resource) -> Mirror | None:
 
 def _end(config: Config, disk: Resource, name: str, path: str, address: str) -> MirrorNode:
     node = next((each for each in config.nodes.values() if each.name.casefold() == name), None)
-    instance = next((each for each in replicas_of(config, disk) if node and config.groups[each.group].owned == node.id), None)
+    instance = next(
+        (each for each in replicas_of(config, disk) if node and config.groups[each.group].owned == node.id), None
+    )
     reported = next((each for each in disk.standings if each.node.casefold() == name), None)
     in_sync, is_online = node is not None and node.id in disk.in_step, disk.state is ResourceState.ONLINE
     role, behind = "", None

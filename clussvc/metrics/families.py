@@ -24,6 +24,7 @@ from clussvc.metrics.builder import FamilyBuilder
 from clussvc.metrics.databases import database_families
 from clussvc.metrics.event_counts import EventCounts
 from clussvc.metrics.health import can_act
+from clussvc.metrics.mirrors import mirror_families
 from clussvc.metrics.nlb import HostStatuses, farm_families, host_families
 from clussvc.metrics.replication import replication_families
 from clussvc.metrics.status import health_gauges
@@ -58,6 +59,7 @@ def families(data: MetricsInput) -> Iterator[Metric]:
     yield from (FamilyBuilder(data.config.name).gauge(*each) for each in health_gauges(data.assessment))
     yield from replication_families(data.assessment, known=can_act(data.view))
     yield from database_families(data.assessment)
+    yield from mirror_families(data.assessment)
     yield from farm_families(data.config, known=can_act(data.view))
     yield from host_families(data.config.name, data.balancers)
 

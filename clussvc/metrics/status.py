@@ -17,6 +17,7 @@ from clussvc.health.constraint_report import capacity_rows
 from clussvc.health.model import RESTART_PENDING, Health
 from clussvc.health.report import PROBLEMS_MAX
 from clussvc.linux.storage.free_space import FreeSpace, free_space
+from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.states import ResourceState
 
 Gauge = tuple[str, str, str, list[tuple[str | float, ...]]]
@@ -75,7 +76,7 @@ def _constraint_gauges(found: Assessment) -> Iterator[Gauge]:
 def _local_disks(found: Assessment) -> Iterator[tuple[tuple[str, str], FreeSpace]]:
     config = found.config
     for each in config.resources.values():
-        if each.type == "Physical Disk" and each.state is ResourceState.ONLINE:
+        if each.type in DISK_TYPES and each.state is ResourceState.ONLINE:
             group, point = config.groups[each.group], os.path.realpath(str(each.private.get("MountPoint", "")))
             if group.owned == found.view.node and os.path.ismount(point):
                 with contextlib.suppress(OSError):  # The disk has just failed, which its monitor reports.

@@ -10,6 +10,7 @@ from typing import Final
 
 _RELOADS_ONLY: Final[Mapping[str, tuple[str, ...]]] = {
     "Message Queuing": ("FailIfFull",),
+    "Mirrored Disk": ("Verify", "Verified"),
     "PostgreSQL": ("HealthQuery", "HealthDatabase", "StopMode", "Version", "Initialize"),
     "PostgreSQL Leader": ("Asynchronous", "SynchronousCount", "Strict", "MaxLagMB"),
     "Virtual Machine": ("Probe", "ProbeTimeout", "ShutdownTimeout", "MigrationTimeout", "MigrationPort", "Migration"),
@@ -18,6 +19,7 @@ _RELOADS_ALL_BUT: Final[Mapping[str, tuple[str, ...]]] = {
     "DHCP Service": ("DatabasePath",),
     "File Share": ("ShareName", "Path", "StateFolder"),
     "Health Check": (),
+    "Mirror Replica": ("Port", "MirrorId"),
     "Network Name": ("Name", "DnsSuffix"),
     "NFS Share": ("GracePeriod", "StateFolder"),
     "Notify Command": (),

@@ -126,7 +126,6 @@ def _verify(invocation: Invocation, session: Session, mirror: Mirror) -> Screen:
     )
 
 
-
 def _replace(invocation: Invocation, session: Session, mirror: Mirror) -> Screen:
     """Give a node another disk, or give the place of a lost node to another node."""
     named, disk = invocation.argument("node"), invocation.argument("disk")

@@ -21,6 +21,7 @@ COMMANDS: Final = {
     "node": "nodes:node",
     "network": "networks:network",
     "fence": "fencing:fence",
+    "mirror": "mirrors:mirror",
     "quorum": "quorum:quorum",
     "config": "configuration:config",
     "maintenance": "operation:maintenance",

@@ -13,6 +13,7 @@ from clussvc.admin.handlers.fence import FenceHandler
 from clussvc.admin.handlers.group import GroupHandler
 from clussvc.admin.handlers.insight import InsightHandler
 from clussvc.admin.handlers.maintenance import UpkeepHandler
+from clussvc.admin.handlers.mirror import MirrorHandler
 from clussvc.admin.handlers.network import NetInterfaceHandler, NetworkHandler
 from clussvc.admin.handlers.nlb import NlbHandler
 from clussvc.admin.handlers.node import NodeHandler
@@ -37,6 +38,7 @@ HANDLERS: Final[Mapping[str, type[Handler]]] = {
     "Upkeep": UpkeepHandler,
     "Nlb": NlbHandler,
     "PostgreSQL": PostgreSQLHandler,
+    "Mirror": MirrorHandler,
 }
 """The handler classes, by Pyro5 object name."""
 

@@ -30,6 +30,7 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.reports import Report, bad_argument
 from clussvc.model.resources.checkpoint_size import checkpoint_size
 from clussvc.model.resources.dependency_expression import parse_expression
+from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.resources.checkpoints import checkpoints_of, normalize_path, unsaved_warnings
 
 
@@ -225,7 +226,7 @@ class ResourceHandler(Handler):
         resource, paths = self.resource(name), [*map(normalize_path, paths)]
         for path in paths:
             for disk in self.config.resources.values():
-                point = str(disk.private.get("MountPoint", "")) if disk.type == "Physical Disk" else ""
+                point = str(disk.private.get("MountPoint", "")) if disk.type in DISK_TYPES else ""
                 if point and f"{path}/".startswith(f"{point.rstrip('/')}/"):
                     raise Refused(
                         bad_argument(

@@ -40,6 +40,18 @@ class Primary:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class MirrorView:
+    """What the Raft log says about a mirrored disk, as announced to its replicas. Nodes are given by name."""
+
+    in_sync: tuple[str, ...]
+    owner: str
+    """The node on which the disk is online, or an empty string."""
+    available: tuple[str, ...]
+    """The nodes that are up and run their replica."""
+    size_bytes: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class WalPosition:
     """A position in the write-ahead log (WAL) of a replicated database."""
 
@@ -72,3 +84,5 @@ class WalHistory:
     """How many in-sync nodes a promotion must compare. With quorum commit it is above 1, and only one of any that many
     nodes is sure to have ``position``.
     """
+    forced: bool = False
+    """For a mirrored disk: an administrator has chosen the node in the set, which has not been promoted yet."""

@@ -16,6 +16,7 @@ from typing import Any, Final, Literal
 
 from clussvc.model.ids import NAME_LENGTH_MAX
 from clussvc.model.monitor_messages import PropertyValue
+from clussvc.model.resources.mirrors import MIRRORED_DISK, PHYSICAL_DISK
 from clussvc.model.settings import TYPE_PROPERTIES_MAX
 
 PropertyKind = Literal["D", "S", "M"]
@@ -138,6 +139,8 @@ def stands_for(info: TypeDeclaration, wanted: str) -> bool:
     """
     if wanted.casefold() == info.name.casefold():
         return True
+    if info.name == MIRRORED_DISK and not info.package:
+        return wanted.casefold() == PHYSICAL_DISK.casefold()
     address = any(claim.kind == "address" and not claim.everywhere for claim in info.claims)
     return (address or info.name == NODE_ADDRESS) and wanted.casefold() == ADDRESS_TYPE.casefold()
 

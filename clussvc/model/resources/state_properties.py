@@ -13,6 +13,7 @@ STATE_PREFIX: Final = "State."
 """Scripts and types from packages mark a property as state by starting its name with this."""
 
 STATE: Final[Mapping[str, tuple[str, ...]]] = {
+    "Mirrored Disk": ("Verify", "Verified"),
     "Network Load Balancing": ("HostStates",),
     "PostgreSQL": ("Version",),
     "PostgreSQL Copy": ("Discard",),
@@ -23,6 +24,7 @@ STATE: Final[Mapping[str, tuple[str, ...]]] = {
 """Runtime state, by resource type. These properties are never exported, applied, pruned or restored."""
 
 LEARNED: Final[Mapping[str, tuple[str, ...]]] = {
+    "Mirrored Disk": ("Signature",),
     "Physical Disk": ("Signature",),
     "Virtual Machine": ("Machine",),
 }

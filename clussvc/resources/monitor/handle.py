@@ -189,6 +189,7 @@ class ResourceHandle:
         self.excluded_nodes = dict(spec.excluded_nodes)
         self.primary_address = spec.primary_address
         self._current_providers = spec.providers
+        self.mirror = spec.mirror
         self._notices = NoticeLimiter(self.id, sink.noticed, lambda level, text: sink.logged(self.id, level, text))
         self.properties = self._bag(spec)
 
@@ -261,6 +262,7 @@ class ResourceHandle:
     def apply_live_settings(self, spec: ResourceSpec) -> None:
         """Apply the settings that take effect immediately, even while running. The next call uses the new timeout."""
         self.properties.receive(spec.private)
+        self.mirror = spec.mirror
         self.excluded_nodes = dict(spec.excluded_nodes)
         self.primary_address = spec.primary_address
         # A provider that keeps running still has the values with which it started.

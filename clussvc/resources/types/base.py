@@ -51,7 +51,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import LiveMigration, PropertyValue
 from clussvc.model.resources.probes import Activity, Evidence
-from clussvc.model.resources.replicas import Primary, ReplicaStatus, WalHistory, WalPosition
+from clussvc.model.resources.replicas import MirrorView, Primary, ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.states import StateChangeReason
 from clussvc.resources.type_info import ResourceTypeInfo, check_private, complete_private
 from clussvc.resources.types.config_check import Trial
@@ -213,6 +213,10 @@ class Resource(Protocol):
     @property
     def excluded_nodes(self) -> Mapping[str, str]:
         """For a PostgreSQL primary: the nodes that must stay out of the synchronous set now, each with the reason."""
+
+    @property
+    def mirror(self) -> MirrorView | None:
+        """For the replica of a mirrored disk: what the replicated log says about that disk now."""
 
     @property
     def may_serve(self) -> bool:

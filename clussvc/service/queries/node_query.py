@@ -60,6 +60,7 @@ from clussvc.model.config import Node, Resource
 from clussvc.model.errors import ClusterError
 from clussvc.model.records import GAP
 from clussvc.model.resources.figures import FIGURES_TOPIC
+from clussvc.model.resources.mirrors import MIRROR_TOPIC
 from clussvc.model.resources.probes import PROBE_TOPIC
 from clussvc.model.resources.replicas import JOB_TOPIC
 from clussvc.model.states import ResourceState
@@ -70,6 +71,7 @@ from clussvc.service.pki.key_files import load_tls_contexts
 from clussvc.service.queries import config_checks
 from clussvc.service.queries.database_jobs import answer_job
 from clussvc.service.queries.figures import answer_figures
+from clussvc.service.queries.mirror_disks import answer_mirror_disk
 from clussvc.service.queries.probes import answer_agents, answer_probes
 from clussvc.service.queries.suspension import answer_suspension
 from clussvc.service.resource_types.inspector import TypeInspector
@@ -176,6 +178,7 @@ class NodeQueries:
             "suspension": lambda question: answer_suspension(self._access, self._inspector, question),
             JOB_TOPIC: lambda question: answer_job(self._access, self._node_config.run, question),
             FIGURES_TOPIC: lambda _: answer_figures(self._node_config.run),
+            MIRROR_TOPIC: lambda question: answer_mirror_disk(self._node_config.addresses, question),
             "log": self._log,
             "history": self._history,
         }

@@ -15,6 +15,7 @@ from cluster_cli.grammar.objects.fence import FENCE
 from cluster_cli.grammar.objects.group import GROUP
 from cluster_cli.grammar.objects.importing import IMPORT
 from cluster_cli.grammar.objects.insight import DIAGNOSE, EXPLAIN, SIMULATE, STRESS, VALIDATE, VALIDATE_TIMING
+from cluster_cli.grammar.objects.mirror import MIRROR
 from cluster_cli.grammar.objects.monitoring import EVENTS, LOG, MONITOR
 from cluster_cli.grammar.objects.network import NET_INTERFACE, NETWORK
 from cluster_cli.grammar.objects.node import NODE
@@ -30,6 +31,7 @@ OBJECTS: Final[Mapping[str, ObjectSpec]] = {
         GROUP,
         RESOURCE,
         FENCE,
+        MIRROR,
         RESOURCE_TYPE,
         NETWORK,
         NET_INTERFACE,
@@ -48,7 +50,7 @@ OBJECTS: Final[Mapping[str, ObjectSpec]] = {
 }
 """All objects, by name."""
 
-LATER_OBJECTS: Final = ("import", "monitor", "validate", "diagnose", "stress", "log")
+LATER_OBJECTS: Final = ("import", "monitor", "validate", "diagnose", "stress", "log", "mirror")
 """Objects added in later releases. An existing cluster may have one of these words as its name."""
 
 OBJECT_KEYWORDS: Final = {

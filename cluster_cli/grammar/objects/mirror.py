@@ -19,7 +19,9 @@ MIRROR = ObjectSpec(
         modifier("network", ":SUBNET", "The network of the replication link.").of("create", "replace"),
         modifier("mount", ":DIRECTORY", "With /create: the mount point. The default is /srv/NAME.").of("create"),
         modifier("filesystem", ":KIND", "With /create: ext4 (the default) or xfs.").of("create"),
-        modifier("id", ":ID", "With /create: use the data on the disks of the former mirror with this id.").of("create"),
+        modifier("id", ":ID", "With /create: use the data on the disks of the former mirror with this id.").of(
+            "create"
+        ),
         modifier("node", ":NODE", "With /replace: the node that gets the disk.").of("replace"),
         modifier("repair", "", "With /verify: copy the blocks that differ from the owner.").of("verify"),
         WAIT.of("status", "verify", "replace"),

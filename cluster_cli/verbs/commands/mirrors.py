@@ -45,7 +45,9 @@ def create(
 
     DISK is a blank device of both nodes, such as /dev/sdb, or NODE1=/dev/sdb,NODE2=/dev/sdc.
     """
-    return call.run("mirror", group, create=True, disk=disk, network=network, mount=mount, filesystem=file_system, id=id_)
+    return call.run(
+        "mirror", group, create=True, disk=disk, network=network, mount=mount, filesystem=file_system, id=id_
+    )
 
 
 @mirror.change("verify")

@@ -15,6 +15,7 @@ from clussvc.global_update.instances import possible_nodes, replicas_of
 from clussvc.global_update.result import with_resources
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
+from clussvc.model.resources.mirrors import MIRRORED_DISK
 from clussvc.model.resources.replicas import WalHistory, WalPosition
 
 TIMELINE_LEAP: Final = 16
@@ -25,6 +26,10 @@ def await_positions(config: Config) -> Config:
     """Mark the WAL history of every replicated database as possibly outdated. It exists from functional level 2 on."""
     marked = []
     for primary in config.resources.values():
+        if config.level >= 2 and primary.type == MIRRORED_DISK:
+            # Without a set, DRBD has to compare both disks before either is mounted.
+            marked.append(replace(primary, in_step=(), history=None))
+            continue
         if config.level < 2 or primary.history is None or uses_scores(config, primary):
             continue
         nodes = _replica_nodes(config, primary)

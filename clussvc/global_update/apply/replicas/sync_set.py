@@ -27,6 +27,7 @@ from clussvc.global_update.updates import ForcePrimary, ReportReplicaStatus, Set
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.reports import Report, Severity, bad_argument, stale
+from clussvc.model.resources.mirrors import MIRRORED_DISK
 from clussvc.model.resources.replicas import WalHistory
 from clussvc.model.states import MoveCause, ResourceState
 
@@ -56,6 +57,9 @@ def set_sync_set(config: Config, update: SetSyncSet) -> Result:
         history = resource.history or WalHistory()
         history = replace(history, read_quorum=update.read_quorum or history.read_quorum)
         resource = replace(resource, history=replace(history, allotted=max(history.allotted, update.timeline)))
+        config = with_resources(config, [resource])
+    if _is_mirror(config, resource) and resource.history is not None:
+        resource = replace(resource, history=None)  # The forced promotion has been used.
         config = with_resources(config, [resource])
     if nodes == resource.in_step:
         return Accepted(config=config)
@@ -125,7 +129,7 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
         return node
     if config.level >= 2 and uses_scores(config, resource):
         return force_promotion(config, resource, node)
-    if not resource.in_step:
+    if not resource.in_step and not _is_mirror(config, resource):
         return bad_argument(f"Nobody has led {resource.name!r} yet, so any node may.")
     group = config.groups[resource.group]
     leader = group.owned
@@ -144,6 +148,8 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
     # still checked.
     if resource.history is not None and (leader is not None or node.id not in resource.in_step):
         resource = replace(resource, history=replace(resource.history, position=None))
+    if _is_mirror(config, resource):
+        resource = replace(resource, history=WalHistory(forced=True))
     message = f"{node.name} may become the primary of {resource.name}, although commits may be missing there."
     return Accepted(
         config=with_resources(config, [replace(resource, in_step=(node.id,), term=resource.term + 1)]),
@@ -157,6 +163,10 @@ def force_primary(config: Config, update: ForcePrimary) -> Result:
             node=node.name,
         ),
     )
+
+
+def _is_mirror(config: Config, resource: Resource) -> bool:
+    return config.level >= 2 and resource.type == MIRRORED_DISK
 
 
 def _is_idle(config: Config, resource: Resource, forced: NodeId) -> bool:

@@ -9,6 +9,7 @@ from typing import Final
 
 from clussvc.linux.storage.mounts import mount_at, mount_over
 from clussvc.model.errors import ClusterError
+from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.resources.types.base import Resource
 
 DISK: Final = "Physical Disk"
@@ -67,7 +68,7 @@ def _cluster_mount_points(resource: Resource) -> Iterator[str]:
     for path in resource.run_folder.parent.glob("*/state/*.json"):
         try:
             record = json.loads(path.read_text(encoding="utf-8"))
-            if record["type"] == DISK:
+            if record["type"] in DISK_TYPES:
                 yield str(record["made"]["point"])
         except (OSError, ValueError, KeyError, TypeError):
             continue

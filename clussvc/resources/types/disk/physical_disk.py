@@ -170,7 +170,7 @@ class PhysicalDisk(ResourceType):
 
     def online(self) -> None:
         """Acquire the disk, check its file system, and mount it."""
-        disk, point = text_property(self.resource, "Disk"), os.path.realpath(text_property(self.resource, "MountPoint"))
+        disk, point = self._disk(), os.path.realpath(text_property(self.resource, "MountPoint"))
         if self.resource.instance:
             raise ClusterError(
                 "one-node",
@@ -180,13 +180,19 @@ class PhysicalDisk(ResourceType):
         self._record(point=point)
         with contextlib.ExitStack() as until_mounted:
             handles = layers.Handles(until_mounted)
-            device, found = layers.acquire(self.resource, disk, self._run, self._record, handles)
+            device, found = self._acquire(disk, handles)
             check_identity(self.resource, disk, found, exclusive=not (self._undo_record or {}).get("shared"))
             check_before_mount(self.resource, disk, device, found, lambda: self._replay_log(disk, device, point, found))
             self._mount(disk, device, point, found)
             if handles.image_lock >= 0:
                 self._image_lock = os.dup(handles.image_lock)
         self._check_space(point)
+
+    def _disk(self) -> str:
+        return text_property(self.resource, "Disk")
+
+    def _acquire(self, disk: str, handles: layers.Handles) -> tuple[str, FileSystem]:
+        return layers.acquire(self.resource, disk, self._run, self._record, handles)
 
     def _record(self, **more: Any) -> None:
         """Add the next step to the undo record."""

@@ -66,7 +66,9 @@ def problem_with(disk: str, mirror_id: str, needed_bytes: int) -> str:
 
 
 def _foreign_content(disk: str, mirror_id: str) -> str:
-    erase = f"Choose another disk, or erase it if its data are not needed: wipefs -a {disk} && blkdiscard -fz -l 1M {disk}"
+    erase = (
+        f"Choose another disk, or erase it if its data are not needed: wipefs -a {disk} && blkdiscard -fz -l 1M {disk}"
+    )
     if (label := read_label(disk)) is not None:
         found = f"{label >> 32:08x}"
         return "" if found == mirror_id.lower() else f"{disk} belongs to another DRBD mirror (id {found}). {erase}"

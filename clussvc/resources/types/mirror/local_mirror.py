@@ -150,7 +150,9 @@ class LocalMirror:
         metadata = Metadata(disk=device.disk, minor=device.port, version=device.version)
         if os.path.exists(device.disk) and backing_disk.read_label(device.disk) is None:
             metadata.follow_growth()
-        if problem := backing_disk.problem_with(device.disk, settings.mirror_id, self.view.size_bytes if self.view else 0):
+        if problem := backing_disk.problem_with(
+            device.disk, settings.mirror_id, self.view.size_bytes if self.view else 0
+        ):
             raise ClusterError("bad-disk", problem)
         label = None if as_blank else backing_disk.read_label(device.disk)
         if label is None:

@@ -39,7 +39,14 @@ DEMOTE_S: Final = 2.0
 """udev opens a device briefly after an unmount, and DRBD stays primary while it is open."""
 MKFS: Final = {"ext4": ("mkfs.ext4", "-q", "-E", "nodiscard"), "xfs": ("mkfs.xfs", "-q", "-K")}
 """The file systems that can be shut down without writing, which :mod:`.held_writes` needs."""
-_AS_PHYSICAL_DISK: Final = ("MountPoint", "MountOptions", "SkipChkdsk", "ConditionalMount", "DiskRunChkDsk", "Signature")
+_AS_PHYSICAL_DISK: Final = (
+    "MountPoint",
+    "MountOptions",
+    "SkipChkdsk",
+    "ConditionalMount",
+    "DiskRunChkDsk",
+    "Signature",
+)
 
 
 class MirroredDisk(PhysicalDisk):

@@ -56,7 +56,9 @@ class Settings:
         """Read valid properties. Raises ClusterError(``bad-property``) if the node is not part of the mirror."""
         disks, addresses, own = by_node(values["Disks"]), by_node(values["Addresses"]), node.casefold()
         if own not in disks:
-            raise ClusterError("bad-property", f"Disks names no disk for {node}: remove {node} from the possible owners")
+            raise ClusterError(
+                "bad-property", f"Disks names no disk for {node}: remove {node} from the possible owners"
+            )
         (peer,) = disks.keys() - {own}
         port = int(str(values["Port"]))
         return cls(

@@ -33,7 +33,9 @@ def parse_state(text: str) -> DrbdState | None:
             objects[words[1]] = dict(word.split(":", 1) for word in words[2:] if ":" in word)
     if "resource" not in objects:
         return None
-    resource, device, link, peer = (objects.get(each, {}) for each in ("resource", "device", "connection", "peer-device"))
+    resource, device, link, peer = (
+        objects.get(each, {}) for each in ("resource", "device", "connection", "peer-device")
+    )
     replication = peer.get("replication", "Off")
     connection = _LINKS.get(link.get("connection", "StandAlone"), Link.CONNECTING)
     return DrbdState(
