@@ -18,7 +18,7 @@ from enum import Enum, unique
 
 from clussvc.model.hot_values import hot_value
 from clussvc.model.ids import GroupId, ResourceId
-from clussvc.model.resources.replicas import Primary, ReplicaStatus, WalHistory, WalPosition
+from clussvc.model.resources.replicas import MirrorView, Primary, ReplicaStatus, WalHistory, WalPosition
 from clussvc.model.settings import CHECKPOINT_BYTES_MAX
 from clussvc.model.states import ResourceState, StateChangeReason
 from clussvc.model.tags import tagged
@@ -124,6 +124,8 @@ class ResourceSpec:
     """For a primary: the nodes that must stay out of the synchronous set, each with the reason."""
     group_serves: bool = False
     """For an address with a probe port and for a BGP route: the whole group serves clients on this node."""
+    mirror: MirrorView | None = None
+    """For the replica of a mirrored disk: the in-sync set and the owner."""
     suspend_ms: int = 0
     """How long the resource may stay suspended after the lease expires. 0 terminates it instead."""
 

@@ -11,6 +11,7 @@ import shlex
 from collections.abc import Collection, Iterator
 from typing import Final
 
+from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.user_input.known_settings import (
     PropertyOwner,
@@ -90,7 +91,7 @@ def _of_disk(config: Config, disk: Resource) -> Iterator[SettingProblem]:
 
 
 def _mount_point(resource: Resource) -> str:
-    point = resource.private.get("MountPoint") if resource.type == "Physical Disk" else None
+    point = resource.private.get("MountPoint") if resource.type in DISK_TYPES else None
     return "/" + "/".join(part for part in str(point).split("/") if part not in ("", ".")) if point else ""
 
 

@@ -22,6 +22,7 @@ from clussvc.global_update.updates import (
     ResourceStatus,
 )
 from clussvc.groups.live_migration import migrations
+from clussvc.groups.mirrors import mirror_view
 from clussvc.groups.networks import peer_addresses, properties_on_node
 from clussvc.groups.owner.failure_queue import FailureQueue
 from clussvc.groups.owner.group_changes import update_groups
@@ -43,7 +44,8 @@ from clussvc.model.monitor_messages import (
     TakeOffline,
     TerminateResource,
 )
-from clussvc.model.resources.replicas import Primary
+from clussvc.model.resources.mirrors import MIRRORED_DISK
+from clussvc.model.resources.replicas import MirrorView, Primary
 from clussvc.model.states import ResourceState
 from clussvc.model.view import LocalResourceView
 from clussvc.resources.alternatives import LEVEL as MULTI_SUBNET_LEVEL
@@ -131,7 +133,7 @@ class OwnedGroups:
         """The consecutive failures of each resource on this node, across epochs."""
         self._eligible_nodes: frozenset[NodeId] = frozenset()
         """The nodes that accept groups, according to the newest configuration."""
-        self._replica_contexts: dict[ResourceId, tuple[int, Primary | None, str]] = {}
+        self._replica_contexts: dict[ResourceId, tuple[int, Primary | None, str, MirrorView | None]] = {}
         """For each local replica, the replica count, primary and its address that were last sent to it."""
         self._exclusions: dict[ResourceId, dict[NodeId, str]] = {}
         """For each local primary, the excluded nodes that were last sent to it."""
@@ -321,9 +323,10 @@ class OwnedGroups:
                 if self._exclusions[leader.id] != excluded.get(leader.id, {}):
                     self._respecify([config.groups[leader.group]])
             # Skip resources that have never promoted a replica.
-            for replica in replicas_of(config, leader) if leader.term else ():
+            for replica in replicas_of(config, leader) if leader.term or leader.type == MIRRORED_DISK else ():
                 if replica.group in instances:
-                    told = (*replica_context(config, replica), primary_address(config, replica, self._node))
+                    address = primary_address(config, replica, self._node)
+                    told = (*replica_context(config, replica), address, mirror_view(config, replica))
                     self._replica_contexts[replica.id] = told
                     if told != before.get(replica.id):
                         self._respecified.append(replica.id)
@@ -618,6 +621,7 @@ class OwnedGroups:
             primary_address=primary_address(config, resource, self._node) if copies else "",
             peer_addresses=peer_addresses(config, resource, self._node),
             excluded_nodes=tuple((config.node_name(node), why) for node, why in exclusions(config, resource).items()),
+            mirror=mirror_view(config, resource),
             journey=self._migrations.get(resource.id),
             group_serves=follows_group(resource) and self._serves(config, resource),
             suspend_ms=limit_ms and limit_ms + SUSPENSION_MARGIN_MS,

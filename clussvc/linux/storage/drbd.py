@@ -29,7 +29,7 @@ _PEER_IS_OUTDATED: Final = 4
 
 
 def run(argv: Sequence[str]) -> tuple[int, str]:
-    """Run a command, and return its status and output. Raises ClusterError: ``program-not-found``, ``command-stuck``."""
+    """Return the status and output of a command. Raises ClusterError: ``program-not-found``, ``command-stuck``."""
     try:
         done = subprocess.run(
             argv,
@@ -207,6 +207,10 @@ resource {self.name} {{
     def demote(self) -> None:
         """Become secondary."""
         _must("drbdsetup", "secondary", self._own_name)
+
+    def outdate(self) -> None:
+        """Mark the disk as lacking writes."""
+        _must("drbdsetup", "outdate", str(self.port))
 
     def resume(self) -> None:
         """Complete the held writes without the peer."""

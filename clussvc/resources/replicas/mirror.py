@@ -89,6 +89,8 @@ class Step(Enum):
     CONNECT = auto()
     CONNECT_AS_TARGET = auto()
     """Connect, and give up whatever this disk has that the peer's has not."""
+    OUTDATE = auto()
+    """Mark the local disk as lacking writes."""
     DISCONNECT = auto()
     DEMOTE = auto()
     FAIL = auto()
@@ -103,7 +105,7 @@ def owner_step(state: DrbdState, *, peer_in_set: bool | None, peer_available: bo
     """
     if state.disk is not Disk.UP_TO_DATE:
         return Step.FAIL
-    # A peer that reconnected by itself after a restart would make DRBD complete the held writes.
+    # Without a link, nothing but the steps below can release held writes.
     lost = state.link is Link.CONNECTING and (state.held or peer_in_set is not False)
     if lost or (state.link is not Link.OFF and not peer_available):
         return Step.DISCONNECT
@@ -119,17 +121,25 @@ def owner_step(state: DrbdState, *, peer_in_set: bool | None, peer_available: bo
     return None
 
 
+def demotion_step(state: DrbdState) -> Step:
+    """Return the next step of a primary that has unmounted the disk. Two secondaries must not find each other."""
+    return Step.DISCONNECT if state.link is Link.CONNECTING else Step.DEMOTE
+
+
 def standby_step(state: DrbdState, *, node: str, in_sync: frozenset[str], owner: str) -> Step | None:
     """Return the next step of a node that does not own the disk, or None. ``owner`` is the node that has it mounted."""
     if state.disk is Disk.MISSING:
         return Step.FAIL
     if state.primary:
-        return Step.DEMOTE
+        return demotion_step(state)
     if not in_sync:
         # The log cannot tell which disk is newer, so DRBD compares them.
         return Step.CONNECT if state.link is Link.OFF else None
     if node not in in_sync and owner not in ("", node):
-        return Step.CONNECT_AS_TARGET if state.link is Link.OFF else None
+        if state.link is not Link.OFF:
+            return None
+        # A proposal to add this node may be under way, and DRBD completes held writes if a consistent peer connects.
+        return Step.OUTDATE if state.disk is Disk.CONSISTENT else Step.CONNECT_AS_TARGET
     # A resynchronisation would make this disk unusable for a while, and its direction would not be the log's decision.
     return Step.DISCONNECT if state.link is Link.CONNECTING else None
 

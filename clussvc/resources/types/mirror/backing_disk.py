@@ -1,7 +1,7 @@
 """The local disk of a mirror: whether it may be used, and whether it is the one that was in sync.
 
 DRBD's metadata have a 64-bit *label*. Its upper half is the mirror's id, and its lower half tells the disks of one
-mirror apart. The node keeps the label of the disk that was last in sync, and a marker of I/O errors, on its system disk.
+mirror apart. The node keeps the label of the disk that was last in sync, and a marker of I/O errors, in a file.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """One node's end of a mirror: the DRBD device, and the thread that performs the steps of
 :mod:`clussvc.resources.replicas.mirror`.
 
-The Mirror Replica starts it. On the node that owns the group, the Mirrored Disk in the same monitor sets ``owner``, whose
-steps then replace those of a standby. The device is removed when both resources have stopped.
+The Mirror Replica starts it. On the node that owns the group, the Mirrored Disk in the same monitor sets ``owner``,
+whose steps then replace those of a standby. The device is removed when both resources have stopped.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from clussvc.linux.storage.file_systems import rescan_size, size_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.mirrors import usable_bytes
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus
-from clussvc.resources.replicas.mirror import Disk, DrbdState, Link, Step, Trust, disk_problem, standby_step
+from clussvc.resources.replicas.mirror import Disk, DrbdState, Link, Step, Trust, demotion_step, disk_problem, standby_step
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.mirror import backing_disk
 from clussvc.resources.types.mirror.settings import Settings
@@ -51,13 +51,21 @@ class Owner(Protocol):
         """A value that changes when a step may be due."""
 
 
+def demote(device: Device) -> None:
+    """Make an unmounted device secondary. An established link stays. Raises ClusterError."""
+    if (state := read_state(device)) is not None and state.primary:
+        if demotion_step(state) is Step.DISCONNECT:
+            device.disconnect()
+        device.demote()
+
+
 def take_down(device: Device) -> None:
     """Remove the device, unless it is in use. Raises ClusterError."""
     if (state := read_state(device)) is None:
         return
+    device.disconnect()
     if state.primary:
         device.demote()
-    device.disconnect()
     if state.held:
         device.resume()
     device.down()
@@ -268,6 +276,8 @@ class LocalMirror:
             self._stopping = True
         elif step is Step.DEMOTE:
             self.device.demote()
+        elif step is Step.OUTDATE:
+            self.device.outdate()
         elif step is Step.DISCONNECT:
             self._connecting = False
             self.device.disconnect()

@@ -30,7 +30,7 @@ from clussvc.resources.types.disk import layers, mount_point, properties
 from clussvc.resources.types.disk.fsck import run_with_progress
 from clussvc.resources.types.disk.physical_disk import RUNDOWN_SYNC_S, SYNC_S, PhysicalDisk
 from clussvc.resources.types.mirror import held_writes
-from clussvc.resources.types.mirror.local_mirror import RUNNING, LocalMirror
+from clussvc.resources.types.mirror.local_mirror import RUNNING, LocalMirror, demote
 from clussvc.resources.types.mirror.owner import MirrorOwner
 from clussvc.resources.types.needs import missing
 
@@ -187,7 +187,7 @@ class MirroredDisk(PhysicalDisk):
         deadline_s = time.monotonic() + DEMOTE_S
         while self.resource.reason is not StateChangeReason.RUNDOWN and time.monotonic() < deadline_s:
             with contextlib.suppress(ClusterError):
-                mirror.device.demote()
+                demote(mirror.device)
                 break
             time.sleep(held_writes.POLL_S)
         mirror.owner = None
@@ -202,4 +202,4 @@ class MirroredDisk(PhysicalDisk):
         device, deadline_s = drbd.Device(**record["drbd"]), time.monotonic() + RUNDOWN_SYNC_S
         held_writes.unmount(device, release, is_overdue=lambda: time.monotonic() > deadline_s, on_detach=lambda: None)
         with contextlib.suppress(ClusterError):
-            device.demote()
+            demote(device)
