@@ -165,7 +165,8 @@ def faults(world):
         disk = Disk.CONSISTENT if own.disk is Disk.UP_TO_DATE else own.disk
         restarted = released(world.cut(), index).node(index, listens=False, disk=disk)
         yield restarted
-        if world.in_sync == BOTH and not world.proposed and all(each.has_all for each in world.nodes):
+        peer = world.nodes[1 - index]
+        if world.in_sync == BOTH and not world.proposed and peer.has_all and peer.disk is not Disk.OUTDATED:
             yield restarted.node(index, disk=Disk.INCONSISTENT, has_all=False)
 
 
