@@ -87,6 +87,7 @@ nav:
           - how-to/health-checks.md
           - how-to/existing-services.md
           - how-to/shared-disks.md
+          - how-to/mirrored-disk.md
           - how-to/dns-names.md
           - how-to/checkpoints.md
           - how-to/failback.md
@@ -169,6 +170,7 @@ nav:
           - decisions/live-migration.md
           - decisions/probes.md
           - decisions/shared-disks.md
+          - decisions/mirrored-disk.md
           - decisions/checking-changes.md
           - decisions/networks.md
           - decisions/load-balancing-host.md

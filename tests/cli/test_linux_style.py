@@ -132,6 +132,13 @@ NEED_MORE = {
     "node set-attribute N site=a --transient": "node N /setattribute:site=a /transient",
     "node delete-attribute N site": "node N /deleteattribute:site",
     "node clear-quarantine N": "node N /clearquarantine",
+    "mirror list": "mirror",
+    "mirror show G": "mirror G",
+    "mirror create G /dev/sdb --network 10.0.1.0/24 --mount /m --file-system xfs --id 1": (
+        "mirror G /create /disk:/dev/sdb /network:10.0.1.0/24 /mount:/m /filesystem:xfs /id:1"
+    ),
+    "mirror verify G --repair": "mirror G /verify /repair",
+    "mirror replace G N /dev/sdc": "mirror G /replace /node:N /disk:/dev/sdc",
     "quorum set disk --path /dev/q --max-log-size 4MiB": "/quorum:disk /path:/dev/q /maxlogsize:4096",
     "quorum set --disk-lease 2s": "/quorum /hold:2000",
     "quorum set-witness /mnt/w --force": "/quorum /witness:/mnt/w /force",

@@ -10,11 +10,13 @@ from tests.sites.guides import SITE_GUIDES
 
 NOT_GUIDES = {
     "how-to/ansible.md",
+    "how-to/mirrored-disk.md",
     "operations/faq.md",
     "operations/rolling-upgrade.md",
     "operations/troubleshooting.md",
 }
-"""Pages for look-up, and those that tests/releases (the upgrade) and script/test-ansible cover."""
+"""Pages for look-up, and those that tests/releases (the upgrade), script/test-ansible and
+script/test-machines cover."""
 
 each_guide = pytest.mark.parametrize("guide", GUIDES + SITE_GUIDES, ids=lambda guide: guide.path.stem)
 
