@@ -59,6 +59,8 @@ class HttpResponse:
 class _Attempt:
     connection: http.client.HTTPConnection | None
     """None until it is connected, and again when it has finished."""
+    handle: socket.socket | None = None
+    """A duplicate of its socket, for interrupting it. The library may close the original at any time."""
     abandoned: bool = False
 
 
@@ -137,15 +139,14 @@ class Transport:
         with self._lock:
             for attempt in attempts:
                 attempt.abandoned = True
-                with suppress(OSError):
-                    if attempt.connection is not None and (sock := attempt.connection.sock) is not None:
-                        # A duplicate, so that the TLS state of the other thread is left alone.
-                        with socket.fromfd(sock.fileno(), sock.family, sock.type) as duplicate:
-                            shut_down(duplicate)
+                if attempt.handle is not None:
+                    shut_down(attempt.handle)
 
     def _finish(self, attempt: _Attempt, *, keep: bool) -> None:
         with self._lock:
-            connection, attempt.connection = attempt.connection, None
+            if attempt.handle is not None:
+                attempt.handle.close()
+            connection, attempt.connection, attempt.handle = attempt.connection, None, None
             if connection is None:
                 return
             is_usable = keep and connection.sock is not None and not attempt.abandoned
@@ -160,6 +161,7 @@ class Transport:
             attempt.connection = connection
             if attempt.abandoned:
                 raise TimeoutError
+            attempt.handle = socket.fromfd(connection.sock.fileno(), connection.sock.family, socket.SOCK_STREAM)
         headers = {"Host": self._location.authority, **request.headers}
         connection.request(request.method, request.target, request.body or None, headers)
         with connection.getresponse() as response:

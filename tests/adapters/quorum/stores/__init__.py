@@ -1,0 +1,1 @@
+"""Witnesses that are reached over HTTP."""

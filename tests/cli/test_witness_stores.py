@@ -1,0 +1,80 @@
+"""Choosing a witness with a URL, replacing its credential, and validating its response time."""
+
+from dataclasses import replace
+
+import pytest
+
+from clussvc.admin.checks import quorum_checks
+from clussvc.global_update.apply.quorum.witness import set_witness
+from clussvc.global_update.format_versions import allowed_at_level
+from clussvc.global_update.secret_values import texts_to_hide, with_placeholder_secrets
+from clussvc.global_update.updates import SetWitness, SetWitnessCredential
+from tests.cli.fake_access import FakeAccess
+from tests.cli.test_quorum_checks import handler
+
+URL = "witness://third"
+
+
+@pytest.fixture
+def access():
+    made = FakeAccess()
+    assert "ok" in handler(made).set_witness_store("request-0", URL, "first-secret")
+    return made
+
+
+def test_a_store_that_one_node_cannot_use_needs_force(access):
+    access.replies["NODE2"] = {"trouble": "third:3346 is unreachable"}
+    before = access.config()
+
+    assert "NODE2 cannot use it" in handler(access).set_witness_store("request-1", URL, "other")["report"]["message"]
+    assert "not replaced" in handler(access).set_witness_store("request-2", "", "other")["report"]["message"]
+    assert before == access.config()
+    assert "NODE2 cannot use" in handler(access).set_witness_store("request-3", URL, "other", True)["notes"][0]
+
+
+def test_a_new_credential_changes_nothing_else(access):
+    before = access.config()
+
+    handler(access).set_witness_store("request-1", "", "second-secret")
+
+    after = access.config()
+    assert (before.witness, before.voters_version) == (after.witness, after.voters_version)
+    assert "second-secret" == after.witness_credential
+    assert access.execute(SetWitnessCredential(token="0" * 16, credential="late")) is not None
+
+
+def test_the_credential_is_reused_only_for_the_same_url_and_goes_with_the_witness(access):
+    assert "needs a credential" in handler(access).set_witness("request-1", "witness://other")["report"]["message"]
+    assert "takes no credential" in handler(access).set_witness_store("request-2", "/mnt/w", "x")["report"]["message"]
+    assert "ok" in handler(access).set_witness("request-3", URL)
+    assert "first-secret" == access.config().witness_credential
+
+    handler(access).set_witness("request-4", "")
+    assert "" == access.config().witness_credential
+
+
+def test_the_credential_is_a_secret(access):
+    config = access.config()
+
+    assert "first-secret" in texts_to_hide(config, config)
+    assert "x" == with_placeholder_secrets(config, "x").witness_credential
+    assert "first-secret" not in repr((config, access.executed, handler(access).quorum()))
+
+
+def test_a_url_needs_level_2(access, monkeypatch):
+    old = replace(access.config(), level=1)
+    monkeypatch.setattr(access, "config", lambda: old)
+
+    assert "level 2" in handler(access).set_witness_store("request-1", URL, "x")["report"]["message"]
+    assert not allowed_at_level(old, SetWitness(path=URL, token="0" * 16, credential="x"))
+    assert "is absolute" in set_witness(old, SetWitness(path=URL, token="0" * 16)).message
+
+
+@pytest.mark.parametrize(("response_ms", "level"), [(180, "pass"), (181, "warning")])
+def test_validation_compares_the_slowest_node_with_the_lease(access, response_ms, level):
+    access.replies |= {"NODE1": {"response_ms": 3}, "NODE2": {"response_ms": response_ms}}
+
+    found = list(quorum_checks.device_findings(access, may_write=True))[-1]
+
+    assert level == found.level
+    assert f"takes {response_ms} ms for a decision of NODE2, and the lease of 500 ms leaves 180 ms" in found.text

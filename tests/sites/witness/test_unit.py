@@ -1,0 +1,1 @@
+"""The witness daemon under a real systemd, with ``packaging/clussvc-witness.service``."""
