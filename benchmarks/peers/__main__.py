@@ -62,6 +62,7 @@ CONTENDERS: Final[dict[str, tuple[str, Callable[[Lab], Contender]]]] = {
     "pacemaker-default": ("pacemakerd", lambda lab: Pacemaker(lab, None, "1s")),
     "pacemaker-tuned": ("pacemakerd", lambda lab: Pacemaker(lab, 300, "200ms")),
     "clussvc-disk": ("tgtd", lambda lab: Clussvc(lab, "lan", disk=True)),
+    "clussvc-witness": ("", lambda lab: Clussvc(lab, "auto", witness=True)),
     "pacemaker-qdevice": ("corosync-qdevice", lambda lab: Pacemaker(lab, None, "1s", qdevice=True)),
     "pacemaker-qdevice-tuned": ("corosync-qdevice", lambda lab: Pacemaker(lab, 300, "200ms", qdevice=True)),
     "keepalived-1": ("keepalived", lambda lab: Keepalived(lab, "1")),
@@ -69,7 +70,7 @@ CONTENDERS: Final[dict[str, tuple[str, Callable[[Lab], Contender]]]] = {
 }
 """For each contender, the program that must be installed and a factory."""
 
-TWO_NODES: Final = frozenset({"clussvc-disk", "pacemaker-qdevice", "pacemaker-qdevice-tuned"})
+TWO_NODES: Final = frozenset({"clussvc-disk", "clussvc-witness", "pacemaker-qdevice", "pacemaker-qdevice-tuned"})
 """Contenders that run on two machines, with a third that is only the tie-breaker. The others run on three."""
 
 PACKAGES: Final = {

@@ -12,6 +12,7 @@ from clussvc.quorum.disk.layout import DISK_BYTES_MIN
 from cluster_cli.lab.cluster import Cluster
 from cluster_cli.lab.lab import VIP, Lab, Node, environment
 from tests.lab.iscsi_target import IscsiTarget
+from tests.lab.witness_daemon import WitnessDaemon
 
 GROUP = "WEB"
 QUIET_PERIOD_S = 2
@@ -21,17 +22,22 @@ QUIET_PERIOD_S = 2
 class Clussvc:
     """One group with an IP Address and a Generic Script, under a timing profile.
 
-    With ``disk``, the quorum is an iSCSI disk with reservations on an additional machine. With ``alone``, the group
-    contains only the address, and the server always runs on every machine, as it does with keepalived.
+    With ``disk``, the quorum is an iSCSI disk with reservations on an additional machine. With ``witness``, that
+    machine runs the witness daemon instead. With ``alone``, the group contains only the address, and the server always
+    runs on every machine, as it does with keepalived.
     """
 
     phase_s = 1.0
     hold_s = 3.0
 
-    def __init__(self, lab: Lab, profile: str, *, alone: bool = False, disk: bool = False) -> None:
+    def __init__(
+        self, lab: Lab, profile: str, *, alone: bool = False, disk: bool = False, witness: bool = False
+    ) -> None:
         self.name = f"clussvc {profile}{', address alone' if alone else ''}"
         self.name += f", {len(lab.nodes)} nodes with a quorum disk" if disk else ""
+        self.name += f", {len(lab.nodes)} nodes with the witness daemon" if witness else ""
         self._disk = disk
+        self._witness = WitnessDaemon(lab) if witness else None
         self._storage: IscsiTarget | None = None
         faults = {"crash", "cut", "mute", "daemon", "move", "leader"}
         self.faults = frozenset(faults if alone else faults | {"server"})
@@ -47,6 +53,8 @@ class Clussvc:
         if self._disk:
             self._storage = IscsiTarget(self._lab, size_bytes=2 * DISK_BYTES_MIN)
         cluster.form(self._profile, quorum=self._storage.url if self._storage else "majority")
+        if self._witness is not None:
+            cluster.command("/quorum", *self._witness.options("lab"))
         if self._profile == AUTO:
             cluster.command("/prop", f"TimingQuietPeriod={QUIET_PERIOD_S}")
         cluster.command("group", GROUP, "/create")
@@ -82,7 +90,13 @@ class Clussvc:
             return False
         if self._profile == AUTO and self._cluster.query("/status", on=nodes[0])["lease_ms"] != STEPS_MS[0]:
             return False
+        if self._witness is not None and not all(map(self._has_open_witness, nodes)):
+            return False
         return set(self._cluster.node_states(nodes[0]).values()) == {"Up"} and self.active() is not None
+
+    def _has_open_witness(self, node: Node) -> bool:
+        quorum = self._cluster.query("/quorum", on=node)
+        return bool(quorum["witness_open"] and quorum["witness_trouble"] == "")
 
     def active(self) -> Node | None:
         """Return the owner of the group if it is online."""
@@ -119,7 +133,9 @@ class Clussvc:
             node.start_service()
 
     def end(self) -> None:
-        """Stop the iSCSI target."""
+        """Stop the iSCSI target or the witness daemon."""
+        if self._witness is not None:
+            self._witness.close()
         if self._storage is not None:
             self._storage.close()
 

@@ -18,7 +18,7 @@ _PROPERTIES: Final = "properties privproperties usedefault"
 COMMANDS: Final = {
     "cluster": f"{_PROPERTIES} status health version rename hold restore undo shutdown testnotification"
     " addnodes validfor quorumresource path witness maxlogsize setnetpriority sessions endsession update upgrade"
-    " rotatekeys rebalance",
+    " credential rotatekeys rebalance",
     "node": f"{_PROPERTIES} status pause drain resume hold stop evict restart confirmdown fence clearquarantine"
     " setattribute deleteattribute transient",
     "group": f"{_PROPERTIES} status create template templates delete rename online offline restart moveto from node"

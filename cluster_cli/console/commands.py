@@ -100,8 +100,11 @@ def _run_together(session: PageSession, commands: Sequence[Invocation]) -> rende
 def _shown_command(words: Sequence[str], command: Invocation) -> str:
     """Format a command for a shell, with its secrets masked."""
     marked = {each.casefold() for each in secret_options.secret_names(command)}
+    credential = command.argument("credential")
 
     def masked(word: str) -> str:
+        if credential and word.endswith(f":{credential}"):
+            return word.removesuffix(credential) + MASK
         name, sign, value = word.partition("=")
         secret = name.casefold() in marked or (name.isidentifier() and looks_secret(name, value))
         return f"{name}={MASK}" if sign and secret else masked_text(word)

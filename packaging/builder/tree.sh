@@ -107,7 +107,10 @@ add_documentation() {
 
 add_integration() {
     mkdir -p "$tree"/{usr/lib/systemd/system,etc/clussvc/extensions}
-    sed '1,2d; s|/opt/clussvc/bin|/usr/bin|' packaging/clussvc.service >"$tree/usr/lib/systemd/system/clussvc.service"
+    local unit
+    for unit in clussvc.service clussvc-witness.service; do
+        sed '1,2d; s|/opt/clussvc/bin|/usr/bin|' "packaging/$unit" >"$tree/usr/lib/systemd/system/$unit"
+    done
     install -Dt "$tree/usr/lib/firewalld/services" packaging/firewalld/clussvc.xml
     install -Dt "$tree/etc/needrestart/conf.d" packaging/needrestart/clussvc.conf
 }

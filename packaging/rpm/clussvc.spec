@@ -41,6 +41,7 @@ cp -alT %{prepared} %{buildroot}
 /usr/bin/*
 /usr/lib/clussvc
 /usr/lib/systemd/system/clussvc.service
+/usr/lib/systemd/system/clussvc-witness.service
 /usr/share/bash-completion/completions/cluster
 /usr/share/clussvc
 /usr/share/fish/vendor_completions.d/cluster.fish

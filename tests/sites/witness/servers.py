@@ -5,6 +5,7 @@ import hashlib
 import hmac
 import json
 import os
+import secrets
 import subprocess
 from pathlib import Path
 from urllib.parse import urlencode
@@ -70,9 +71,11 @@ class SeaweedFs(Server):
         super().__init__(lab)
         self._endpoint = f"https://{self.address}:8333"
         self.url = f"s3://ties/lab?endpoint={self._endpoint}&ca={self.certificate}"
-        keys = [{"accessKey": "dummy", "secretKey": "dummy-secret"}]
-        identity = {"name": "dummy", "credentials": keys, "actions": ["Admin", "Read", "Write", "List"]}
-        (self.directory / "keys.json").write_text(json.dumps({"identities": [identity]}))
+        identities = [
+            {"name": name, "credentials": [{"accessKey": name, "secretKey": "dummy-secret"}], "actions": actions}
+            for name, actions in (("dummy", ["Read", "Write", "List"]), ("admin", ["Admin"]))
+        ]
+        (self.directory / "keys.json").write_text(json.dumps({"identities": identities}))
         self._start(
             *("server", "-s3", "-dir=/tmp", f"-ip={self.address}", "-volume.max=30", "-master.volumeSizeLimitMB=8"),
             *("-master.telemetry=false", "-s3.config=keys.json", "-s3.cert.file=store.crt", "-s3.key.file=store.key"),
@@ -80,14 +83,32 @@ class SeaweedFs(Server):
 
     def wait_ready(self):
         eventually(lambda: self._signed("PUT", "ties"), "SeaweedFS creates a bucket", timeout_s=START_TIMEOUT_S)
-        eventually(lambda: self._signed("PUT", "ties/first", "x"), "SeaweedFS stores", timeout_s=START_TIMEOUT_S)
+        self._wait_writable()
+
+    def _wait_writable(self):
+        """Wait for a first conditional write, which takes many seconds."""
+        eventually(
+            lambda: self._signed("PUT", f"ties/{secrets.token_hex(8)}", "x"),
+            "SeaweedFS stores an object",
+            timeout_s=START_TIMEOUT_S,
+        )
 
     def empty(self):
         assert self._signed("DELETE", "ties") and self._signed("PUT", "ties")
+        self._wait_writable()
 
     def _signed(self, method, path, body=""):
         digest = f"x-amz-content-sha256: {hashlib.sha256(body.encode()).hexdigest()}"
-        signing = ("--aws-sigv4", "aws:amz:us-east-1:s3", "--user", self.credential, "-H", digest)
+        signing = (
+            "--aws-sigv4",
+            "aws:amz:us-east-1:s3",
+            "--user",
+            "admin:dummy-secret",
+            "-H",
+            "If-None-Match: *",
+            "-H",
+            digest,
+        )
         return self._curl(*signing, "-X", method, *(("-d", body) if body else ()), f"{self._endpoint}/{path}")
 
 

@@ -35,13 +35,13 @@ _UNSUPPORTED: Final = ("NotImplemented", "UnsupportedHeader", "ConditionHeadersN
 class ObjectStore:
     """The objects of one witness. Thread-safe. Methods raise ClusterError(``witness-lost``)."""
 
-    def __init__(self, location: StoreLocation, credential: str, token: str) -> None:
+    def __init__(self, location: StoreLocation, credential: str, token: str, timeout_s: float | None = None) -> None:
         """Raises ClusterError(``witness-refused``) if the credential is malformed."""
         self.location = location
         self._credential = parse_credential(location, credential)
         self._prefix = f"{location.base}/clussvc-witness/{token}"
         fingerprint = self._credential.fingerprint if isinstance(self._credential, DaemonCredential) else ""
-        self._transport = Transport(location, fingerprint)
+        self._transport = Transport(location, fingerprint, timeout_s)
 
     def create(self, name: str, content: bytes, *, repeat_if_late: bool = True) -> bool:
         """Create an object unless it exists, and return whether the store reported it as created.

@@ -22,9 +22,13 @@ from clussvc.quorum.devices.stores.objects import IDENTITY, TRIAL_PREFIX, Object
 from clussvc.quorum.devices.stores.witness import IGNORES_CONDITIONS, identity_record
 
 WRITERS: Final = 4
-RACES: Final = 40
+LANES: Final = 5
+"""Races that run at the same time. Some stores make each loser wait about a second for a lock."""
+REQUEST_TIMEOUT_S: Final = 15.0
+"""Long enough for all losers of a race. The nodes then test the store with their usual timeout."""
+RACES: Final = 50
 RACES_MIN: Final = 10
-RACING_S: Final = 12.0
+RACING_S: Final = 20.0
 """No race begins after this time. A store that has finished fewer than RACES_MIN by then is refused."""
 
 
@@ -36,7 +40,8 @@ def prepare_store(witness: Witness, credential: str, *, cluster: str, nodes: Col
     location = parse_store_url(witness.path)
     with ExitStack() as stack:
         stores = [
-            stack.enter_context(closing(ObjectStore(location, credential, witness.token))) for _ in range(WRITERS)
+            stack.enter_context(closing(ObjectStore(location, credential, witness.token, REQUEST_TIMEOUT_S)))
+            for _ in range(LANES * WRITERS)
         ]
         if not force and not location.tls:
             raise _refused(stores[0], "is reached without TLS; use https, or /force to accept that")
@@ -63,18 +68,30 @@ def _create_identity(store: ObjectStore, identity: bytes) -> None:
 
 
 def _race_repeatedly(stores: Sequence[ObjectStore]) -> None:
-    deadline_s, done = time.monotonic() + RACING_S, 0
-    may_delete = True
-    with ThreadPoolExecutor(len(stores), "witness-race") as pool:
-        # Connect first, so that the writes of the first race also leave together.
-        list(pool.map(lambda store: store.read(IDENTITY), stores))
-        while done < RACES and time.monotonic() < deadline_s:
-            name = f"{TRIAL_PREFIX}{secrets.token_hex(8)}"
-            _race(pool, stores, name)
-            may_delete = may_delete and stores[0].discard(name)
-            done += 1
-    if done < RACES_MIN:
-        raise _refused(stores[0], f"is too slow: it finished only {done} test decisions in {RACING_S:.0f} s")
+    deadline_s, failed = time.monotonic() + RACING_S, threading.Event()
+
+    def run_lane(number: int) -> int:
+        """Run this lane's share of the races, and return how many were finished."""
+        writers = stores[number * WRITERS : (number + 1) * WRITERS]
+        done, may_delete = 0, True
+        with ThreadPoolExecutor(WRITERS, "witness-race") as pool:
+            try:
+                # Connect first, so that the writes of the first race also leave together.
+                list(pool.map(lambda store: store.read(IDENTITY), writers))
+                while done < RACES // LANES and time.monotonic() < deadline_s and not failed.is_set():
+                    name = f"{TRIAL_PREFIX}{secrets.token_hex(8)}"
+                    _race(pool, writers, name)
+                    may_delete = may_delete and writers[0].discard(name)
+                    done += 1
+            except ClusterError:
+                failed.set()
+                raise
+        return done
+
+    with ThreadPoolExecutor(LANES, "witness-lane") as lanes:
+        total = sum(lanes.map(run_lane, range(LANES)))
+    if total < RACES_MIN:
+        raise _refused(stores[0], f"is too slow: it finished only {total} test decisions in {RACING_S:.0f} s")
 
 
 def _race(pool: ThreadPoolExecutor, stores: Sequence[ObjectStore], name: str) -> None:

@@ -19,6 +19,8 @@ import time
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import lru_cache
+from pathlib import Path
 from typing import Final
 
 from clussvc.linux.connection_table import shut_down
@@ -26,7 +28,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.witness_url import StoreLocation
 
 TIMEOUT_S: Final = 2.5
-"""Deadline of one request, including its second attempt."""
+"""Default deadline of one request, including its second attempt."""
 SECOND_ATTEMPT_S_MIN: Final = 0.05
 SECOND_ATTEMPT_FACTOR: Final = 3
 """A request is late after this multiple of the previous response time for its method."""
@@ -67,10 +69,10 @@ class _Attempt:
 class Transport:
     """The connections to one server. Thread-safe."""
 
-    def __init__(self, location: StoreLocation, fingerprint: str = "") -> None:
+    def __init__(self, location: StoreLocation, fingerprint: str = "", timeout_s: float | None = None) -> None:
         """With a ``fingerprint`` (SHA-256), only that certificate is accepted, whatever its names and dates."""
         self._location, self._fingerprint = location, fingerprint
-        self._context: ssl.SSLContext | None = None
+        self._timeout_s = timeout_s or TIMEOUT_S
         self._lock = threading.Lock()
         self._idle: list[http.client.HTTPConnection] = []
         self._closed = False
@@ -81,12 +83,12 @@ class Transport:
         """Send a request. Raises ClusterError(``witness-lost``), after which the request may still take effect."""
         results: queue.SimpleQueue[HttpResponse | ClusterError] = queue.SimpleQueue()
         started_s = time.monotonic()
-        deadline_s = started_s + TIMEOUT_S
+        deadline_s = started_s + self._timeout_s
         with self._lock:
             attempts = [_Attempt(self._idle.pop() if self._idle else None)]
         late_s = max(SECOND_ATTEMPT_S_MIN, SECOND_ATTEMPT_FACTOR * self._previous_s.get(request.method, 0))
         is_timed = repeat_if_late and attempts[0].connection is not None
-        wake_s = started_s + min(late_s, TIMEOUT_S / 2) if is_timed else deadline_s
+        wake_s = started_s + min(late_s, self._timeout_s / 2) if is_timed else deadline_s
         self._start(attempts[0], request, results)
         failures: list[ClusterError] = []
         try:
@@ -174,7 +176,7 @@ class Transport:
     def _connect(self) -> http.client.HTTPConnection:
         location = self._location
         context = self._tls_context() if location.tls else None
-        sock = socket.create_connection((location.host, location.port), TIMEOUT_S)
+        sock = socket.create_connection((location.host, location.port), self._timeout_s)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if context is not None:
             sock = context.wrap_socket(sock, server_hostname=location.host)
@@ -190,27 +192,23 @@ class Transport:
         return connection
 
     def _tls_context(self) -> ssl.SSLContext:
-        if self._context is not None:
-            return self._context
-        ca_file = self._location.ca_file
         if self._fingerprint:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             context.minimum_version = ssl.TLSVersion.TLSv1_3
             context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-        else:
-            try:
-                context = ssl.create_default_context(cafile=ca_file or None)
-            except OSError as error:
-                reason = "it contains no certificate" if isinstance(error, ssl.SSLError) else error.strerror
-                raise ClusterError("witness-lost", f"the CA file {ca_file} cannot be loaded: {reason}") from error
-        self._context = context
-        return context
+            return context
+        ca_file = self._location.ca_file
+        try:
+            return _verifying_context(ca_file, Path(ca_file).stat().st_mtime_ns if ca_file else 0)
+        except OSError as error:
+            reason = "it contains no certificate" if isinstance(error, ssl.SSLError) else error.strerror
+            raise ClusterError("witness-lost", f"the CA file {ca_file} cannot be loaded: {reason}") from error
 
     def _explain(self, error: Exception) -> ClusterError:
         if isinstance(error, TimeoutError):
             return self._timed_out()
         if isinstance(error, ssl.SSLCertVerificationError):
-            self._context = None  # Load the authorities again next time: the administrator may be installing them.
+            _verifying_context.cache_clear()  # The administrator may be about to install the authority.
             return self._lost(
                 f"has an untrusted certificate ({error.verify_message}); check this node's clock, or name the "
                 "certificate authority with the option ca=FILE"
@@ -222,7 +220,13 @@ class Transport:
         return self._lost("sent an invalid HTTP response; check the address and the port")
 
     def _timed_out(self) -> ClusterError:
-        return self._lost(f"has not responded for {TIMEOUT_S:g} s")
+        return self._lost(f"has not responded for {self._timeout_s:g} s")
 
     def _lost(self, problem: str) -> ClusterError:
         return ClusterError("witness-lost", f"{self._location.authority} {problem}", retryable=True)
+
+
+@lru_cache(maxsize=4)
+def _verifying_context(ca_file: str, modified_ns: int) -> ssl.SSLContext:
+    """Return the context for a version of a CA file, or for the system's authorities, which are slow to load."""
+    return ssl.create_default_context(cafile=ca_file or None)

@@ -35,6 +35,7 @@ def _patient(monkeypatch):
     monkeypatch.setattr(objects, "RETRY_PAUSES_S", (0, 0))
     monkeypatch.setattr(preparation, "RACES", preparation.RACES_MIN)
     monkeypatch.setattr(preparation, "RACING_S", 60.0)
+    monkeypatch.setattr(preparation, "LANES", 2)
 
 
 @pytest.fixture
@@ -77,7 +78,7 @@ def test_a_correct_store_is_raced_over_several_connections_and_keeps_only_the_id
 
     trials = [each for each in store.requests if each.method == "PUT" and "trial-" in each.target]
     assert preparation.WRITERS * preparation.RACES == len(trials)
-    assert preparation.WRITERS == len({id(each.connection) for each in trials})
+    assert preparation.WRITERS * preparation.LANES == len({id(each.connection) for each in trials})
     assert [f"/bucket/prefix/clussvc-witness/{TOKEN}/cluster"] == list(store.objects)
 
 
@@ -86,7 +87,7 @@ def test_the_right_to_delete_is_not_needed(store):
 
     prepare(store.url)
 
-    assert 1 == sum(each.method == "DELETE" for each in store.requests)
+    assert preparation.LANES == sum(each.method == "DELETE" for each in store.requests)
 
 
 def test_a_store_that_ignores_the_condition_is_refused(store):
@@ -96,13 +97,14 @@ def test_a_store_that_ignores_the_condition_is_refused(store):
 
 
 def test_a_store_that_fails_only_in_one_late_race_is_refused(store):
-    together, names = threading.Barrier(preparation.WRITERS), {}
+    together, lock, names = threading.Barrier(preparation.WRITERS), threading.Lock(), {}
 
     def check_then_write(request):
         if request.method != "PUT" or "trial-" not in request.target:
             return None
-        if names.setdefault(request.target, len(names)) < preparation.RACES - 1:
-            return None
+        with lock:
+            if names.setdefault(request.target, len(names)) < preparation.RACES - 1:
+                return None
         together.wait(30)  # Every writer has found the name free.
         return store.overwrite(request)
 
@@ -165,7 +167,7 @@ def test_a_hanging_or_slow_store_is_refused(store, monkeypatch):
     monkeypatch.setattr(preparation, "RACING_S", 0.0)
     assert "is too slow" in refusal(prepare, store.url)
 
-    monkeypatch.setattr(transport, "TIMEOUT_S", 0.2)
+    monkeypatch.setattr(preparation, "REQUEST_TIMEOUT_S", 0.2)
     store.intercept = store.hang
     assert "has not responded" in refusal(prepare, store.url)
 

@@ -1,6 +1,5 @@
 """The URLs and credentials of witness stores. Nothing here opens a connection."""
 
-
 import pytest
 
 from clussvc.model.errors import ClusterError

@@ -15,8 +15,10 @@ export const MODES = {
 
 const DISK_HELP = `A device, a file on a share, or iscsi://HOST/TARGET/LUN. If it is empty, a suitable disk is chosen.
   A disk that holds data is refused; it can be overwritten only in a terminal, with /force.`;
-const WITNESS_HELP = `A directory on a share that every node mounts at this path and no node serves. If it is empty,
-  the witness is removed.`;
+const WITNESS_HELP = `witness://HOST for the witness daemon, s3://BUCKET?region=REGION, azure://ACCOUNT/CONTAINER, or a
+  directory on a share that every node mounts and no node serves. If it is empty, the witness is removed.`;
+const CREDENTIAL_HELP = `Only for a URL: the line from "clussvc witness add", ACCESS_KEY_ID:SECRET_ACCESS_KEY, or an
+  Azure account key or SAS token. If you change nothing else, it replaces the present credential.`;
 
 export function changeMode(present) {
   const load = async () => {
@@ -41,8 +43,14 @@ export function changeMode(present) {
 export function changeWitness(present) {
   const load = async () => {
     const path = h("input.mono", { value: present, autocomplete: "off" });
-    const lines = () => (path.value.trim() === present ? [] : [["/quorum", `/witness:${path.value.trim() || "none"}`]]);
-    return { content: [field("Witness directory", path, WITNESS_HELP)], lines };
+    const credential = h("input", { type: "password", autocomplete: "new-password" });
+    const lines = () => {
+      const [place, secret] = [path.value.trim(), credential.value.trim()];
+      const words = [place !== present && `/witness:${place || "none"}`, secret && `/credential:${secret}`];
+      return words.some(Boolean) ? [["/quorum", ...words.filter(Boolean)]] : [];
+    };
+    const content = [field("Witness location", path, WITNESS_HELP), field("Credential", credential, CREDENTIAL_HELP)];
+    return { content, lines };
   };
   return openEditor("Change the witness", load, { done: "The witness was changed" });
 }
