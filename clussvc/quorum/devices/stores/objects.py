@@ -32,6 +32,14 @@ _WRONG_REGION: Final = ("PermanentRedirect", "TemporaryRedirect", "Authorization
 _UNSUPPORTED: Final = ("NotImplemented", "UnsupportedHeader", "ConditionHeadersNotSupported")
 
 
+class StoreError(ClusterError):
+    """An error response of a store."""
+
+    def __init__(self, message: str, status: int) -> None:
+        super().__init__("witness-lost", message, remote=True)
+        self.status = status
+
+
 class ObjectStore:
     """The objects of one witness. Thread-safe. Methods raise ClusterError(``witness-lost``)."""
 
@@ -88,7 +96,7 @@ class ObjectStore:
                 return response
             time.sleep(pauses.pop(0))
 
-    def _failure(self, response: HttpResponse, action: str) -> ClusterError:
+    def _failure(self, response: HttpResponse, action: str) -> StoreError:
         """Describe an error response. Only its code is quoted, because its text may contain parts of the credential."""
         status, code, kind = response.status, _code(response), self.location.kind
         detail = f"HTTP {status} {code}".strip()
@@ -111,7 +119,7 @@ class ObjectStore:
             problem = f"cannot store more ({detail}); check its disk and its log"
         else:
             problem = f"failed to {action} an object ({detail})"
-        return ClusterError("witness-lost", f"{self.location.authority} {problem}", remote=True)
+        return StoreError(f"{self.location.authority} {problem}", status)
 
 
 def _exists(response: HttpResponse) -> bool:

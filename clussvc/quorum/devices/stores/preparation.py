@@ -18,7 +18,7 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.witness import Witness
 from clussvc.model.witness_url import StoreKind, parse_store_url
 from clussvc.quorum.devices.file_share_witness import served_by_node
-from clussvc.quorum.devices.stores.objects import IDENTITY, TRIAL_PREFIX, ObjectStore
+from clussvc.quorum.devices.stores.objects import IDENTITY, TRIAL_PREFIX, ObjectStore, StoreError
 from clussvc.quorum.devices.stores.witness import IGNORES_CONDITIONS, identity_record
 
 WRITERS: Final = 4
@@ -52,15 +52,24 @@ def prepare_store(witness: Witness, credential: str, *, cluster: str, nodes: Col
 
 
 def _create_identity(store: ObjectStore, identity: bytes) -> None:
-    store.create(IDENTITY, identity)
+    try:
+        store.create(IDENTITY, identity)
+    except StoreError as denied:
+        # A store that creates buckets on demand reports a missing one as a missing right, except to a reader.
+        try:
+            store.read(IDENTITY)
+        except StoreError as error:
+            if error.status == 404:
+                raise error from denied
+        raise
     if store.read(IDENTITY) != identity:
         raise _refused(store, "does not show what was just written there; choose another store")
     if store.create(IDENTITY, identity):
         raise _refused(store, IGNORES_CONDITIONS)
     try:
         absent = store.read("absent")
-    except ClusterError as error:
-        if store.location.kind is StoreKind.S3 and "HTTP 403" in error.message:
+    except StoreError as error:
+        if store.location.kind is StoreKind.S3 and error.status == 403:
             raise _refused(store, "does not report that an object is missing; also allow s3:ListBucket") from error
         raise
     if absent is not None:
