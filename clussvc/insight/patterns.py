@@ -39,7 +39,7 @@ KNOWN_PATTERNS: Final[Mapping[str, tuple[int, str, str]]] = {
     "fence.self": (1, "self-fenced", "Test how long its resources take to stop: cluster restype TYPE /check"),
     "service.dies": (1, "had a service abort", "Fix the reported problem, or file a bug with: cluster log /support"),
     "database.retry": (1, "could not write to its disk", "Free space in its data directory, or replace the disk."),
-    "witness.lost": (1, "does not always reach the witness", "Check the server of the share."),
+    "witness.lost": (1, "does not always reach the witness", "Check its server, and the network path to it."),
     "quorum.disk-lost": (1, "could not use the quorum disk", "'cluster /quorum' shows which nodes can use it now."),
     "quorum.disk-rewritten": (1, "found the quorum disk replaced", "Exclude it from restores and file copies."),
     "log.overruled": (1, "had to discard acknowledged changes", "Check the configuration, and repeat what is missing."),

@@ -344,7 +344,8 @@ def _remote_leftovers(file: NodeConfig) -> Iterator[str]:
             + ("." if others else "; another cluster can take the disk with /force.")
         )
     if config.witness.configured:
-        yield f"The witness directory {config.witness.path} was not changed."
+        kind = "witness directory" if config.witness.path.startswith("/") else "witness"
+        yield f"The {kind} {config.witness.path} was not changed."
 
 
 def _majority_warning(config: Config, own: NodeId) -> Iterator[str]:
