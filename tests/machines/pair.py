@@ -1,0 +1,190 @@
+"""Two emulated machines with their disks, networks and power switches.
+
+NODE1 and NODE2 are 10.77.0.11 and .12 on the network "cluster" (eth0), and 10.78.0.11 and .12 on "replication" (eth1).
+The host is 10.77.0.1. Each machine has the blank disks /dev/vdb, /dev/vdc and /dev/vdd. All state is kept in one
+directory, so that several processes can control the same machines.
+
+A crash loses the machine's memory. It does not lose writes that the machine had already sent to a disk.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import select
+import shlex
+import signal
+import socket
+import subprocess
+from pathlib import Path
+
+from tests.machines.agent import PORT
+from tests.waiting import wait_until
+
+HOST = "10.77.0.1"
+NETWORKS = ("cluster", "replication")
+DISKS_MB = {"vda": 2048, "vdb": 256, "vdc": 256, "vdd": 512}
+LIMIT_S = 400.0
+"""Timeout of a boot or a command. Emulation is slow, and it only expires in a test that fails anyway."""
+
+
+def on_host(*words: str) -> None:
+    subprocess.run(words, check=True)
+
+
+class Machine:
+    """One emulated machine."""
+
+    def __init__(self, directory: Path, number: int) -> None:
+        self.number = number
+        self.name = f"NODE{number}"
+        self.address = f"10.77.0.1{number}"
+        self.directory = directory / self.name
+
+    def disk(self, name: str) -> Path:
+        """Return the image file of a disk such as ``vdb``."""
+        return self.directory / f"{name}.img"
+
+    def port(self, network: str) -> str:
+        return f"{network}{self.number}"
+
+    @property
+    def is_on(self) -> bool:
+        return (self.directory / "pid").exists()
+
+    def power_on(self) -> None:
+        """Start the emulator without waiting for the boot."""
+        words = shlex.split(
+            "qemu-system-x86_64 -nodefaults -no-user-config -no-reboot -display none -daemonize -pidfile pid "
+            "-machine q35 -accel tcg -cpu max -m 1536 -serial file:console.log -qmp unix:qmp,server=on,wait=off "
+            "-virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap"
+        )
+        words += ["-kernel", os.environ["CLUSSVC_KERNEL"], "-initrd", os.environ["CLUSSVC_INITRAMFS"]]
+        words += ["-append", f"console=ttyS0 quiet loglevel=4 panic=-1 mitigations=off number={self.number}"]
+        for name in DISKS_MB:
+            # The host does not fail, so it need not flush the images.
+            words += ["-drive", f"id={name},file={name}.img,format=raw,if=none,cache=unsafe"]
+            words += ["-device", f"virtio-blk-pci,drive={name},serial={self.name}-{name}"]
+        for index, network in enumerate(NETWORKS):
+            words += ["-netdev", f"tap,id={network},ifname={self.port(network)},script=no,downscript=no"]
+            words += ["-device", f"virtio-net-pci,netdev={network},romfile=,mac=52:54:00:00:0{index}:0{self.number}"]
+        subprocess.run(words, cwd=self.directory, check=True)
+
+    def wait_booted(self) -> None:
+        def answers() -> bool:
+            assert self.is_on, (self.directory / "console.log").read_text(errors="replace")
+            with contextlib.suppress(OSError):
+                return self.run("true").returncode == 0
+            return False
+
+        wait_until(answers, f"{self.name} has booted", limit_s=LIMIT_S)
+
+    def boot(self) -> None:
+        """Power the machine on, and start its cluster service if it is a node."""
+        if not self.is_on:
+            self.power_on()
+        self.wait_booted()
+        if self.run("test -e /etc/clussvc/node.toml").returncode == 0:
+            self.start_service()
+
+    def start_service(self) -> None:
+        self.check("setsid --fork clussvc run >>/var/log/clussvc.out 2>&1 </dev/null")
+
+    def crash(self) -> None:
+        """Cut the power, and return when the machine is off."""
+        pid_file = self.directory / "pid"
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            process = os.pidfd_open(int(pid_file.read_text()))
+            signal.pidfd_send_signal(process, signal.SIGKILL)
+            select.select([process], [], [], LIMIT_S)
+            os.close(process)
+        pid_file.unlink(missing_ok=True)
+
+    def resize_disk(self, name: str, size_mb: int) -> None:
+        """Enlarge a disk of the running machine."""
+        resize = {"execute": "block_resize", "arguments": {"device": name, "size": size_mb << 20}}
+        with socket.socket(socket.AF_UNIX) as monitor, contextlib.chdir(self.directory):
+            monitor.connect("qmp")
+            with monitor.makefile() as lines:
+                for request in ({"execute": "qmp_capabilities"}, resize):
+                    monitor.sendall(json.dumps(request).encode())
+                    reply = next(each for each in map(json.loads, lines) if each.keys() & {"return", "error"})
+                    assert "error" not in reply, reply
+
+    def run(self, command: str, *, stdin: str = "") -> subprocess.CompletedProcess[str]:
+        """Run a shell command on the machine. Raises OSError if the machine does not respond."""
+        with socket.create_connection((self.address, PORT), timeout=5) as connection:
+            connection.settimeout(LIMIT_S)
+            connection.sendall(json.dumps({"command": command, "input": stdin}).encode() + b"\n")
+            with connection.makefile() as lines:
+                reply = lines.readline()
+        if not reply:
+            raise ConnectionError(f"{self.name} closed the connection")
+        return subprocess.CompletedProcess(command, *json.loads(reply))
+
+    def check(self, command: str, *, stdin: str = "") -> str:
+        """Run a shell command that must succeed, and return its output."""
+        done = self.run(command, stdin=stdin)
+        assert done.returncode == 0, f"{self.name}: {command}\n{done.stdout}{done.stderr}"
+        return done.stdout
+
+
+class Pair:
+    """The two machines. Entering the context creates and boots them; leaving it powers them off."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.machines = (Machine(directory, 1), Machine(directory, 2))
+
+    def __getitem__(self, name: str) -> Machine:
+        return {machine.name: machine for machine in self.machines}[name.upper()]
+
+    def other(self, machine: Machine) -> Machine:
+        return self.machines[2 - machine.number]
+
+    def __enter__(self) -> Pair:
+        routes = subprocess.check_output(["ip", "route"])
+        assert not routes, "the machines need an empty network namespace; run this through script/test-machines"
+        with contextlib.ExitStack() as stack:
+            stack.callback(self.__exit__)
+            self._create_networks()
+            for machine in self.machines:
+                machine.directory.mkdir(parents=True)
+                for name, size_mb in DISKS_MB.items():
+                    on_host("truncate", f"--size={size_mb}M", str(machine.disk(name)))
+                on_host("mkfs.ext4", "-q", "-E", "lazy_itable_init=0", str(machine.disk("vda")))
+                machine.power_on()
+            for machine in self.machines:
+                machine.wait_booted()
+            stack.pop_all()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for machine in self.machines:
+            machine.crash()
+            for name in DISKS_MB:
+                machine.disk(name).unlink(missing_ok=True)
+        for network in NETWORKS:
+            for link in (network, *(machine.port(network) for machine in self.machines)):
+                subprocess.run(["ip", "link", "delete", link], capture_output=True, check=False)
+
+    def _create_networks(self) -> None:
+        on_host("ip", "link", "set", "lo", "up")
+        for network in NETWORKS:
+            on_host("ip", "link", "add", network, "address", "52:54:00:00:00:ff", "up", "type", "bridge")
+            for machine in self.machines:
+                on_host("ip", "tuntap", "add", machine.port(network), "mode", "tap")
+                on_host("ip", "link", "set", machine.port(network), "master", network, "up")
+        on_host("ip", "address", "add", f"{HOST}/24", "dev", "cluster")
+
+    def cut(self, network: str) -> None:
+        """Separate the machines from each other on a network. Both still reach the host."""
+        self._isolate(network, "on")
+
+    def heal(self, network: str) -> None:
+        self._isolate(network, "off")
+
+    def _isolate(self, network: str, state: str) -> None:
+        for machine in self.machines:
+            on_host("bridge", "link", "set", "dev", machine.port(network), "isolated", state)
