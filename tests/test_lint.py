@@ -38,13 +38,15 @@ def test_linter_passes(arguments):
 def test_shellcheck_passes():
     candidates = [
         path
-        for name in ("script", ".ci", "packaging/debian", "packaging/builder", "tests/kernels")
+        for name in ("script", ".ci", "packaging/debian", "packaging/builder", "tests/kernels", "tests/machines")
         for path in (ROOT / name).iterdir()
     ]
     scripts = [path for path in candidates if path.is_file() and re.match(rb"#!.*sh\n", path.read_bytes())]
 
     assert ROOT / "script/test" in scripts
-    assert_succeeds("shellcheck", "script/lib.sh", *(ROOT / "packaging/builder").glob("*.sh"), *scripts)
+    assert_succeeds(
+        "shellcheck", "script/lib.sh", "script/kernels.sh", *(ROOT / "packaging/builder").glob("*.sh"), *scripts
+    )
 
 
 def test_functions_are_shorter_than_60_lines():

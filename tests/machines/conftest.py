@@ -8,6 +8,6 @@ from tests.machines.pair import Pair
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory):
-    """Two running nodes."""
+    """Two running nodes with a witness."""
     with formed(Pair(tmp_path_factory.mktemp("machines"))) as made:
         yield made

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from cluster_cli.lab.cluster import TOKEN
-from tests.machines.pair import LIMIT_S, Machine, Pair
+from tests.lab.witness_daemon import COMMAND
+from tests.machines.pair import HOST, LIMIT_S, Machine, Pair
 from tests.waiting import wait_until
 
 
@@ -24,10 +26,34 @@ def wait_nodes_up(machine: Machine, count: int) -> None:
     wait_until(are_up, f"{count} nodes are up", limit_s=LIMIT_S)
 
 
+def wait_witness_open(machine: Machine) -> None:
+    """Wait until the witness can break a tie between the two nodes."""
+
+    def is_open() -> bool:
+        quorum = query(machine, "/quorum")
+        return bool(quorum and quorum["witness_open"] and len(quorum["voters"]) == 2)
+
+    wait_until(is_open, f"{machine.name} sees an open witness", limit_s=LIMIT_S)
+
+
+@contextmanager
+def witness_daemon(pair: Pair) -> Iterator[str]:
+    """Run a witness daemon on the host, and yield a credential for it."""
+    data = ("--data", str(pair.directory / "witness"))
+    credential = subprocess.check_output([*COMMAND, "add", "PAIR", *data], text=True, stderr=subprocess.DEVNULL)
+    with (pair.directory / "witness.log").open("w") as log:
+        daemon = subprocess.Popen([*COMMAND, *data], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+    try:
+        yield credential
+    finally:
+        daemon.kill()
+        daemon.wait()
+
+
 @contextmanager
 def formed(pair: Pair) -> Iterator[Pair]:
-    """Boot the machines and form the cluster PAIR. Its heartbeats use only the network "cluster"."""
-    with pair:
+    """Boot the machines and form the cluster PAIR with a witness. Heartbeats use only the network "cluster"."""
+    with pair, witness_daemon(pair) as credential:
         first, second = pair.machines
         first.check(f"clussvc create --cluster PAIR --address {first.address} --profile vm --quorum majority")
         first.start_service()
@@ -36,4 +62,6 @@ def formed(pair: Pair) -> Iterator[Pair]:
         second.check(f"clussvc join - --address {second.address}", stdin=token)
         second.start_service()
         wait_nodes_up(first, 2)
+        first.check(f"cluster quorum set-witness witness://{HOST} --credential-file -", stdin=credential)
+        wait_witness_open(first)
         yield pair
