@@ -249,10 +249,11 @@ class _Planner:
             for group, of in groups.items()
             for name, entry in (of.get(RESOURCES) or {}).items()
         ]
+        # The nodes come first, because a PreferredSite must have nodes.
+        yield from self._named("nodes", self._config.node_named)
         if CLUSTER in self._document:
             yield from self._values("Cluster", (), self._config, self._document[CLUSTER])
         yield from self._named("networks", self._config.network_named)
-        yield from self._named("nodes", self._config.node_named)
         yield from self._named("resource types", lambda name: self._config.types.get(self._type(name).casefold()))
         if self._prune and "resource types" in self._document:
             named = {self._type(name).casefold() for name in self._section("resource types")}

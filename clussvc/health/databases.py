@@ -7,7 +7,7 @@ from typing import Any, Final
 from clussvc.health.replication import PRIMARY, Replica, Replication, pending_settings, replications
 from clussvc.model.config import Config, Group, Node
 from clussvc.model.states import ResourceState
-from clussvc.resources.replicas.exclusions import node_options
+from clussvc.resources.replicas.exclusions import IN_ANOTHER_SITE, node_options
 
 SYNCHRONOUS: Final = "synchronous"
 QUORUM: Final = "quorum"
@@ -67,6 +67,7 @@ def _node_row(config: Config, service: Replication, replica: Replica) -> dict[st
         f"delayed by {delay_ms / 1000:.10g} s": delay_ms,
         "never promoted": options.never_promoted or replica.exclusion.startswith("is never promoted"),
         "never synchronous": options.never_synchronous,
+        "other site": replica.exclusion == IN_ANOTHER_SITE,
         "restart pending": pending_settings(replica),
     }
     return {

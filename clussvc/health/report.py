@@ -21,6 +21,7 @@ from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Node, Resource
 from clussvc.model.resources.ocf_agents import ADDRESS_PARAMETERS, OCF_TYPE, agent_type
 from clussvc.model.resources.resource_type import claimed
+from clussvc.model.sites import site_of
 from clussvc.model.states import GroupState
 from clussvc.resources.known_types import find_type
 
@@ -85,6 +86,7 @@ def _node_row(found: Assessment, node: Node, groups: int, usage: Usage) -> Plain
         "state": found.node_state(node).value,
         "health": found.node_health(node).value,
         "addresses": list(node.addresses),
+        "site": site_of(node),
         "groups": groups if found.is_current else 0,
         "capacity": capacity_rows(usage, node.id) if found.is_current else [],
     }

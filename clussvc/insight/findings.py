@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from clussvc.groups.reporting.resilience import sites, tolerates_failure
+from clussvc.insight.site_findings import site_warnings
 from clussvc.membership.connectivity import interface_states
 from clussvc.membership.fence_levels import disabled_devices, fence_levels
 from clussvc.model.config import Config
@@ -166,7 +167,10 @@ def configuration_findings(
             yield Finding(PASS, "configuration", f"The cluster tolerates the failure of any one {kind}.")
         for each in outlook.because[:10]:
             remedy = "Fix that on the target node." if " would move to " in each else remedies[kind]
+            if "SiteFailover is manual" in each:
+                remedy = "Keep that command at hand, or set SiteFailover=automatic."
             yield Finding(WARNING, "configuration", each, remedy)
+    yield from (Finding(WARNING, "configuration", text, remedy) for text, remedy in site_warnings(config))
     for holder, end in certificates.items():
         soon = end < stamp(now_ms + CERTIFICATE_MS_MIN)
         remedy = "Automatic renewal has failed; see the service log of that node." if soon else ""

@@ -83,6 +83,10 @@ def status(session: Session, name: str | None) -> Screen:
             session.note(f"On node {node['name']} {shortcoming}.")
         for note in (*node.get("notes", ()), *node.get("quorum_warnings", ())):
             session.note(f"{note}.")
+    for site in dict.fromkeys(filter(None, (node.get("site", "").casefold() for node in screen.data))):
+        # Scripts read the table, so it gets no further column.
+        nodes = [node for node in screen.data if node["site"].casefold() == site]
+        session.note(f"Site {nodes[0]['site']}: {', '.join(node['name'] for node in nodes)}.")
     subject = f"node '{screen.data[0]['name']}'" if name else "all available nodes"
     return Screen(text=render.titled(f"Listing status for {subject}:", [screen.text]), data=screen.data)
 

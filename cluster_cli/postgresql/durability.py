@@ -33,6 +33,7 @@ def _switch(names: str, help_: str) -> Callable[[Callable[..., Screen]], Callabl
 @option("--max-lag", Amount("size", "MiB", 1, 10_000_000), "The lag beyond which a replica is not in sync.")
 @_switch("--strict/--no-strict", "Block commits while too few replicas are available.")
 @_switch("--remote-apply/--no-remote-apply", "A commit also waits until the replicas have replayed it.")
+@_switch("--same-site/--all-sites", "A commit waits only for replicas in the primary's site.")
 def durability(
     call: Call,
     group: str,
@@ -42,6 +43,7 @@ def durability(
     max_lag: int | None,
     strict: bool | None,
     remote_apply: bool | None,
+    same_site: bool | None,
 ) -> Screen:
     """Show or change what a commit waits for.
 
@@ -52,6 +54,7 @@ def durability(
     database = Database(call, group)
     before = database.properties(database.primary) | database.properties()
     given: dict[str, int | None] = {"MaxLagMB": max_lag, "Strict": strict, "RemoteApply": remote_apply}
+    given["SameSiteOnly"] = same_site
     if all_ or any_ or async_:
         given |= {"SynchronousCount": any_ or 0, "Asynchronous": async_}
     changes = {name: int(new) for name, new in given.items() if new is not None and new != (before.get(name) or 0)}
@@ -138,7 +141,17 @@ def _candidates(database: Database, values: Mapping[str, Any]) -> list[str]:
     """Return the nodes besides the owner whose options let them join the synchronous set."""
     values = {**values, "NeverSynchronous": ()} if values.get("Asynchronous") else values
     names = (each["name"] for each in database.nodes if each["name"] != database.owner)
-    return [name for name in names if not _options_text(_node(values, name))]
+    distant = _distant(database, values)
+    return [name for name in names if name not in distant and not _options_text(_node(values, name))]
+
+
+def _distant(database: Database, values: Mapping[str, Any]) -> set[str]:
+    """Return the nodes for which commits do not wait because they are outside the owner's site."""
+    if not values.get("SameSiteOnly") or values.get("Asynchronous"):
+        return set()
+    sites = {each["name"]: each.get("site", "").casefold() for each in database.call.session.call("Node", "status")}
+    own = sites.get(database.owner or "")
+    return {name for name, site in sites.items() if own and site != own}
 
 
 def _check_mode(database: Database, before: Mapping[str, Any], after: Mapping[str, Any]) -> None:
@@ -156,6 +169,10 @@ def _check_mode(database: Database, before: Mapping[str, Any], after: Mapping[st
         call.require_force(
             f"Strict mode would block all commits. Synchronous replicas required: {count or 1}, available: {ready}."
         )
+    elif after.get("SameSiteOnly") and not before.get("SameSiteOnly") and _distant(database, after):
+        call.require_force("With --same-site, the other site takes over only by /forceleader, which can lose commits.")
+    if after.get("SameSiteOnly") and not after.get("Asynchronous") and not _distant(database, after):
+        call.session.note("--same-site has no effect until the nodes have different values of the property Site.")
     if count > (available := len(_candidates(database, after))):
         call.session.note(f"Only {available} of the replicas of {database.group} can be synchronous, not {count}.")
 
@@ -165,6 +182,8 @@ def _is_effective(database: Database, values: Mapping[str, Any]) -> bool:
     (resource,) = database.call.session.call("Resource", "status", database.primary)
     text = "".join(each["words"] for each in resource.get("copies", ()) if each["node"] == resource["node"])
     shown = "".join(each for each in text.split("; ") if each.startswith(REMARK_PREFIX))
+    if _distant(database, values) & {each["name"] for each in database.nodes if each["in_sync"]}:
+        return False
     return resource["state"] == "Online" and text.startswith("is the primary") and shown == Durability.of(values).remark
 
 
@@ -176,12 +195,14 @@ def _await_mode(database: Database, values: Mapping[str, Any]) -> None:
     deadline_s = time.monotonic() + wait_limit_s(call, APPLY_TIMEOUT_S)
     while not _is_effective(database, values) and time.monotonic() < deadline_s:
         time.sleep(POLL_INTERVAL_S)
+        database.refresh()
     database.refresh()
 
 
 def _show(database: Database, values: Mapping[str, Any]) -> Screen:
     mode = Durability.of(values)
     applies, lag_mb = bool(values.get("RemoteApply")) and not mode.asynchronous, mode.lag_bytes_max >> 20
+    distant = _distant(database, values)
     if mode.asynchronous:
         key, title = "async", "asynchronous"
         guarantee = [f"A failover loses the newest commits. A replica that lags by over {lag_mb} MB is not promoted."]
@@ -195,15 +216,18 @@ def _show(database: Database, values: Mapping[str, Any]) -> Screen:
             if mode.strict
             else "While no replica is in sync, commits are only on the primary."
         )
+        guarantee += ["The replicas in other sites may lack commits, and are promoted only by force."] * bool(distant)
         guarantee += ["Readers on the replicas that a commit has waited for see it at once."] * applies
     nodes = [
         _node(values, each["name"]) | {"role": each["role"], "in_sync": each["in_sync"]} for each in database.nodes
     ]
     effective = _is_effective(database, values)
+    title += " in the primary's site" * bool(distant)
     title += ", strict" * mode.strict + ", remote apply" * applies + " (not yet in effect)" * (not effective)
     rows = [(one["name"], one["role"] or "-", "yes" if one["in_sync"] else "no", _options_text(one)) for one in nodes]
     table = terminal.table(("NODE", "ROLE", "IN SYNC", "OPTIONS"), rows, database.call.paint)
     lines = [f"Mode:       {title}", "Guarantee:  " + "\n            ".join(guarantee), "", *table]
     data = {"mode": key, "count": mode.count, "strict": mode.strict, "remote_apply": applies, "max_lag_mb": lag_mb}
+    data["same_site"] = bool(values.get("SameSiteOnly"))
     data |= {"in_effect": effective, "guarantee": " ".join(guarantee), "nodes": nodes}
     return Screen(text="\n".join(lines), data=data)

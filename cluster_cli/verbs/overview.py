@@ -82,7 +82,8 @@ def _head(health: Data, paint: Paint, columns: int | None) -> list[str]:
 def _node_table(nodes: Sequence[Data], paint: Paint, columns: int | None) -> list[str]:
     rows = [(one["name"], one["health"], one["state"], one["groups"], tables.text(one["addresses"])) for one in nodes]
     header = ("NODE", "HEALTH", "STATE", "GROUPS", "ADDRESSES")
-    return terminal.table(*_with_column(header, rows, "USED", [_used(one) for one in nodes]), paint, columns)
+    with_sites = _with_column(header, rows, "SITE", [one.get("site", "") for one in nodes])
+    return terminal.table(*_with_column(*with_sites, "USED", [_used(one) for one in nodes]), paint, columns)
 
 
 def _used(node: Data) -> str:

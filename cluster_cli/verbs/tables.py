@@ -31,6 +31,8 @@ def fits(kind: str, data: object) -> bool:
 def of(kind: str, objects: Sequence[Mapping[str, Any]], paint: terminal.Paint) -> str:
     """Format objects. The instances of a parallel group or resource follow it."""
     columns = _COLUMNS[kind]
+    if kind == "node" and any(each.get("site") for each in objects):
+        columns = {**columns, "SITE": "site"}
     rows = [
         [_cell(row, heading, key) for heading, key in columns.items()]
         for each in objects

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
+from clussvc.admin.checks.sites import site_refusal
 from clussvc.global_update import updates
 from clussvc.model.config import Config, Resource
 from clussvc.model.properties import common_changes, kind_of, private_changes
@@ -21,7 +22,8 @@ from clussvc.resources.mistakes import mistakes_of
 
 def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) -> Report | None:
     """Refuse an update that sets a value that is certainly wrong. Warnings about doubtful values go to ``notes``."""
-    for before, after, names in _changes(config, update):
+    changes = list(_changes(config, update))
+    for before, after, names in changes:
         owner = f"{kind_of(after)} {after.name!r}"
         if needed := _cleared_required_property(config, before, after):
             reason = "it is required while the resource is online; give a value, or take the resource offline first"
@@ -35,7 +37,7 @@ def mistake_refusal(config: Config, update: updates.Update, notes: list[str]) ->
             if mistake.certain and stored.get(key) != wanted.get(key):
                 return bad_property(owner, mistake.name, mistake.reason)
             notes.append(f"Property {mistake.name} of {owner}: {mistake.reason}.")
-    return None
+    return site_refusal(config, ((before, after) for before, after, _ in changes), notes)
 
 
 def _cleared_required_property(config: Config, before: PropertyOwner, after: PropertyOwner) -> str:

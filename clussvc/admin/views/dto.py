@@ -31,6 +31,7 @@ from clussvc.model.reports import Report
 from clussvc.model.resources.resource_type import PropertyInfo, TypeDeclaration
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.settings import base_timing, disk_timing
+from clussvc.model.sites import site_of
 from clussvc.model.states import NodePhase
 from clussvc.model.view import LiveView
 from clussvc.model.wording import plain_wording
@@ -167,6 +168,8 @@ def node_of(node: Node, view: LiveView) -> Plain:
         "state": state.value,
         "state_number": state.number,
         "voter": node.voter,
+        "weight": node.weight,
+        "site": site_of(node),
         "stopping": node.stopping,
         "drained": len(node.drained),
         "incarnation": node.incarnation,

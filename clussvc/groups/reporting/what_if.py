@@ -47,6 +47,7 @@ from clussvc.model.ids import GroupId, NodeId, RequestId, ResourceId
 from clussvc.model.reports import Report
 from clussvc.model.states import MoveCause, ResourceState
 from clussvc.quorum.majority import is_majority, votes_needed
+from clussvc.quorum.non_voters import is_non_voter
 from clussvc.resources.restart_policy import RestartVerdict, decide
 
 ROUNDS_MAX = 16 + 4 * CHAIN_LENGTH_MAX
@@ -380,8 +381,8 @@ def _finish_stops(simulation: _Simulation, unreachable: frozenset[NodeId]) -> No
     config = simulation.config
     if stopping and config.dynamic_votes and not config.quorum.on_disk:
         # A node that stops passes its vote on first.
-        nodes = {key: replace(node, voter=node.up) for key, node in config.nodes.items()}
-        simulation.config = replace(config, nodes=nodes) if any(each.up for each in nodes.values()) else config
+        nodes = {key: replace(node, voter=node.up and not is_non_voter(node)) for key, node in config.nodes.items()}
+        simulation.config = replace(config, nodes=nodes) if any(each.voter for each in nodes.values()) else config
 
 
 def _fail_node(simulation: _Simulation, node: Node, because: str = "it has crashed or lost power") -> str | None:
@@ -476,8 +477,11 @@ def quorum_outlook(config: Config) -> tuple[bool, str]:
         up = [node for node in config.nodes.values() if node.up]
         if not up:
             return False, "no node would be up, and every group would stop."
-        if all(node.quorum_trouble for node in up):
-            return False, f"{_names(up)} cannot use the quorum disk, and every group would stop."
+        able = [node for node in up if not is_non_voter(node)]
+        if not able:
+            return False, "only non-voting nodes would be up, and every group would stop."
+        if all(node.quorum_trouble for node in able):
+            return False, f"{_names(able)} cannot use the quorum disk, and every group would stop."
         return (
             True,
             f"{len(up)} of {len(config.nodes)} nodes would be up; the cluster keeps quorum with the quorum disk.",

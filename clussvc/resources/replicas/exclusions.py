@@ -7,9 +7,11 @@ from typing import Final
 from clussvc.model.config import Config, Resource
 from clussvc.model.ids import NodeId
 from clussvc.model.resources.durability import NodeOptions
+from clussvc.model.sites import same_site
 from clussvc.resources.alternatives import group_owners
 
 PRIMARY_TYPE: Final = "PostgreSQL Leader"
+IN_ANOTHER_SITE: Final = "is in another site, for which commits do not wait"
 
 
 def node_options(config: Config, primary: Resource, node: NodeId) -> NodeOptions:
@@ -27,7 +29,7 @@ def exclusions(config: Config, primary: Resource) -> dict[NodeId, str]:
     limits = [
         owners for each in config.resources_of(primary.group) if (owners := group_owners(config, each)) is not None
     ]
-    found = {}
+    found, distant = {}, _distant_nodes(config, primary)
     for node in config.nodes:
         options = node_options(config, primary, node)
         if options.promotion_ban:
@@ -36,7 +38,17 @@ def exclusions(config: Config, primary: Resource) -> dict[NodeId, str]:
             found[node] = f"is never promoted, because its node is not a possible owner of {primary.name}"
         elif options.never_synchronous and not primary.private.get("Asynchronous"):
             found[node] = "is never synchronous"
+        elif node in distant:
+            found[node] = IN_ANOTHER_SITE
     return found
+
+
+def _distant_nodes(config: Config, primary: Resource) -> frozenset[NodeId]:
+    """Return the nodes outside the primary's site if commits wait only for that site."""
+    if not primary.private.get("SameSiteOnly") or primary.private.get("Asynchronous"):
+        return frozenset()
+    near = same_site(config, config.groups[primary.group].owner)
+    return frozenset(config.nodes.keys() - near) if near else frozenset()
 
 
 def missing_strict_replicas(primary: Resource) -> int:

@@ -43,7 +43,8 @@ def show(call: Call, node: str) -> Screen:
         ("State", one["state"]),
         ("Down because", one["down_because"] if one["state"] == "Down" else ""),
         ("Addresses", one["addresses"]),
-        ("Has a vote", "yes" if one["voter"] else "no"),
+        ("Site", one.get("site", "")),
+        ("Has a vote", "yes" if one["voter"] else "no" if one.get("weight", 1) else "no (NodeWeight is 0)"),
     ]
     sections = (("netinterface", interfaces), ("capacity", capacity), ("group", groups))
     parts = [call.table(kind, rows) for kind, rows in sections if rows]

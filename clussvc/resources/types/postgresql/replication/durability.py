@@ -26,6 +26,12 @@ MODE_PROPERTIES: Final = (
         doc="1: commits block while there is no replica, or fewer than SynchronousCount.",
     ),
     PropertyInfo(
+        name="SameSiteOnly",
+        kind="D",
+        maximum=1,
+        doc="1: commits wait only for replicas in the primary's site. The others are not promoted automatically.",
+    ),
+    PropertyInfo(
         name="MaxLagMB",
         kind="D",
         minimum=1,

@@ -6,7 +6,7 @@ import { choice, codeBlock, confirm, field, h, hrefOf, showDialog } from "../../
 import { entry } from "./parts.js";
 
 const MAINTENANCE_TIMES = [["30m", "30 minutes"], ["1h", "1 hour"], ["4h", "4 hours"], ["24h", "24 hours"]];
-const SITE = { name: "Site", control: "text", help: "The room or data centre, for simulating the loss of a site." };
+const SITE = { name: "Site", control: "text", help: "Applies if the common property Site is empty." };
 const RESTART = { intro: "The cluster service restarts in place. The machine is not rebooted." };
 
 const words = (name, ...options) => ["node", named(name), ...options];

@@ -43,7 +43,7 @@ function figures(node, { status, devices }, isCurrent) {
     stat("Groups", isCurrent ? node.groups.toLocaleString("en") : "Unknown", {
       detail: status.drained > 0 && `${status.drained} drained`,
     }),
-    stat("Quorum vote", status.voter ? "Yes" : "No", { href: "#quorum" }),
+    stat("Quorum vote", status.voter ? "Yes" : "No", { detail: status.weight === 0 && "Non-voting", href: "#quorum" }),
     stat("Fencing", fenced.length ? plural(fenced.length, "device") : "No device", {
       detail: fenced.length > 0 && joined(fenced.map(fenceDeviceName)),
       href: "#quorum",

@@ -18,11 +18,13 @@ export function rolesOf(name, { node, coordinator, holds_quorum: isCurrent }) {
 }
 
 function nodeTable({ cluster, health }, statuses, devices) {
+  const hasSites = health.nodes.some((each) => each.site);
   const line = (node) => {
     const { name, state, addresses, groups } = node;
     const fenced = devices?.filter((each) => each.node === name).map((each) => h("div", fenceDeviceName(each)));
     return [
       [nodeLink(name), h("div.muted", rolesOf(name, cluster))],
+      ...(hasSites ? [node.site ? h("bdi", node.site) : none()] : []),
       stateBadges({ ...node, stopping: statuses.find((each) => each.name === name)?.stopping }),
       addressList(addresses),
       cluster.holds_quorum && state !== "Unknown" ? groups.toLocaleString("en") : none("Unknown"),
@@ -30,7 +32,8 @@ function nodeTable({ cluster, health }, statuses, devices) {
       actionBar(name, nodeActions(node, cluster.node, devices ?? []), PROMINENT),
     ];
   };
-  return table(["Node", "State", "Addresses", "Groups", "Fence devices", ""], nodesOf(health).map(line));
+  const heads = ["Node", ...(hasSites ? ["Site"] : []), "State", "Addresses", "Groups", "Fence devices", ""];
+  return table(heads, nodesOf(health).map(line));
 }
 
 export function nodes(state) {

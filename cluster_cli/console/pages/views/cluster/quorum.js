@@ -108,7 +108,7 @@ function votesCard(details, state) {
 async function toleranceCard({ cluster }) {
   const title = "Tolerated failures";
   if (!cluster.holds_quorum) return unknownCard(title, cluster);
-  const hasSites = (await query("Node", "private")).some((each) => each.name.toLowerCase() === "site");
+  const hasSites = (await query("Node", "status")).some((each) => each.site);
   const verdict = async (kind) => {
     const { safe, because } = await query("Cluster", "any_may_fail", kind, false);
     const text = safe ? `Any one ${kind} can fail.` : `The failure of a ${kind} is not tolerated.`;
