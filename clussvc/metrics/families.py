@@ -31,6 +31,7 @@ from clussvc.metrics.replication import replication_families
 from clussvc.metrics.status import health_gauges
 from clussvc.model.config import Config, Group, Resource
 from clussvc.model.ids import NodeId
+from clussvc.model.sites import site_of
 from clussvc.model.states import GroupState, InterfaceState, NodeState, ResourceState
 from clussvc.model.view import LiveView
 
@@ -100,6 +101,9 @@ def _nodes(data: MetricsInput) -> Iterator[Metric]:
     nodes = list(config.nodes.values())
     states = [(node.name, state.value, node_state(node, view) is state) for node in nodes for state in NodeState]
     yield build.gauge("node_state", "1 for the current state of the node.", "node state", states)
+    sites = [(node.name, site_of(node), 1) for node in nodes if site_of(node)]
+    yield build.gauge("node_site", "1 for the site of the node.", "node site", sites)
+    yield build.gauge("node_voter", "Whether the node has a vote.", "node", [(node.name, node.voter) for node in nodes])
     coordinates = [(node.name, view.coordinator == node.id) for node in nodes]
     yield build.gauge("coordinator", "1 for the node that is the coordinator.", "node", coordinates)
     peers = [(config.node_name(node), peer) for node, peer in view.peers.items() if node in config.nodes]
