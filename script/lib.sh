@@ -144,8 +144,11 @@ missing_for_sites() {
     for each in \
         bird:bird2 \
         curl:curl \
+        dig:bind9-dnsutils \
         haproxy:haproxy \
+        named:bind9 \
         nft:nftables \
+        psql:postgresql \
         vde_switch:vde-switch \
         wirefilter:vde-wirefilter; do
         command -v "${each%:*}" >/dev/null || printf '%s\n' "${each#*:}"

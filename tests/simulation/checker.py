@@ -25,7 +25,7 @@ the allowed rate. ``docs/safety.md`` lists the assumptions.
 from __future__ import annotations
 
 from collections import Counter, defaultdict, deque
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -251,8 +251,10 @@ class InvariantChecker:
         if not moved and self._owner_of.get((group.id, epoch), machine.id) != machine.id:
             raise Violation("R1", f"n{machine.id} starts {resource} under epoch {epoch}, which is another node's")
         online = machine.all_online()
+        choices = known.alternatives if known is not None else ()
+        unneeded = set().union(*choices) if any(all(one in online for one in each) for each in choices) else ()
         for provider in known.depends_on if known is not None else ():
-            if provider not in online:
+            if provider not in online and provider not in unneeded:
                 raise Violation("dependencies", f"n{machine.id} starts {resource} while {provider} is not online")
         self._groups[resource] = group.id
         self._check_exclusive(machine, resource, group.id)

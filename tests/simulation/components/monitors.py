@@ -61,6 +61,8 @@ class Behaviour:
     terminate_ms: tuple[float, float] = (1, 50)
     fails: dict[ResourceId, set[NodeId]] = field(default_factory=dict)
     """Resources that fail to start on the given nodes."""
+    lacks_subnet: dict[ResourceId, set[NodeId]] = field(default_factory=dict)
+    """Addresses that cannot start on the given nodes, because those are in other subnets."""
     dead: set[ResourceId] = field(default_factory=set)
     """Resources that fail to start on every node."""
     starved: set[ResourceId] = field(default_factory=set)
@@ -430,11 +432,12 @@ class SimMonitor:
             if not current():
                 return
             del self.busy[resource]
-            started = environment.behaviour.starts(resource, environment.node)
+            foreign = environment.node in environment.behaviour.lacks_subnet.get(resource, ())
+            started = not foreign and environment.behaviour.starts(resource, environment.node)
             if not started:
                 self._broken.add(resource)
             state = ResourceState.ONLINE if started else ResourceState.FAILED
-            detail = "" if started else "it would not start"
+            detail = "" if started else "this node is not in the subnet" if foreign else "it would not start"
             self._report(ResourceReported(resource=resource, epoch=command.epoch, state=state, detail=detail))
 
         self._later(environment.behaviour.start_ms, done)
