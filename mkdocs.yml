@@ -95,6 +95,8 @@ nav:
           - how-to/quorum.md
           - how-to/fencing.md
           - how-to/networks.md
+          - how-to/probe-port.md
+          - how-to/bgp.md
           - how-to/timing-profiles.md
           - how-to/ansible.md
   - Operations and troubleshooting:

@@ -16,6 +16,7 @@ _RELOADS_ONLY: Final[Mapping[str, tuple[str, ...]]] = {
     "Virtual Machine": ("Probe", "ProbeTimeout", "ShutdownTimeout", "MigrationTimeout", "MigrationPort", "Migration"),
 }
 _RELOADS_ALL_BUT: Final[Mapping[str, tuple[str, ...]]] = {
+    "BGP Speaker": (),
     "DHCP Service": ("DatabasePath",),
     "File Share": ("ShareName", "Path", "StateFolder"),
     "Health Check": (),

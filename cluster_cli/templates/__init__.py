@@ -10,6 +10,7 @@ changes, which are made atomically.
 
 from __future__ import annotations
 
+import contextlib
 import ipaddress
 import itertools
 import re
@@ -43,6 +44,10 @@ class TemplateValue:
     """The default; None if the value is required."""
     kind: str = "text"
     """``text``; ``address``: addresses with prefix lengths; ``secret``: generated if it is not given."""
+    host_prefix: bool = False
+    """The value must be one address with the prefix length 32 or 128, which may be left out."""
+    required_with: str = ""
+    """The name of another value. This one must be given if and only if that one is."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -164,8 +169,12 @@ class Template:
                 problems.append(f"{name}=... is missing ({value.help})")
                 continue
             known[name] = text = _substituted(text, known)
+            if value.required_with and bool(typed) != bool(given.get(value.required_with)):
+                problems.append(f"give {name}= and {value.required_with}= together, or neither")
             if value.kind == "address":
                 try:
+                    if value.host_prefix and text:
+                        known[name] = text = _host_prefix(text)
                     known |= _address_values(name, text)
                 except ValueError as error:
                     problems.append(f"{name}={text}: {error}")
@@ -272,6 +281,14 @@ def _substituted(text: str, known: Mapping[str, str]) -> str:
         return next(filter(None, (known.get(name, found[0]) for name in found[1].split("|"))), "")
 
     return _PLACEHOLDER.sub(value_of, text)
+
+
+def _host_prefix(text: str) -> str:
+    """Return an address with the prefix length 32 or 128. Raises ValueError if it has another."""
+    with contextlib.suppress(ValueError):
+        if (interface := ipaddress.ip_interface(text)).network.num_addresses == 1:
+            return str(interface)
+    raise ValueError("this is not one host prefix, such as 192.0.2.50/32 or 2001:db8::50/128")
 
 
 def _addresses_in(text: str) -> list[str]:

@@ -40,6 +40,7 @@ def node_needs(config: Config, node: Node, *, admin_port: int, watchdog: str, se
         floating.setdefault(each.group, []).extend(_addresses(config, each))
     ports = [*_cluster_ports(config, node), *admin_ports(node.addresses[0], admin_port)]
     ports += (port for each in resources for port in _probe_ports(config, node, each))
+    ports += (port for each in resources if each.type == "BGP Speaker" for port in _bfd_ports(config, node, each))
     units, servers, by_user = {}, {}, {user: name for name, server in SERVERS.items() for user in server.users}
     files: list[ServerFile] = []
     for each in resources:
@@ -80,6 +81,12 @@ def _probe_ports(config: Config, node: Node, resource: Resource) -> Iterator[Por
         own = [each for each in node.addresses if (":" in each) == (resource.type == "IPv6 Address")]
         for address in (*_addresses(config, resource), *own[:1]):
             yield Port(protocol="tcp", number=number, purpose=f"probe port of {resource.name}", address=address)
+
+
+def _bfd_ports(config: Config, node: Node, speaker: Resource) -> Iterator[Port]:
+    """Yield the port of BFD. BGP needs none, because the node can open its sessions itself."""
+    if _values(config, speaker).get("BfdInterval"):
+        yield Port(protocol="udp", number=3784, purpose=f"BFD of {speaker.name}", address=node.addresses[0])
 
 
 def _values(config: Config, resource: Resource) -> Mapping[str, object]:

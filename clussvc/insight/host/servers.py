@@ -19,6 +19,7 @@ class Server:
 
 
 SERVERS: Final = {
+    "BIRD": Server(("BGP Speaker",), ("bird.service",), ("bird",)),
     "CUPS": Server(("Print Spooler",), ("cups.service",), ("cupsd",)),
     "HAProxy": Server(("haproxy.py",), ("haproxy.service",), ("haproxy",)),
     "Kea": Server(("DHCP Service",), ("kea-dhcp4-server.service", "kea-dhcp4.service"), ("kea-dhcp4", "kea-lfc")),

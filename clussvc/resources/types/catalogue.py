@@ -21,6 +21,8 @@ from clussvc.resources.types.base import Resource, ResourceType
 
 ENTRY_POINT_GROUP: Final = "clussvc.resource_types"
 BUILT_IN: Final[Mapping[str, str]] = {
+    "BGP Route": "network.bgp.route:BgpRoute",
+    "BGP Speaker": "network.bgp.speaker:BgpSpeaker",
     "Container": "container.container:Container",
     "DHCP Service": "network.dhcp_service:DHCPService",
     "Distributed Transaction Coordinator": (

@@ -18,6 +18,7 @@ from clussvc.model.states import StateChangeReason
 from clussvc.resources.check_policy import HEALTH_CHECK, INTERVAL_MS, needs_trial
 from clussvc.resources.type_info import PropertyInfo, ResourceTypeInfo, complete_private
 from clussvc.resources.types.base import Resource, ResourceType
+from clussvc.resources.types.health.bgp import BgpCheck
 from clussvc.resources.types.health.check import Check, Values
 from clussvc.resources.types.health.local import CommandCheck, LinkCheck, ProcessCheck, UnitCheck
 from clussvc.resources.types.health.remote import HttpCheck, PingCheck, TcpCheck, is_host, parse_statuses
@@ -31,6 +32,7 @@ KINDS: Final[Mapping[str, type[Check]]] = {
     "process": ProcessCheck,
     "unit": UnitCheck,
     "link": LinkCheck,
+    "bgp": BgpCheck,
 }
 START_PERIOD_MS: Final = 30_000
 HOUR_MS: Final = 3_600_000
@@ -60,7 +62,8 @@ class HealthCheck(ResourceType):
                 name="Target",
                 kind="S",
                 required=True,
-                doc="The command line, HOST:PORT, URL, IP addresses, process name, systemd unit or network interface.",
+                doc="The command line, HOST:PORT, URL, IP addresses, process name, systemd unit or network interface. "
+                "For bgp: all, ipv4 or ipv6.",
             ),
             _number("Interval", INTERVAL_MS, 100, HOUR_MS, "Milliseconds between the starts of two attempts."),
             _number("Timeout", 2_000, 100, HOUR_MS, "Milliseconds after which an attempt is ended and has failed."),

@@ -20,7 +20,16 @@ from clussvc.linux.storage.file_systems import rescan_size, size_of
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.mirrors import usable_bytes
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus
-from clussvc.resources.replicas.mirror import Disk, DrbdState, Link, Step, Trust, demotion_step, disk_problem, standby_step
+from clussvc.resources.replicas.mirror import (
+    Disk,
+    DrbdState,
+    Link,
+    Step,
+    Trust,
+    demotion_step,
+    disk_problem,
+    standby_step,
+)
 from clussvc.resources.types.base import Resource
 from clussvc.resources.types.mirror import backing_disk
 from clussvc.resources.types.mirror.settings import Settings

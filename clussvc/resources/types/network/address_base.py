@@ -53,6 +53,7 @@ from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.network.cloud.keeper import AddressKeeper
 from clussvc.resources.types.network.cloud.providers import change_problems
 from clussvc.resources.types.network.interface_check import missing_interface
+from clussvc.resources.types.network.probe_port import ProbePort, port_in
 
 DUPLICATE_PAUSE_S: Final = 0.1
 DUPLICATE_TIMEOUT_S: Final = LIFETIME_S + 2.0
@@ -119,6 +120,7 @@ class AddressType(ResourceType):
         self._link: Link | None = None
         self._announcer: Announcer | None = None
         self._keeper: AddressKeeper | None = None
+        self._probe_port: ProbePort | None = None
         self._changes: socket.socket | None = None
         self._lock = threading.Lock()
         self._stopping = threading.Event()
@@ -178,7 +180,12 @@ class AddressType(ResourceType):
         choice = find_interface(address, text_property(self.resource, "Network"), configured_prefix)
         check_peers_stay_reachable(address, choice, self.resource.peer_addresses)
         link, self._in_subnet = choice.link, choice.in_subnet
-        self._uses_segment = link.uses_arp and choice.on_segment
+        values = {name: self.resource.properties[name] for name in self.resource.properties}
+        if port := port_in(values):
+            self._probe_port = ProbePort(self.resource, port, address.version)
+        # A host prefix with a probe port belongs to the load balancer, which may answer ARP for it.
+        is_balanced = port and choice.prefix == address.max_prefixlen
+        self._uses_segment = link.uses_arp and choice.on_segment and not is_balanced
         if choice.prefix != configured_prefix:
             self.resource.log_information(
                 f"{address} uses the prefix length {choice.prefix} of {link.name} instead of {configured_prefix}"
@@ -192,7 +199,7 @@ class AddressType(ResourceType):
         self.wait_until_usable()
         if self._announcer is not None:
             self._announcer.announce()
-        settings = cloud_settings({name: self.resource.properties[name] for name in self.resource.properties})
+        settings = cloud_settings(values)
         if settings.provider:
             keeper = self._keeper = AddressKeeper(self.resource, settings)
             keeper.take()
@@ -248,11 +255,19 @@ class AddressType(ResourceType):
             blackhole.delete_rules(address, self._link.name)
             self._withdrawn = None
             self.resource.remember(_undo_record(withdrawn.address, self._link))
+            if self._probe_port is not None and not self._stopping.is_set():
+                self._probe_port.resume()
         self.network_healed()
+
+    def set_group_serves(self, serves: bool) -> None:
+        """Open or close the probe port."""
+        if self._probe_port is not None:
+            self._probe_port.set_serving(serves)
 
     def close(self) -> None:
         """Stop watching the interface, in case neither ``offline`` nor ``terminate`` was called."""
         self._stop_watching()
+        self._close_probe_port()
         self._stop_keeper()
 
     def looks_alive(self) -> bool:
@@ -272,7 +287,7 @@ class AddressType(ResourceType):
         The handler of kernel events may have found the same fault without having reported it yet. The monitor keeps
         the first report of a run, so a poll must always give the reason itself.
         """
-        fault = self._find_fault()
+        fault = self._find_fault() or (self._probe_port.fault if self._probe_port else None)
         if fault is not None and not self._stopping.is_set():
             self.resource.failed(fault)
         return fault
@@ -365,9 +380,14 @@ class AddressType(ResourceType):
 
     def _stop_activity(self) -> None:
         self._stopping.set()
+        self._close_probe_port()
         self._stop_watching()
         if self._announcer is not None:
             self._announcer.end()
+
+    def _close_probe_port(self) -> None:
+        if self._probe_port is not None:
+            self._probe_port.pause()
 
     def _stop_keeper(self) -> None:
         keeper, self._keeper = self._keeper, None

@@ -26,6 +26,7 @@ from clussvc.resources.types.base import Resource, text_property
 from clussvc.resources.types.network.address_base import CLAIMS, DUPLICATE_CHECK, NETWORK, AddressType, Announcer
 from clussvc.resources.types.network.cloud.providers import provider_problems
 from clussvc.resources.types.network.duplicate_check import CheckDuration
+from clussvc.resources.types.network.probe_port import PROBE_PORT_PROPERTY, port_problems
 from clussvc.resources.value_rules import check_ip_address, prefix_length
 
 
@@ -45,6 +46,7 @@ class IPAddress(AddressType):
             ),
             NETWORK,
             DUPLICATE_CHECK,
+            PROBE_PORT_PROPERTY,
             *CLOUD_PROPERTIES,
         ),
         resource_class="Network",
@@ -60,11 +62,11 @@ class IPAddress(AddressType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that the node has a working interface for the address, and that its cloud provider could move it."""
+        """Check that the node has a working interface and a free probe port, and that a cloud provider is usable."""
         configured_prefix = prefix_length(str(values.get("SubnetMask") or ""))
         address = ipaddress.IPv4Address(str(values.get("Address") or "").strip())
         find_interface(address, str(values.get("Network") or "").strip(), configured_prefix or 32)
-        return provider_problems(values)
+        return [*port_problems(values, 4), *provider_problems(values)]
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:

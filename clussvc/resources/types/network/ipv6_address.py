@@ -27,6 +27,7 @@ from clussvc.resources.types.base import Resource, text_property
 from clussvc.resources.types.network.address_base import CLAIMS, DUPLICATE_CHECK, NETWORK, AddressType, Announcer
 from clussvc.resources.types.network.cloud.providers import provider_problems
 from clussvc.resources.types.network.duplicate_check import CheckDuration
+from clussvc.resources.types.network.probe_port import PROBE_PORT_PROPERTY, port_problems
 from clussvc.resources.value_rules import check_ipv6_address
 
 
@@ -48,6 +49,7 @@ class IPv6Address(AddressType):
             ),
             NETWORK,
             DUPLICATE_CHECK,
+            PROBE_PORT_PROPERTY,
             *CLOUD_PROPERTIES,
         ),
         resource_class="Network",
@@ -61,10 +63,10 @@ class IPv6Address(AddressType):
 
     @classmethod
     def ready(cls, values: Mapping[str, PropertyValue]) -> Sequence[str]:
-        """Check that the node has a working interface for the address, and that its cloud provider could move it."""
+        """Check that the node has a working interface and a free probe port, and that a cloud provider is usable."""
         address = ipaddress.IPv6Address(str(values.get("Address") or "").strip())
         find_interface(address, str(values.get("Network") or "").strip(), int(str(values.get("PrefixLength") or 64)))
-        return provider_problems(values)
+        return [*port_problems(values, 6), *provider_problems(values)]
 
     @classmethod
     def check(cls, values: Mapping[str, PropertyValue]) -> tuple[str, ...]:

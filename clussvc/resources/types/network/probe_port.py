@@ -37,7 +37,7 @@ ACCEPTS_AT_ONCE: Final = 32
 """Far fewer than CLIENTS_MAX, so that a client is read before it can be displaced."""
 ACCEPT_RETRY_S: Final = 0.1
 
-PROPERTY: Final = PropertyInfo(
+PROBE_PORT_PROPERTY: Final = PropertyInfo(
     name=PROBE_PORT,
     kind="D",
     maximum=65_535,
@@ -74,11 +74,11 @@ class ProbePort:
         self._lock = threading.Lock()
         self._serves = self._paused = False
         self._server: _Server | None = None
-        self._fault = ""
+        self._fault: str | None = None
 
     @property
-    def fault(self) -> str:
-        """Why the port does not work although it should be open; empty if it works or should be closed."""
+    def fault(self) -> str | None:
+        """Why the port does not work although it should be open; None if it works or should be closed."""
         return self._fault
 
     def set_serving(self, serves: bool) -> None:
@@ -104,7 +104,7 @@ class ProbePort:
             if self._server is None:
                 try:
                     self._server = _Server(_bind(self._port, self._version, listen=True), self._resource, self)
-                    self._fault = ""
+                    self._fault = None
                 except ClusterError as error:
                     self.fail(error.message)
         elif self._server is not None:
