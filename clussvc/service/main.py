@@ -24,6 +24,7 @@ from clussvc.model.quorum import QuorumKind
 from clussvc.model.security.secrets import masked_text
 from clussvc.model.user_input.text import normalize_name
 from clussvc.service.start_flags import StartFlags, expand_flags
+from clussvc.service.witness_daemon.arguments import add_witness_arguments, with_default_action
 from clussvc.setup.node_config import (
     DEFAULT_ADMIN_PORT,
     DEFAULT_DATA,
@@ -62,13 +63,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     args = list(sys.argv[1:] if arguments is None else arguments)
     if args[:1] == ["demo"]:
         return _demonstrate(args[1:])
-    if args[:1] == ["witness"]:
-        from clussvc.service.witness_daemon.command import main as run_witness
-
-        return run_witness(args[1:])
     options = None
     try:
-        options = _parser().parse_args(expand_flags(args) if args[:1] == ["run"] else args)
+        options = _parser().parse_args(expand_flags(args) if args[:1] == ["run"] else with_default_action(args))
         if arguments is None:
             _speed_up_imports()
         if options.run in (_run, _create, _join, _recover, _handover):
@@ -130,7 +127,9 @@ def _parser() -> argparse.ArgumentParser:
     _add_machine_arguments(recover)
     commands.add_parser("survey", help="internal: started by 'cluster validate /nodes'").set_defaults(run=_survey)
     commands.add_parser("handover", help="internal: started by 'cluster node /restart'").set_defaults(run=_handover)
-    commands.add_parser("witness", help="break ties for clusters on other machines; see 'clussvc witness --help'")
+    witness = commands.add_parser("witness", help="break ties for clusters on other machines")
+    witness.set_defaults(run=_witness)
+    add_witness_arguments(witness)
     commands.add_parser("demo", help="show a cluster of three virtual machines survive the death of one")
     _add_trial_arguments(commands.add_parser("trial", help="test a resource on this machine, without a cluster"))
     _add_cleanup_arguments(
@@ -447,6 +446,13 @@ def _handover(options: argparse.Namespace) -> int:
     from clussvc.service.hot_restart import PROTOCOL_VERSION
 
     print(PROTOCOL_VERSION)
+    return 0
+
+
+def _witness(options: argparse.Namespace) -> int:
+    from clussvc.service.witness_daemon.command import run_action
+
+    run_action(options)
     return 0
 
 

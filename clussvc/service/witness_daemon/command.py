@@ -8,30 +8,17 @@ import os
 import signal
 import socket
 import sys
-from collections.abc import Sequence
 from pathlib import Path
-from typing import Final
 
 from clussvc.linux.files import sync_directory
 from clussvc.model.errors import ClusterError
-from clussvc.model.witness_url import DAEMON_PORT
 from clussvc.service.witness_daemon.clients import Clients
 from clussvc.service.witness_daemon.server import WitnessServer, log
 from clussvc.service.witness_daemon.storage import Storage
 
-DEFAULT_DATA: Final = Path("/var/lib/clussvc-witness")
-_ACTIONS: Final = {
-    "add": "print the credential for a new cluster",
-    "renew": "print another credential for a cluster; its earlier ones stay valid",
-    "retire": "revoke all credentials of a cluster except the newest",
-    "remove": "revoke all credentials of a cluster; its decisions are kept",
-}
 
-
-def main(arguments: Sequence[str]) -> int:
-    """Run the command with the arguments after ``witness``, and return its exit code."""
-    is_bare = not arguments or (arguments[0].startswith("--") and arguments[0] != "--help")
-    options = _parser().parse_args(["run", *arguments] if is_bare else arguments)
+def run_action(options: argparse.Namespace) -> None:
+    """Perform the action of a parsed command line. Raises ClusterError."""
     try:
         data = _enter(options.data, create=options.action in ("run", "add"))
         if options.action == "run":
@@ -40,33 +27,8 @@ def main(arguments: Sequence[str]) -> int:
             _list(data)
         else:
             _change(Clients(data), options.action, options.name.lower())
-    except ClusterError as error:
-        print(f"clussvc: {error}", file=sys.stderr)
-        return 1
     except OSError as error:
-        print(f"clussvc: cannot use {options.data}: {error.strerror}", file=sys.stderr)
-        return 1
-    return 0
-
-
-def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog="clussvc witness", description="Break ties for clusters on other machines.")
-    actions = parser.add_subparsers(required=True, metavar="ACTION", dest="action")
-    run = actions.add_parser("run", help="run the witness daemon in the foreground (the default)")
-    run.add_argument("--address", default="", help="listen only on this address (default: all)")
-    run.add_argument("--port", type=_port, default=DAEMON_PORT, help=f"TCP port (default {DAEMON_PORT})")
-    actions.add_parser("list", help="list the clusters")
-    for action, does in _ACTIONS.items():
-        actions.add_parser(action, help=does).add_argument("name", help="a name for the cluster")
-    for each in actions.choices.values():
-        each.add_argument("--data", type=Path, default=DEFAULT_DATA, help=f"data directory (default {DEFAULT_DATA})")
-    return parser
-
-
-def _port(text: str) -> int:
-    if not (text.isdecimal() and 1 <= int(text) <= 65_535):
-        raise argparse.ArgumentTypeError("it must be a number from 1 to 65535")
-    return int(text)
+        raise ClusterError("bad-directory", f"cannot use {options.data}: {error.strerror}") from error
 
 
 def _enter(data: Path, *, create: bool) -> Path:

@@ -16,7 +16,7 @@ GUIDES = (
             "witness retire payroll": f"witness retire payroll {DATA}",
             "witness list": f"witness list {DATA}",
             "systemctl enable --now clussvc-witness": START,
-            "/root/": "$CLUSSVC_LAB/",
+            "payroll.credential": "$CLUSSVC_LAB/payroll.credential",
         },
         cleanup=run("client", "kill $witness && wait $witness"),
     ),
