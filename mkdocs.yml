@@ -93,6 +93,7 @@ nav:
           - how-to/failback.md
       - The cluster:
           - how-to/quorum.md
+          - how-to/two-sites.md
           - how-to/fencing.md
           - how-to/networks.md
           - how-to/probe-port.md
@@ -158,6 +159,7 @@ nav:
           - decisions/quorum-disk.md
           - decisions/quorum-types.md
           - decisions/tie-breakers.md
+          - decisions/non-voting-nodes.md
           - decisions/change-of-quorum.md
           - decisions/forced-quorum.md
           - decisions/reverted-nodes.md

@@ -12,7 +12,7 @@ _RELOADS_ONLY: Final[Mapping[str, tuple[str, ...]]] = {
     "Message Queuing": ("FailIfFull",),
     "Mirrored Disk": ("Verify", "Verified"),
     "PostgreSQL": ("HealthQuery", "HealthDatabase", "StopMode", "Version", "Initialize"),
-    "PostgreSQL Leader": ("Asynchronous", "SynchronousCount", "Strict", "MaxLagMB"),
+    "PostgreSQL Leader": ("Asynchronous", "SynchronousCount", "Strict", "SameSiteOnly", "MaxLagMB"),
     "Virtual Machine": ("Probe", "ProbeTimeout", "ShutdownTimeout", "MigrationTimeout", "MigrationPort", "Migration"),
 }
 _RELOADS_ALL_BUT: Final[Mapping[str, tuple[str, ...]]] = {
