@@ -21,6 +21,7 @@ OBJECT_NAMES = (
     "Upkeep",
     "Nlb",
     "PostgreSQL",
+    "Mirror",
 )
 """The Pyro5 object ids of the handlers."""
 

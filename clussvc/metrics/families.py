@@ -22,7 +22,6 @@ from clussvc.health.tolerance import tolerance_obstacle
 from clussvc.membership.connectivity import interface_states
 from clussvc.metrics.builder import FamilyBuilder
 from clussvc.metrics.databases import database_families
-from clussvc.metrics.mirrors import mirror_families
 from clussvc.metrics.event_counts import EventCounts
 from clussvc.metrics.health import can_act
 from clussvc.metrics.mirrors import mirror_families

@@ -11,8 +11,8 @@ import shlex
 from collections.abc import Collection, Iterator
 from typing import Final
 
-from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.config import Config, Group, Resource
+from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.user_input.known_settings import (
     PropertyOwner,
     SettingProblem,

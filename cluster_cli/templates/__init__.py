@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from clussvc.model.resources.dependency_expression import format_expression
+from clussvc.model.resources.mirrors import PHYSICAL_DISK
 from cluster_cli.grammar.syntax import split_list
 from cluster_cli.session import CommandFailed
 
@@ -33,6 +34,11 @@ SCRIPTS: Final = (
     else SHIPPED.parents[1] / "resource_scripts"
 )
 ADDED: Final = Path("/etc/clussvc/templates")
+_MIRROR_VALUES: Final = {
+    "mirror": {"default": "", "help": "in place of disk: a blank local disk of two nodes to mirror, such as /dev/sdb"},
+    "mirror_network": {"default": "", "help": "with mirror: the network of the replication link, such as 10.0.1.0/24"},
+}
+"""The values that every template with a disk takes as well."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -106,7 +112,7 @@ class Template:
 
         Raises CommandFailed with a list of all problems in the values.
         """
-        known = self._complete(group, given)
+        known = self._complete(group, self._with_mirror_as_disk(given))
         groups: list[tuple[Any, ...]] = []
         wanted: list[tuple[Any, ...]] = []
         for more in (each for each in self.groups if not each.when or known[each.when]):
@@ -155,6 +161,16 @@ class Template:
             problem = f"{value}= has several addresses, but no resource of the group depends on them"
             raise CommandFailed(87, f"Template {self.name}: {problem}. {remedy} only one.", "bad-argument")
         return links
+
+    def _with_mirror_as_disk(self, given: Mapping[str, str]) -> Mapping[str, str]:
+        """Let ``mirror`` stand for ``disk``. :func:`cluster_cli.mirrors.in_place_of_disk` then replaces the resource."""
+        if "mirror_network" not in self.values:
+            return given
+        if given.get("mirror") and given.get("disk"):
+            raise CommandFailed(87, f"Template {self.name}: give either disk or mirror, not both.", "bad-argument")
+        if given.get("mirror_network") and not given.get("mirror"):
+            raise CommandFailed(87, f"Template {self.name}: mirror_network needs mirror=DEVICE.", "bad-argument")
+        return {**given, "disk": given["mirror"]} if given.get("mirror") else given
 
     def _complete(self, group: str, given: Mapping[str, str]) -> dict[str, str]:
         """Return all values, with defaults and derived values filled in."""
@@ -245,6 +261,9 @@ def _content(path: Path) -> dict[str, Any]:
             raise ValueError(f"'upon' must name a template that has no base itself, not {name!r}")
         content["values"] = {**base.get("values", {}), **content.get("values", {})}
         content["resources"] = [*base["resources"], *content["resources"]]
+    disks = (each.get("private", {}).get("Disk") for each in content["resources"] if each.get("type") == PHYSICAL_DISK)
+    if "{disk}" in disks and not _MIRROR_VALUES.keys() & content.get("values", {}).keys():
+        content["values"] = {**content.get("values", {}), **_MIRROR_VALUES}
     return content
 
 

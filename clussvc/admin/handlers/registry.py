@@ -17,7 +17,6 @@ from clussvc.admin.handlers.mirror import MirrorHandler
 from clussvc.admin.handlers.network import NetInterfaceHandler, NetworkHandler
 from clussvc.admin.handlers.nlb import NlbHandler
 from clussvc.admin.handlers.node import NodeHandler
-from clussvc.admin.handlers.mirror import MirrorHandler
 from clussvc.admin.handlers.postgresql import PostgreSQLHandler
 from clussvc.admin.handlers.resource import ResourceHandler
 from clussvc.admin.handlers.resource_type import ResourceTypeHandler

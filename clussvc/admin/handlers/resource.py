@@ -24,7 +24,6 @@ from clussvc.global_update import updates
 from clussvc.global_update.secret_values import marked_names
 from clussvc.global_update.updates import Update
 from clussvc.health.observed import observed
-from clussvc.model.resources.mirrors import DISK_TYPES
 from clussvc.model.config import Resource
 from clussvc.model.ids import ResourceId
 from clussvc.model.monitor_messages import PropertyValue

@@ -40,6 +40,8 @@ BUILT_IN: Final[Mapping[str, str]] = {
     "Leadership": "leadership:Leadership",
     "Message Queuing": "messaging.message_queuing:MessageQueuing",
     "Message Trigger": "messaging.message_trigger:MessageTrigger",
+    "Mirror Replica": "mirror.replica:MirrorReplica",
+    "Mirrored Disk": "mirror.mirrored_disk:MirroredDisk",
     "Network Load Balancing": "network.network_load_balancing:NetworkLoadBalancing",
     "Network Name": "network.network_name:NetworkName",
     "NFS Share": "shares.nfs_share:NFSShare",

@@ -62,8 +62,6 @@ from clussvc.model.records import GAP
 from clussvc.model.resources.figures import FIGURES_TOPIC
 from clussvc.model.resources.mirrors import MIRROR_TOPIC
 from clussvc.model.resources.probes import PROBE_TOPIC
-from clussvc.model.resources.mirrors import MIRROR_TOPIC
-from clussvc.service.queries.mirror_disks import answer_mirror_disk
 from clussvc.model.resources.replicas import JOB_TOPIC
 from clussvc.model.states import ResourceState
 from clussvc.ports import ClusterAccess

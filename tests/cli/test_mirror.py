@@ -1,0 +1,145 @@
+"""``cluster mirror`` and the templates' ``mirror=``, against the real handlers. The nodes' disks are canned replies."""
+
+import json
+import shlex
+
+import click.testing
+import pytest
+
+from clussvc.admin.server import AdminServer
+from clussvc.global_update.apply.replicas.outdated_history import await_positions
+from clussvc.groups.providers import mount_point_of
+from cluster_cli import templates
+from cluster_cli.main import main
+from tests.cli.fake_access import FakeAccess
+
+DISKS = "NODE1=/dev/sdb,NODE2=/dev/sdc"
+REQUIRED = {
+    "address": "10.0.0.60/24",
+    "scopes": "10.0.0.0/24 10.0.0.100-10.0.0.199",
+    "databases": "a=postgresql://h/d",
+    "token": "long-enough",
+}
+
+
+@pytest.fixture
+def access():
+    access = FakeAccess()
+    for number in (1, 2, 3):
+        access.replies[f"NODE{number}"] = {"size_bytes": 1 << 30, "address": f"10.0.1.{number}"}
+    return access
+
+
+@pytest.fixture
+def run(access, tmp_path):
+    runner = click.testing.CliRunner(
+        env={"CLUSSVC_SOCKET": str(tmp_path / "s"), "CLUSSVC_CONFIG": str(tmp_path / "node.toml")}
+    )
+
+    def run(line, *, fails=False):
+        result = runner.invoke(main, shlex.split(line), catch_exceptions=False)
+        assert fails == bool(result.exit_code), result.output
+        return result.output if fails else result.stdout
+
+    with AdminServer(access, tmp_path / "s"):
+        yield run
+
+
+@pytest.fixture
+def files(run, access):
+    run(f"mirror create FILES {DISKS}")
+    run("group start FILES --on NODE1")
+    access.report_in_sync("FILES Disk", "NODE1", "NODE2")
+
+
+@pytest.mark.parametrize("name", [each.name for each in templates.current_templates() if "disk" in each.values])
+def test_a_template_takes_a_mirror_in_place_of_its_disk(run, access, name):
+    declared = templates.find(name).values
+    values = {key: REQUIRED.get(key, "/x") for key, each in declared.items() if each.default is None and key != "disk"}
+    values |= {key: value for key, value in (("unit", "x"), ("disks", "x.img")) if key in declared}
+
+    run(f"group create G --template {name} mirror={DISKS} " + shlex.join(map("=".join, values.items())))
+
+    config = access.config()
+    disk = config.resource_named("G Disk")
+    assert ("Mirrored Disk", (1, 2)) == (disk.type, tuple(disk.possible_owners))
+    users = [each for each in config.resources.values() if disk.id in each.depends_on]
+    assert all(mount_point_of(config, each, 1) == "/srv/G" for each in users)
+
+
+def test_each_mirror_has_its_own_port_and_id(run):
+    run(f"mirror create G {DISKS}")
+    run("mirror create G NODE2=/dev/sdd,NODE3=/dev/sdd --mount /srv/second")
+
+    first, second = json.loads(run("mirror list -o json"))
+    assert {7788, 7789} == {first["port"], second["port"]}
+    assert first["mirror_id"] != second["mirror_id"]
+    assert "several mirrored disks" in run("mirror verify G", fails=True)
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        ("mirror create G /dev/sdb", "this cluster has 3"),
+        ("mirror create G NODE1=/dev/sdb,node1=/dev/sdc", "does not name the disks"),
+        ("mirror create G NODE1=/dev/sdb,NODE9=/dev/sdc", "NODE9"),
+        ("mirror create G 'NODE1=/dev/a;b,NODE2=/dev/sdc'", "without spaces or quotes"),
+        ("mirror create G NODE1=/dev/sdb,NODE3=/dev/sdb", "On NODE3, /dev/sdb holds data"),
+        (f"mirror create G {DISKS} --network 10.0.1", "is not a network"),
+        (f"mirror create G {DISKS} --file-system btrfs", "ext4 or xfs"),
+        (f"mirror create G {DISKS} --id 12", "8 hexadecimal digits"),
+        (f"group create G --template virtual-server address=10.0.0.60/24 disk=/dev/a mirror={DISKS}", "not both"),
+    ],
+)
+def test_a_refused_setup_changes_nothing(run, access, line, cause):
+    access.replies["NODE3"]["problems"] = ["/dev/sdb holds data (ext4)"]
+    before = access.config()
+
+    assert cause in run(line, fails=True)
+    assert (before.groups, before.resources) == (access.config().groups, access.config().resources)
+
+
+@pytest.mark.usefixtures("files")
+def test_the_secret_is_not_shown_and_an_export_applies(run, access, tmp_path):
+    secret = access.config().resource_named("FILES Disk Replica").private["Secret"]
+    run("mirror verify FILES")
+    run(f"config export {tmp_path}/c.yaml")
+    exported = (tmp_path / "c.yaml").read_text()
+
+    assert secret not in exported + run("resource get 'FILES Disk Replica'") + run("events list")
+    assert "MirrorId" in exported
+    assert "verify-" not in exported
+    run(f"config apply {tmp_path}/c.yaml")
+
+
+@pytest.mark.usefixtures("files")
+def test_replace_keeps_the_disk_that_has_the_data(run, access):
+    assert "Move it first" in run("mirror replace FILES NODE1 /dev/sdx", fails=True)
+    assert "out of sync" in run("mirror replace FILES NODE3 /dev/sdx", fails=True)
+    access.report_in_sync("FILES Disk", "NODE1")
+    assert "the only one with all data" in run("mirror replace FILES NODE1 /dev/sdx", fails=True)
+    assert "both disks are in sync" in run("mirror verify FILES", fails=True)
+
+    run("mirror replace FILES NODE3 /dev/sdx")
+
+    (mirror,) = json.loads(run("mirror show FILES -o json"))
+    assert [("NODE1", "/dev/sdb"), ("NODE3", "/dev/sdx")] == [(each["node"], each["disk"]) for each in mirror["nodes"]]
+    assert ["NODE1", "NODE3"] == json.loads(run("--output json res 'FILES Disk' /listowners"))
+
+
+@pytest.mark.usefixtures("files")
+def test_forced_quorum_empties_the_set(access):
+    assert () == await_positions(access.config()).resource_named("FILES Disk").in_step
+
+
+@pytest.mark.usefixtures("files")
+def test_a_forced_promotion_is_used_once(run, access):
+    access.report_in_sync("FILES Disk", "NODE1")
+    run("group stop FILES")
+    run("resource promote 'FILES Disk' NODE2 --force")
+    assert access.config().resource_named("FILES Disk").history.forced
+
+    run("group start FILES")
+    access.report_in_sync("FILES Disk", "NODE2")
+
+    assert access.config().resource_named("FILES Disk").history is None
