@@ -93,6 +93,7 @@ nav:
           - how-to/failback.md
       - The cluster:
           - how-to/quorum.md
+          - how-to/two-machines.md
           - how-to/two-sites.md
           - how-to/fencing.md
           - how-to/networks.md
@@ -152,6 +153,7 @@ nav:
           - decisions/last-wills.md
           - decisions/unhealthy-nodes.md
           - decisions/fencing.md
+          - decisions/fencing-tie-breaker.md
           - decisions/timing-profiles.md
           - decisions/adaptive-timing.md
           - decisions/log-and-database.md

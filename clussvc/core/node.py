@@ -80,12 +80,12 @@ from clussvc.membership.node_health import NodeProbeResult
 from clussvc.membership.peer_addresses import Endpoint
 from clussvc.model import reports
 from clussvc.model.config import Config
-from clussvc.model.ids import NodeId, RequestId
+from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.node_outage import OpenOutage
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing
-from clussvc.model.states import NodePhase
+from clussvc.model.states import NodePhase, ResourceState
 from clussvc.model.view import LiveView, PeerView
 from clussvc.quorum.disk.messages import DiskChecked, DiskLeaseRenewed, DiskLost, DiskRewritten, YieldDisk
 from clussvc.quorum.switch import log_switch_blocker
@@ -281,9 +281,24 @@ class NodeCore:
             stalls=self._timing.stalls.count,
             outage_ms=now_ms - outage.began_ms if outage else None,
             outage_because=outage.because if outage else "",
+            unreported=self._unreported_states(),
             tie=self._tie.breaker.describe(now_ms),
             note=self._describe_phase(),
         )
+
+    def _unreported_states(self) -> dict[ResourceId, ResourceState]:
+        context, config = self._context, self._context.config
+        if (
+            config is None
+            or not config.fencing_breaks_ties
+            or (context.proposals.idle and not self._tie.breaker.in_tie)
+        ):
+            return {}
+        own = (each for group in config.groups_owned_by(context.node) for each in config.resources_of(group.id))
+        states = (
+            (each.id, self._resources.groups.state_of(each.id)) for each in own if each.state is ResourceState.ONLINE
+        )
+        return {resource: state for resource, state in states if state is not ResourceState.ONLINE}
 
     def _describe_phase(self) -> str:
         """Describe why the node is in its phase and what it is waiting for."""

@@ -6,6 +6,7 @@
 | anything, of other nodes' resources | this node is not a member with quorum, so its log may be old | Unknown |
 | anything | the owner is unreachable and cannot be declared down yet | Unknown |
 | Online | the owner's heartbeats say that it has stopped its groups | Offline |
+| Online | it has stopped here while this node breaks a tie by fencing, and cannot commit that | its local state |
 | Online | it has failed, and maintenance mode prevents the restart | Failed |
 | Pending or Offline | it has used up its restarts, has failed again, and has not been online since | Failed |
 
@@ -70,7 +71,7 @@ def unreachable_nodes(config: Config, view: LiveView) -> set[NodeId]:
             silent = view.coordinator == view.node
         else:
             silent = (config.fencing_required or not decides) and peer.silent_ms > config.timing.down_after_ms()
-        if silent or peer.missing:
+        if silent or peer.missing or view.tie:
             found.add(key)
     return found
 
@@ -84,6 +85,8 @@ def observed(config: Config, view: LiveView) -> Config:
         for each in config.resources.values()
         if (each.failures or each.warnings) and (failed := _as_failed(config, each)) is not None
     }
+    for key in view.unreported.keys() & config.resources.keys():
+        changed[key] = replace(config.resources[key], state=view.unreported[key], since_ms=0)
     for node in (key for key, peer in view.peers.items() if peer.released):
         for group in config.groups_owned_by(node):
             running = (each for each in config.resources_of(group.id) if each.state is ResourceState.ONLINE)

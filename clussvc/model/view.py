@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from clussvc.model.ids import GroupId, NodeId, ResourceId
-from clussvc.model.states import NodePhase
+from clussvc.model.states import NodePhase, ResourceState
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -88,6 +88,10 @@ class LiveView:
     outage_ms: int | None = None
     """For how long the node has been unable to run groups; None if it is a member, or the start is unknown."""
     outage_because: str = ""
+    unreported: Mapping[ResourceId, ResourceState] = field(default_factory=dict)
+    """The states of local resources that are online only in the log. Filled in only under the fencing tie-breaker,
+    which lets a node run while it cannot commit.
+    """
     tie: str = ""
     """What the fencing tie-breaker is doing about an unreachable peer; empty if there is no tie to break."""
     note: str = ""

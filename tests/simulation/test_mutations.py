@@ -34,6 +34,8 @@ KNOWN_SEEDS = {
     "cloned disk taken over": 3,
     "rival owner followed": 1,
     "virtual voter confirms all": 11,
+    "rebooted node breaks the tie": 1,
+    "tie open for a new process": 1,
     "unhealthy node stays": 1,
     "assigned while owned": 1,
     "dropped but still promotable": 1,

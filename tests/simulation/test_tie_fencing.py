@@ -207,6 +207,7 @@ def test_with_a_third_node_the_majority_decides(two: World) -> None:
     assert two.node("n2").power == 0
 
 
-@pytest.mark.parametrize("seed", [1, 2])
+# In seed 98, a resource stopped while its node could not commit, and the status showed it online.
+@pytest.mark.parametrize("seed", [1, 98])
 def test_random_scenario_passes(seed: int) -> None:
     assert_passed(run_scenario(draw_scenario(seed, log=FENCING)))

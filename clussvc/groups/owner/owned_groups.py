@@ -682,6 +682,11 @@ class OwnedGroups:
                 )
         return found
 
+    def state_of(self, resource_id: ResourceId) -> ResourceState:
+        """Return the state of a resource on this node, which the log may not show yet."""
+        sequencer = self._sequencer_of(resource_id)
+        return ResourceState.OFFLINE if sequencer is None else sequencer.locals[resource_id].state
+
     def _sequencer_of(self, resource_id: ResourceId) -> Sequencer | None:
         resource = self._config.resources.get(resource_id) if self._config else None
         if resource is not None:

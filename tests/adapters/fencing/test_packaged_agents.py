@@ -100,6 +100,28 @@ def least(agent: str) -> dict[str, str]:
     return dict.fromkeys((known.required - {"action", known.machine_parameter}) | ways_in, "1")
 
 
+@pytest.mark.parametrize(
+    ("agent", "given", "timeout_ms"),
+    [
+        ("fence_ipmilan", {}, 20_000),
+        ("fence_ipmilan", {"power_timeout": "45"}, 75_000),
+        ("fence_aws", {}, 90_000),
+        ("fence_azure_arm", {}, 180_000),
+    ],
+)
+def test_the_default_timeout_covers_the_power_timeout(agent: str, given: dict[str, str], timeout_ms: int) -> None:
+    if agent not in AGENTS:
+        pytest.skip(f"{agent} is not installed")
+    access = WithAgents()
+    access.validates = False
+    servant = make_handlers(access, Caller(who="alice", role=Role.ADMINISTRATOR))["Fence"]
+    private = [{"name": name, "text": text} for name, text in (least(agent) | given).items()]
+    servant.create("request-1", "DEFAULT", "NODE2", agent, [], private)
+    servant.create("request-2", "CHOSEN", "NODE2", agent, [{"name": "timeout", "text": "5000"}], private)
+
+    assert [each.timeout_ms for each in access.config().fence_devices.values()] == [timeout_ms, 5_000]
+
+
 def test_every_agent_can_be_configured() -> None:
     """The required parameters suffice. On a device with several machines, the node's name selects one."""
     assert set(AGENTS) >= {"fence_apc", "fence_ipmilan", "fence_scsi", "fence_virsh", *BELIEVED}

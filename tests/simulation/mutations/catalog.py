@@ -94,6 +94,7 @@ from tests.simulation.mutations.rollback import REVERT_MUTATIONS
 from tests.simulation.mutations.sites import SITE_MUTATIONS
 from tests.simulation.mutations.status import STATUS_MUTATIONS
 from tests.simulation.mutations.suspension import SUSPENSION_MUTATIONS
+from tests.simulation.mutations.tie_fencing import TIE_FENCING_MUTATIONS
 from tests.simulation.mutations.witness import WITNESS_MUTATIONS
 from tests.simulation.run import run_scenario
 from tests.simulation.world import World
@@ -988,6 +989,7 @@ MUTATIONS: tuple[Mutation, ...] = (
     ),
     *DISK_MUTATIONS,
     *WITNESS_MUTATIONS,
+    *TIE_FENCING_MUTATIONS,
     *SITE_MUTATIONS,
     *REVERT_MUTATIONS,
     *REPLICA_MUTATIONS,
