@@ -22,9 +22,10 @@ from clussvc.resources.types.disk.layers import find_use
 
 BLANK_BYTES: Final = 1 << 20
 """A disk is blank if it has no known signature and begins with this many zeros."""
-_SUPERBLOCK: Final = struct.Struct(">40xQ12xI")
-"""The label and the magic number, in the last whole block of the disk."""
-_MAGIC_NUMBERS: Final = range(0x8374026A, 0x8374026E)
+_SUPERBLOCK: Final = struct.Struct(">40xQQ4xI")
+"""In the last whole block of the disk: the label of DRBD 8, that of DRBD 9, and the magic number."""
+_MAGIC_OF_8: Final = (0x8374026B, 0x8374026C)
+_MAGIC_OF_9: Final = 0x8374026D
 
 
 def read_label(disk: str) -> int | None:
@@ -35,8 +36,8 @@ def read_label(disk: str) -> int | None:
             return None
         # DRBD writes past the page cache.
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        label, magic = _SUPERBLOCK.unpack(os.pread(file.fileno(), _SUPERBLOCK.size, offset))
-    return label if magic in _MAGIC_NUMBERS else None
+        of_8, of_9, magic = _SUPERBLOCK.unpack(os.pread(file.fileno(), _SUPERBLOCK.size, offset))
+    return of_8 if magic in _MAGIC_OF_8 else of_9 if magic == _MAGIC_OF_9 else None
 
 
 def new_label(mirror_id: str) -> int:

@@ -1,0 +1,102 @@
+"""The checks of a mirror's local disk, on loop devices, with the real drbdmeta."""
+
+import os
+import shutil
+import subprocess
+
+import pytest
+
+from clussvc.linux.storage import drbd
+from clussvc.resources.replicas.mirror import Trust
+from clussvc.resources.types.mirror.backing_disk import DiskRecord, new_label, problem_with, read_label
+
+pytestmark = pytest.mark.root
+MIRROR = "0a1b2c3d"
+
+
+@pytest.fixture
+def disk(tmp_path):
+    image = tmp_path / "image"
+    image.touch()
+    os.truncate(image, 40 << 20)
+    made = subprocess.run(["losetup", "-f", "--show", image], capture_output=True, text=True, check=False)
+    if made.returncode:
+        pytest.skip("needs loop devices")
+    yield made.stdout.strip()
+    subprocess.run(["losetup", "-d", made.stdout.strip()], check=True)
+
+
+def test_only_a_blank_unused_disk_of_sufficient_size_is_accepted(disk, tmp_path):
+    assert "" == problem_with(disk, MIRROR, 39 << 20)
+    assert "too small" in problem_with(disk, MIRROR, 40 << 20)
+    assert "not a block device" in problem_with(str(tmp_path / "image"), MIRROR, 0)
+    assert "cannot be read" in problem_with(f"{disk}-missing", MIRROR, 0)
+    claim = os.open(disk, os.O_RDONLY | os.O_EXCL)
+    assert "in use" in problem_with(disk, MIRROR, 0)
+    os.close(claim)
+
+    with open(disk, "r+b") as file:
+        file.write(b"raw data")
+    assert "holds data of an unknown kind" in problem_with(disk, MIRROR, 0)
+    subprocess.run(["mkfs.ext4", "-q", disk], check=True)
+    problem = problem_with(disk, MIRROR, 0)
+    assert "holds data (ext4)" in problem
+
+    subprocess.run(["sh", "-c", problem.rpartition(": ")[2]], check=True, capture_output=True)
+    assert "" == problem_with(disk, MIRROR, 0)
+
+
+@pytest.mark.skipif(not shutil.which("drbdmeta"), reason="needs drbd-utils")
+@pytest.mark.parametrize("version", [8, 9])
+def test_a_disk_belongs_to_the_mirror_in_its_label(disk, version):
+    label = new_label(MIRROR)
+
+    drbd.Metadata(disk=disk, minor=60_000 + os.minor(os.stat(disk).st_rdev), version=version).create(label)
+
+    assert label == read_label(disk)
+    assert "" == problem_with(disk, MIRROR, 0)
+    assert f"another DRBD mirror (id {MIRROR})" in problem_with(disk, "ffffffff", 0)
+
+
+def test_the_record_distrusts_another_disk_and_a_failed_one(tmp_path):
+    record = DiskRecord(MIRROR, tmp_path)
+    record.note_in_sync(1)
+    assert (Trust.TRUSTED, Trust.REPLACED) == (record.trust(1), record.trust(2))
+
+    record.note_failure()
+    assert (Trust.FAILED, Trust.REPLACED) == (record.trust(1), record.trust(2))
+
+    record.note_in_sync(2)
+    assert (Trust.REPLACED, Trust.TRUSTED) == (record.trust(1), record.trust(2))
+
+
+def test_a_missing_module_or_program_is_named(monkeypatch, tmp_path):
+    monkeypatch.setattr(drbd, "PROC_FILE", tmp_path / "drbd")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert "install the package drbd" in drbd.missing_software()
+
+    for name in drbd.PROGRAMS:
+        (tmp_path / name).touch(0o700)
+    assert "has no module drbd" in drbd.missing_software()
+
+
+@pytest.mark.skipif(not shutil.which("drbdadm"), reason="needs drbd-utils")
+@pytest.mark.parametrize(("version", "release"), [(8, "8.4.11"), (9, "9.2.0")])
+@pytest.mark.parametrize("prefix", ["192.0.2.", "2001:db8::"])
+def test_drbdadm_accepts_the_configuration(tmp_path, version, release, prefix):
+    device = drbd.Device(port=7788, version=version, disk="/dev/sdb", address=f"{prefix}1", peer_address=f"{prefix}2")
+    host, file = os.uname().nodename, tmp_path / "drbd.conf"
+    file.write_text(
+        device.config_text(host=host, secret="s" * 16, timeout_s=30, rate_mb=1, failure_file=tmp_path / "f")
+    )
+
+    done = subprocess.run(
+        ["drbdadm", "-c", file, "dump", device.name],
+        env={**os.environ, "DRBD_DRIVER_VERSION_OVERRIDE": release},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+
+    assert 0 == done.returncode, done.stderr
+    assert ("auto-promote" in done.stdout) == (version == 9)
