@@ -93,6 +93,7 @@ nav:
           - how-to/failback.md
       - The cluster:
           - how-to/quorum.md
+          - how-to/witness.md
           - how-to/two-machines.md
           - how-to/two-sites.md
           - how-to/fencing.md
