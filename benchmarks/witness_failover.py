@@ -2,8 +2,9 @@
 
 Run ``python -m benchmarks.witness_failover`` as root. It takes about three minutes.
 
-Both keep an address and a web server available with their default timings, and each has its tie-breaker on a third lab
-machine. The crash, the client and the outage are those of ``benchmarks.peers``. The exit code is 1 if clussvc's median
+Both keep an address and a web server available, and each has its tie-breaker on a third lab machine. Pacemaker has its
+default timings. clussvc has the profile ``lan``, whose times the default ``auto`` uses with a witness on a quiet
+network. The crash, the client and the outage are those of ``benchmarks.peers``. The exit code is 1 if clussvc's median
 outage is more than 1/6 of Pacemaker's.
 """
 
@@ -28,7 +29,7 @@ RATIO_MAX: Final = 1 / 6
 def main() -> int:
     """Run the benchmark, print the results and save them."""
     parser = argparse.ArgumentParser(prog="witness_failover", description="Compare crash failover with Pacemaker's.")
-    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--rounds", type=int, default=4)
     parser.add_argument("--seed", type=int, default=1)
     arguments = parser.parse_args()
     if arguments.rounds < 1:

@@ -62,7 +62,7 @@ CONTENDERS: Final[dict[str, tuple[str, Callable[[Lab], Contender]]]] = {
     "pacemaker-default": ("pacemakerd", lambda lab: Pacemaker(lab, None, "1s")),
     "pacemaker-tuned": ("pacemakerd", lambda lab: Pacemaker(lab, 300, "200ms")),
     "clussvc-disk": ("tgtd", lambda lab: Clussvc(lab, "lan", disk=True)),
-    "clussvc-witness": ("", lambda lab: Clussvc(lab, "auto", witness=True)),
+    "clussvc-witness": ("", lambda lab: Clussvc(lab, "lan", witness=True)),
     "pacemaker-qdevice": ("corosync-qdevice", lambda lab: Pacemaker(lab, None, "1s", qdevice=True)),
     "pacemaker-qdevice-tuned": ("corosync-qdevice", lambda lab: Pacemaker(lab, 300, "200ms", qdevice=True)),
     "keepalived-1": ("keepalived", lambda lab: Keepalived(lab, "1")),
