@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from cluster_cli.lab.cluster import WEB_SERVER, Cluster, CommandFailed
+from cluster_cli.lab.cluster import WEB_SERVER, Cluster, CommandFailed, run_cli
 from cluster_cli.lab.lab import eventually
 from cluster_cli.lab.routed import RoutedLab
 from tests.sites.cloud.fake_ec2 import OVERLAY, PORT, TABLE, FakeEc2, lab_interfaces
@@ -20,6 +20,10 @@ SETTINGS = (
 
 def until(condition, what):
     eventually(condition, what, timeout_s=120)
+
+
+def status(cluster):
+    return " ".join(run_cli(cluster.lab[1].socket, ("status",)).stdout.split())
 
 
 @pytest.fixture(scope="module")
@@ -87,13 +91,13 @@ def test_a_hanging_api_degrades_the_group_and_stops_nothing(vpc):
 
     ec2.answering.clear()
     try:
-        until(lambda: "cannot be checked" in cluster.command("group", "WEB"), "the status shows the cause")
-        assert cluster.query("group", "WEB", on=owner)[0]["health"] == "degraded"
+        until(lambda: "cannot be checked" in status(cluster), "the status shows the cause")
+        assert "WEB degraded Online NODE1" in status(cluster)
         cluster.lab.probe(address=OVERLAY).wait_answered(since_s=time.monotonic())
     finally:
         ec2.answering.set()
 
-    until(lambda: "cannot be checked" not in cluster.command("group", "WEB"), "the warning is cleared")
+    until(lambda: "cannot be checked" not in status(cluster), "the warning is cleared")
     assert server is not None
     assert cluster.process(owner, WEB_SERVER) == server
 
@@ -103,7 +107,7 @@ def test_a_failover_moves_the_route_and_a_dead_owners_late_call_is_repaired(vpc)
     lab, probe = cluster.lab, cluster.lab.probe(address=OVERLAY)
     late = ec2.hold(lambda call: call.writes and call.caller == lab[2].address)
     cluster.command("group", "WEB", "/setowners:NODE2,NODE3")
-    cluster.command("group", "WEB", "/moveto:NODE2", "/wait:0")
+    run_cli(lab[1].socket, ("group", "WEB", "/moveto:NODE2", "/wait:0"))
     until(lambda: late.call, "NODE2 asks for the route")
     first = ec2.calls.index(late.call)
 
