@@ -23,7 +23,7 @@ def until(condition, what):
 
 
 def status(cluster):
-    return " ".join(run_cli(cluster.lab[1].socket, ("status",)).stdout.split())
+    return " ".join(cluster.lab[1].cluster("status").stdout.split())
 
 
 @pytest.fixture(scope="module")
@@ -105,6 +105,7 @@ def test_a_hanging_api_degrades_the_group_and_stops_nothing(vpc):
 def test_a_failover_moves_the_route_and_a_dead_owners_late_call_is_repaired(vpc):
     cluster, ec2 = vpc
     lab, probe = cluster.lab, cluster.lab.probe(address=OVERLAY)
+    until(lambda: "did not answer" not in cluster.command("group", "WEB", "/explain"), "the standbys are ready")
     late = ec2.hold(lambda call: call.writes and call.caller == lab[2].address)
     cluster.command("group", "WEB", "/setowners:NODE2,NODE3")
     run_cli(lab[1].socket, ("group", "WEB", "/moveto:NODE2", "/wait:0"))
