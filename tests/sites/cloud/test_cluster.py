@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 
 import pytest
@@ -92,7 +93,10 @@ def test_a_hanging_api_degrades_the_group_and_stops_nothing(vpc):
     ec2.answering.clear()
     try:
         until(lambda: "cannot be checked" in status(cluster), "the status shows the cause")
-        assert "WEB degraded Online NODE1" in status(cluster)
+        problems = json.loads(owner.cluster("--output", "json", "status").stdout)["problems"]
+        assert [(each["group"], each["health"]) for each in problems if "cannot be checked" in each["cause"]] == [
+            ("WEB", "degraded")
+        ]
         cluster.lab.probe(address=OVERLAY).wait_answered(since_s=time.monotonic())
     finally:
         ec2.answering.set()
