@@ -100,6 +100,7 @@ nav:
           - how-to/networks.md
           - how-to/probe-port.md
           - how-to/bgp.md
+          - how-to/clouds.md
           - how-to/timing-profiles.md
           - how-to/ansible.md
   - Operations and troubleshooting:
@@ -180,6 +181,7 @@ nav:
           - decisions/mirrored-disk.md
           - decisions/checking-changes.md
           - decisions/networks.md
+          - decisions/cloud-providers.md
           - decisions/load-balancing-host.md
           - decisions/load-balancing-convergence.md
           - decisions/packet-filter.md
