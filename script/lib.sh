@@ -170,6 +170,7 @@ missing_for_kernels() {
     command -v cryptsetup >/dev/null || printf '%s\n' cryptsetup-bin
     command -v swtpm >/dev/null || printf '%s\n' swtpm libtss2-tcti-device0 libtss2-esys-3.0.2-0 libtss2-rc0
     command -v drbdadm >/dev/null || printf '%s\n' drbd-utils resource-agents
+    command -v socat >/dev/null || printf '%s\n' socat
 }
 
 missing_for_building() {

@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import json
+import shlex
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from cluster_cli.lab.cluster import TOKEN
+from cluster_cli.lab.cluster import TOKEN, run_cli
 from tests.lab.witness_daemon import COMMAND
 from tests.machines.pair import HOST, LIMIT_S, Machine, Pair
 from tests.waiting import wait_until
 
 
 def query(machine: Machine, words: str):
-    """Return the JSON output of ``cluster WORDS``, or None if the command fails."""
-    done = machine.run(f"cluster --output json {words}")
+    """Return the JSON output of ``cluster WORDS``, or None if the command fails.
+
+    The command runs on the host, because starting it under emulation would take seconds from the service.
+    """
+    done = run_cli(machine.admin_socket, shlex.split(words), as_data=True)
     return json.loads(done.stdout) if done.returncode == 0 else None
 
 

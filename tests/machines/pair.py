@@ -46,6 +46,11 @@ class Machine:
         """Return the image file of a disk such as ``vdb``."""
         return self.directory / f"{name}.img"
 
+    @property
+    def admin_socket(self) -> Path:
+        """A socket on the host that leads to the machine's local administration socket."""
+        return self.directory / "admin.sock"
+
     def port(self, network: str) -> str:
         return f"{network}{self.number}"
 
@@ -57,7 +62,7 @@ class Machine:
         """Start the emulator without waiting for the boot."""
         words = shlex.split(
             "qemu-system-x86_64 -nodefaults -no-user-config -no-reboot -display none -daemonize -pidfile pid "
-            "-machine q35 -accel tcg -cpu max -m 1536 -serial file:console.log -qmp unix:qmp,server=on,wait=off "
+            "-machine q35 -accel tcg -cpu Westmere -m 1536 -serial file:console.log -qmp unix:qmp,server=on,wait=off "
             "-virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap"
         )
         words += ["-kernel", os.environ["CLUSSVC_KERNEL"], "-initrd", os.environ["CLUSSVC_INITRAMFS"]]
@@ -70,6 +75,11 @@ class Machine:
             words += ["-netdev", f"tap,id={network},ifname={self.port(network)},script=no,downscript=no"]
             words += ["-device", f"virtio-net-pci,netdev={network},romfile=,mac=52:54:00:00:0{index}:0{self.number}"]
         subprocess.run(words, cwd=self.directory, check=True)
+
+    def relay_admin_socket(self) -> subprocess.Popen[bytes]:
+        """Serve ``admin_socket`` until the returned process is killed."""
+        ends = "UNIX-LISTEN:admin.sock,fork", f"TCP:{self.address}:7001,connect-timeout=5"
+        return subprocess.Popen(["socat", "-T", str(LIMIT_S), *ends], cwd=self.directory, stderr=subprocess.DEVNULL)
 
     def wait_booted(self) -> None:
         def answers() -> bool:
@@ -136,6 +146,7 @@ class Pair:
     def __init__(self, directory: Path) -> None:
         self.directory = directory
         self.machines = (Machine(directory, 1), Machine(directory, 2))
+        self._relays: list[subprocess.Popen[bytes]] = []
 
     def __getitem__(self, name: str) -> Machine:
         return {machine.name: machine for machine in self.machines}[name.upper()]
@@ -155,12 +166,16 @@ class Pair:
                     on_host("truncate", f"--size={size_mb}M", str(machine.disk(name)))
                 on_host("mkfs.ext4", "-q", "-E", "lazy_itable_init=0", str(machine.disk("vda")))
                 machine.power_on()
+                self._relays.append(machine.relay_admin_socket())
             for machine in self.machines:
                 machine.wait_booted()
             stack.pop_all()
         return self
 
     def __exit__(self, *_: object) -> None:
+        for relay in self._relays:
+            relay.kill()
+            relay.wait()
         for machine in self.machines:
             machine.crash()
             for name in DISKS_MB:
