@@ -6,7 +6,15 @@ from collections.abc import Iterator
 
 import pytest
 
-from clussvc.global_update.updates import ConfirmNodeDown, CreateGroup, DeleteFenceDevice, SetFenceDeviceProperties
+from clussvc.global_update.updates import (
+    Batch,
+    ConfirmNodeDown,
+    CreateGroup,
+    DeleteFenceDevice,
+    SetFenceDeviceProperties,
+    SetWitness,
+    StopNode,
+)
 from clussvc.model.ids import FenceDeviceId, GroupId
 from tests.simulation.components.administrator import Administrator
 from tests.simulation.faults.tie_fencing import choose_fencing
@@ -183,6 +191,35 @@ def test_a_service_that_ends_is_not_fenced(two: World, how: str, busy_leads: boo
 
     assert power_cycles(two) == 0
     recover(two)
+
+
+def test_a_shutdown_of_both_nodes_fences_neither(two: World) -> None:
+    _, _, group = roles(two)
+    two.command(Batch(updates=tuple(StopNode(node=node) for node in two.nodes), whole=True))
+    two.run_for(15_000)
+    assert not any(machine.alive for machine in two.nodes.values())
+    assert power_cycles(two) == 0
+
+    recover(two)
+    two.run_until(lambda: two.online_on(group) is not None)
+
+
+def test_a_witness_takes_over_from_fencing_and_hands_back(two: World) -> None:
+    busy, idle, group = roles(two)
+    two.choose_witness()
+    two.partition({busy}, {idle})
+    two.run_for(8_000)
+    assert (two.members(), two.online_on(group)) == ({busy}, busy)
+    assert "to break a tie" not in two.config.nodes[two.node(idle).id].down_because
+    recover(two)
+
+    assert two.do(SetWitness(path="", token="")) is None
+    two.run_until(lambda: two.config.witness_open)
+    two.run_for(200)
+    two.partition({busy}, {idle})
+    two.run_for(8_000)
+    assert (two.members(), two.online_on(group)) == ({busy}, busy)
+    assert "to break a tie" in two.config.nodes[two.node(idle).id].down_because
 
 
 def test_a_service_that_restarts_during_a_split_does_not_fence(two: World) -> None:

@@ -13,9 +13,9 @@ from clussvc.model.witness import Witness
 from clussvc.quorum.virtual_voter import WitnessDecision
 from clussvc.quorum.witness import (
     FIRST_WAIT_MS,
-    SECOND_HEARTBEATS,
     LEASE_SHARE,
     RETRY_MS,
+    SECOND_HEARTBEATS,
     SILENT_HEARTBEATS,
     QueryWitness,
     WitnessAnswered,
