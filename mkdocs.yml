@@ -89,6 +89,7 @@ nav:
           - how-to/shared-disks.md
           - how-to/mirrored-disk.md
           - how-to/dns-names.md
+          - how-to/multi-subnet.md
           - how-to/checkpoints.md
           - how-to/failback.md
       - The cluster:
