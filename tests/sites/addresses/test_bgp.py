@@ -41,7 +41,7 @@ def cluster(formed):
     cluster, router = formed
     router.birdc("enable", "all")
     cluster.reset()
-    eventually(lambda: set(cluster.resource_states(cluster.lab[1]).values()) == {"Online"}, "all is up", timeout_s=90)
+    eventually(lambda: session_states(cluster) == {"Online"}, "all nodes have their sessions", timeout_s=90)
     cluster.reset()
     wait_announced(router, cluster.lab[1])
     return cluster
@@ -66,6 +66,10 @@ def wait_moved(cluster, router):
     wait_announced(router, owner)
     for address in ADDRESSES:
         wait_served(cluster.lab, owner, address)
+
+
+def session_states(cluster):
+    return {state for name, state in cluster.resource_states(cluster.lab[2]).items() if "BGP Session#" in name}
 
 
 def birds(node):
@@ -103,16 +107,20 @@ def test_a_node_without_its_lease_withdraws_the_routes_and_resumes(cluster, rout
     lab = cluster.lab
     cluster.command("group", "WEB", "/prop", "FailoverDelay=120")
     server = {each.pid for each in lab[1].processes() if "NODE1" in each.argv and "-Sc" in each.argv}
+    cluster.command("group", "BGP", "/prop", "SuspendTimeout=150")
+    before = birds(lab[1])
     for site in (2, 3):
         lab.cut_link(1, site)
     try:
         wait_announced(router)
+        eventually(lambda: "Administrative shutdown" in router.birdc("show", "protocols"), "NODE1 closes its sessions")
     finally:
         for site in (2, 3):
             lab.heal_link(1, site)
 
     wait_served(lab, lab[1], FOUR)
     assert server and server <= {each.pid for each in lab[1].processes()}
+    assert birds(lab[1]) == before
     cluster.command("group", "WEB", "/prop", "FailoverDelay=0")
 
 
@@ -130,10 +138,7 @@ def test_the_group_leaves_a_node_whose_session_is_dead(cluster, router):
 
     wait_moved(cluster, router)
     wait_status(cluster, "no BGP session is established with fd77:1::1")
-    assert "NODE1 is not ready for WEB Route" in status(cluster, "validate") or "fd77:1::1" in status(
-        cluster, "validate"
-    )
-    print(status(cluster, "validate"), status(cluster))
+    assert "WEB Route cannot run on NODE1: no BGP session is established" in status(cluster, "validate")
 
 
 def test_the_service_keeps_running_while_no_node_has_a_session(cluster, router):
@@ -141,10 +146,13 @@ def test_the_service_keeps_running_while_no_node_has_a_session(cluster, router):
     router.birdc("disable", '"NODE*"')
 
     wait_status(cluster, "clients may not reach the group")
+    eventually(lambda: "Online" not in session_states(cluster), "all checks have failed")
     assert cluster.group(on=cluster.lab[2]).state == "Online"
-    print(status(cluster))
-    router.birdc("enable", '"NODE1*"')
-    wait_served(cluster.lab, cluster.owner(on=cluster.lab[2]), FOUR)
+    router.birdc("enable", '"NODE2*"')
+    eventually(lambda: "Online" in session_states(cluster), "NODE2 is the first to have its sessions again")
+    router.birdc("enable", '"NODE*"')
+    eventually(lambda: session_states(cluster) == {"Online"}, "all nodes have their sessions")
+    wait_served(cluster.lab, cluster.lab[1], FOUR)
     assert server <= {each.pid for each in cluster.lab[1].processes()}
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Final
 
 from clussvc.constraints.availability import Availability
 from clussvc.constraints.dependencies import colocated_dependents, is_wanted, named
@@ -17,6 +18,11 @@ from clussvc.model.ids import NodeId
 from clussvc.model.maintenance_mode import maintenance_reason
 from clussvc.model.sites import nodes_preferred_to, same_site
 from clussvc.model.states import MoveCause
+from clussvc.resources.check_policy import HEALTH_CHECK
+
+BGP_DOWN_MS: Final = 1_500
+BGP_UP_MS: Final = 10_000
+"""How long a check of BGP sessions must have failed on a group's owner, and passed on another node, for a move."""
 
 
 def is_movable(draft: Draft, group: Group) -> bool:
@@ -55,11 +61,35 @@ def follow_soft_provider(draft: Draft, group: Group) -> bool:
         if group.moved_by_hand or not is_movable(draft, group):
             return False
         online = (node for node, state in offers.items() if node is not None and state is Availability.ONLINE)
-        if (target := voluntary_target(draft, group, online)) is not None:
+        settled = (node for node in online if _sessions_have_settled(draft, provider, owner, node))
+        if (target := voluntary_target(draft, group, settled)) is not None:
             there, here = draft.config.node_name(target), draft.config.node_name(owner)
             draft.move(group, target, MoveCause.DEPENDENCY, f"{provider.name} is online on {there}, but not on {here}")
             return True
     return False
+
+
+def _sessions_have_settled(draft: Draft, provider: Group, owner: NodeId, target: NodeId) -> bool:
+    """Return whether the provider's checks of BGP sessions, if it has any, differ for long enough on these nodes.
+
+    When a router restarts, the sessions of all nodes end and return at slightly different times. A move in between
+    would restart the service for nothing.
+    """
+    waits_ms = {owner: BGP_DOWN_MS, target: BGP_UP_MS}
+    due_ms = max(
+        (
+            each.since_ms + waits_ms[instance.owned]
+            for instance in draft.config.instances_of(provider.id)
+            if instance.owned is not None and instance.owned in waits_ms
+            for each in draft.resources[instance.id]
+            if each.type == HEALTH_CHECK and str(each.effective_private.get("Kind", "")).strip().lower() == "bgp"
+        ),
+        default=0,
+    )
+    # A longer wait can only come from a clock that was set back.
+    if waits := draft.now_ms < due_ms <= draft.now_ms + 2 * BGP_UP_MS:
+        draft.wake_at(due_ms)
+    return not waits
 
 
 def restore_anti_affinity(draft: Draft, groups: Iterable[Group]) -> None:

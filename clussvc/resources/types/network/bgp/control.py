@@ -20,6 +20,7 @@ ROUTES: Final = DIRECTORY / "routes"
 """One file for each address that is to be announced. The configuration includes them."""
 TIMEOUT_S: Final = 2.0
 NO_SPEAKER: Final = "no-speaker"
+ALL_SESSIONS: Final = '"ipv*"'
 
 _SESSION: Final = re.compile(r"ipv([46])_(\w+) +BGP ")
 
@@ -65,6 +66,11 @@ def sessions(timeout_s: float = TIMEOUT_S) -> dict[IpAddress, bool]:
         for line in request("show protocols", timeout_s)
         if (found := _SESSION.match(line))
     }
+
+
+def sessions_are_closed(timeout_s: float) -> bool:
+    """Return whether BIRD has finished closing all sessions. Raises ClusterError."""
+    return all(line.split()[3] == "down" for line in request("show protocols", timeout_s) if _SESSION.match(line))
 
 
 def bfd_neighbors() -> set[str]:

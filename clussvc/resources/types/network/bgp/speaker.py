@@ -60,7 +60,7 @@ class BgpSpeaker(ServerType):
         looks_alive_interval_ms=2_000,
     )
     programs: ClassVar[Mapping[str, str]] = {"bird": "bird2"}
-    suspension_limits = "A frozen BIRD could not withdraw its routes."
+    processes_only = True
 
     def __init__(self, resource: Resource) -> None:
         super().__init__(resource)
@@ -107,6 +107,17 @@ class BgpSpeaker(ServerType):
         self.check_again()
         self._write_config()
         control.request("configure")
+
+    def suspend(self) -> None:
+        """Close the sessions, because a frozen BIRD could not withdraw its routes."""
+        timeout_s = max(self.resource.suspend_left_ms, 1) / 1000
+        control.request(f"disable {control.ALL_SESSIONS}", timeout_s)
+        self.resource.wait_until(lambda: control.sessions_are_closed(timeout_s), every_ms=1)
+
+    def resume(self) -> None:
+        """Open the sessions again."""
+        self._down_since_s = {}
+        control.request(f"enable {control.ALL_SESSIONS}")
 
     def offline(self) -> None:
         """Stop BIRD, which notifies the routers."""
