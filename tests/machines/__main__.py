@@ -9,8 +9,7 @@ import sys
 from pathlib import Path
 
 from tests.machines.forming import formed
-from tests.machines.pair import LIMIT_S, Pair
-from tests.waiting import wait_until
+from tests.machines.pair import Pair, wait_for
 
 BOOT_VARIABLES = ("CLUSSVC_KERNEL", "CLUSSVC_INITRAMFS")
 
@@ -51,7 +50,7 @@ def main(arguments):
             pair.heal(network)
         case ["down"]:
             os.kill(int((pair.directory / "pid").read_text()), signal.SIGTERM)
-            wait_until(lambda: not pair.directory.exists(), "the machines are deleted", limit_s=LIMIT_S)
+            wait_for(lambda: not pair.directory.exists(), "the machines are deleted")
         case _:
             return "The actions are listed at the top of script/test-machines."
     return 0

@@ -10,8 +10,7 @@ from contextlib import contextmanager
 
 from cluster_cli.lab.cluster import TOKEN, run_cli
 from tests.lab.witness_daemon import COMMAND
-from tests.machines.pair import HOST, LIMIT_S, Machine, Pair
-from tests.waiting import wait_until
+from tests.machines.pair import HOST, Machine, Pair, wait_for
 
 
 def query(machine: Machine, words: str):
@@ -27,7 +26,7 @@ def wait_nodes_up(machine: Machine, count: int) -> None:
     def are_up() -> bool:
         return [node["state"] for node in query(machine, "node") or ()] == ["Up"] * count
 
-    wait_until(are_up, f"{count} nodes are up", limit_s=LIMIT_S)
+    wait_for(are_up, f"{count} nodes are up")
 
 
 def wait_witness_open(machine: Machine) -> None:
@@ -37,7 +36,7 @@ def wait_witness_open(machine: Machine) -> None:
         quorum = query(machine, "/quorum")
         return bool(quorum and quorum["witness_open"] and len(quorum["voters"]) == 2)
 
-    wait_until(is_open, f"{machine.name} sees an open witness", limit_s=LIMIT_S)
+    wait_for(is_open, f"{machine.name} sees an open witness")
 
 
 @contextmanager

@@ -17,16 +17,27 @@ import shlex
 import signal
 import socket
 import subprocess
+import time
+from collections.abc import Callable
 from pathlib import Path
 
 from tests.machines.agent import PORT
-from tests.waiting import wait_until
 
 HOST = "10.77.0.1"
 NETWORKS = ("cluster", "replication")
 DISKS_MB = {"vda": 2048, "vdb": 256, "vdc": 256, "vdd": 512}
+POLL_S = 1.0
+"""Interval of polling, which takes processor time from the machine."""
 LIMIT_S = 400.0
 """Timeout of a boot or a command. Emulation is slow, and it only expires in a test that fails anyway."""
+
+
+def wait_for(holds: Callable[[], object], what: str) -> None:
+    """Poll until the condition is true. On timeout, fail with the description ``what``."""
+    deadline_s = time.monotonic() + LIMIT_S
+    while not holds():
+        assert time.monotonic() < deadline_s, f"timed out after {LIMIT_S:g} s waiting until {what}"
+        time.sleep(POLL_S)
 
 
 def on_host(*words: str) -> None:
@@ -75,6 +86,9 @@ class Machine:
             words += ["-netdev", f"tap,id={network},ifname={self.port(network)},script=no,downscript=no"]
             words += ["-device", f"virtio-net-pci,netdev={network},romfile=,mac=52:54:00:00:0{index}:0{self.number}"]
         subprocess.run(words, cwd=self.directory, check=True)
+        # With a fraction of a core, an emulated machine misses the service's own timeouts. QEMU has its own session.
+        with contextlib.suppress(OSError):
+            Path("/proc", (self.directory / "pid").read_text().strip(), "autogroup").write_text("-15")
 
     def relay_admin_socket(self) -> subprocess.Popen[bytes]:
         """Serve ``admin_socket`` until the returned process is killed."""
@@ -88,7 +102,7 @@ class Machine:
                 return self.run("true").returncode == 0
             return False
 
-        wait_until(answers, f"{self.name} has booted", limit_s=LIMIT_S)
+        wait_for(answers, f"{self.name} has booted")
 
     def boot(self) -> None:
         """Power the machine on, and start its cluster service if it is a node."""

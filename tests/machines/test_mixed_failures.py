@@ -17,8 +17,7 @@ import pytest
 
 from tests.machines import writer
 from tests.machines.forming import query, wait_witness_open
-from tests.machines.pair import HOST, LIMIT_S
-from tests.waiting import wait_until
+from tests.machines.pair import HOST, wait_for
 
 FAILURES = int(os.environ.get("CLUSSVC_FAILURES", "30"))
 SEED = int(os.environ.get("CLUSSVC_SEED", "1"))
@@ -63,7 +62,7 @@ class Service:
     def wait_writing(self):
         """Wait for more synced records, check that no earlier one is missing, and return the machine that writes."""
         before = sum(self.acknowledgements.counts.values())
-        wait_until(lambda: sum(self.acknowledgements.counts.values()) > before + 10, "writes go on", limit_s=LIMIT_S)
+        wait_for(lambda: sum(self.acknowledgements.counts.values()) > before + 10, "writes go on")
         counts = self.acknowledgements.counts
         owner = self.pair[list(counts)[-1].partition("-")[0]]
         found = dict(line.split() for line in owner.check(f"{WRITER} count {MOUNT_POINT}").splitlines())
@@ -79,7 +78,7 @@ class Service:
             disk = query(first, "res 'FILES Disk'")
             return disk and disk[0]["state"] == "Online" and len(disk[0]["in_step"]) == 2
 
-        wait_until(in_sync, "both nodes are in sync", limit_s=LIMIT_S)
+        wait_for(in_sync, "both nodes are in sync")
         for machine in self.pair.machines:
             wait_witness_open(machine)
         return self.wait_writing()
@@ -92,7 +91,7 @@ class Service:
         def is_alone():
             return sorted(node["state"] for node in query(stale, "node") or ()) == ["Down", "Up"]
 
-        wait_until(is_alone, f"{stale.name} is the only member", limit_s=LIMIT_S)
+        wait_for(is_alone, f"{stale.name} is the only member")
         assert stale.run("cluster group FILES /online /wait:10").returncode != 0
         assert stale.run(f"mountpoint {MOUNT_POINT}").returncode != 0
 
@@ -152,7 +151,7 @@ def both_lose_power_in_turn_and_stale_node_returns_first(service, owner, standby
     service.wait_writing()
     owner.crash()
     boot(standby)
-    wait_until(lambda: query(standby, "node"), f"the service of {standby.name} responds", limit_s=LIMIT_S)
+    wait_for(lambda: query(standby, "node"), f"the service of {standby.name} responds")
     boot(owner)
 
 
