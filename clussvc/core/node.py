@@ -295,10 +295,8 @@ class NodeCore:
         ):
             return {}
         own = (each for group in config.groups_owned_by(context.node) for each in config.resources_of(group.id))
-        states = (
-            (each.id, self._resources.groups.state_of(each.id)) for each in own if each.state is ResourceState.ONLINE
-        )
-        return {resource: state for resource, state in states if state is not ResourceState.ONLINE}
+        states, online = ((each, self._resources.groups.state_of(each.id)) for each in own), ResourceState.ONLINE
+        return {each.id: state for each, state in states if (state is online) != (each.state is online)}
 
     def _describe_phase(self) -> str:
         """Describe why the node is in its phase and what it is waiting for."""
@@ -656,8 +654,9 @@ class NodeCore:
                 return
         if quorum.disk is not None:
             quorum.manage_disk(holds_nothing=resources.holds_nothing, client_networks=network.client_networks_working)
-        quorum.manage_witness()
-        if (confirmation := self._tie.step()) is not None:
+        has_lost_clients = context.config is not None and context.config.witness_open and network.has_lost_clients
+        quorum.manage_witness(has_lost_clients=has_lost_clients)
+        if (confirmation := self._tie.step(has_lost_clients=has_lost_clients)) is not None:
             self._command_arrived(confirmation)
         self._heartbeats.check_timing_trial()
         self._timing.step()

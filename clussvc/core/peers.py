@@ -128,6 +128,14 @@ class PeerNetwork:
     # --- this node's addresses --------------------------------------------------------------------------------------
 
     @property
+    def has_lost_clients(self) -> bool:
+        """Whether the cluster has client networks, and none of them works on this node."""
+        config = self._context.config
+        if config is None or self.client_networks_working:
+            return False
+        return any(each.client for each in config.all_networks)
+
+    @property
     def client_networks_working(self) -> int:
         """The number of client networks that work on this node; one while the networks are unknown."""
         context = self._context

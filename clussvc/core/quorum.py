@@ -249,7 +249,7 @@ class QuorumState:
 
     # --- the witness ------------------------------------------------------------------------------------------------
 
-    def manage_witness(self) -> None:
+    def manage_witness(self, *, has_lost_clients: bool) -> None:
         """Watch the configured witness, and query it when there is a tie; see :mod:`clussvc.quorum.witness`."""
         context, config, watched = self._context, self._context.config, self._watched_witness
         in_use = config is not None and config.witness.configured and context.node in config.nodes
@@ -263,6 +263,7 @@ class QuorumState:
             config if witness is not None else None,
             context.table,
             leader=context.coordinator,
+            has_lost_clients=has_lost_clients,
             until_ms=self.until_ms(),
             now_ms=context.now_ms,
         )

@@ -46,7 +46,7 @@ class TieFencing:
         self._confirmation = command, self._context.now_ms + ADMISSION_WAIT_MS
         return True
 
-    def step(self) -> CommandArrived | None:
+    def step(self, *, has_lost_clients: bool) -> CommandArrived | None:
         """Let the tie-breaker act. Return the waiting command once this node can propose it."""
         context, config, breaker = self._context, self._context.config, self.breaker
         was_in_use, self._in_use = self._in_use, config is not None and config.fencing_breaks_ties
@@ -57,6 +57,7 @@ class TieFencing:
             phase=context.phase,
             admitted=context.admission.incarnation > 0,
             withdrawn=self._health.own.withdrawn,
+            has_lost_clients=has_lost_clients,
             coordinator=context.coordinator,
         )
         was_in_tie = breaker.in_tie

@@ -89,8 +89,8 @@ class LiveView:
     """For how long the node has been unable to run groups; None if it is a member, or the start is unknown."""
     outage_because: str = ""
     unreported: Mapping[ResourceId, ResourceState] = field(default_factory=dict)
-    """The states of local resources that are online only in the log. Filled in only under the fencing tie-breaker,
-    which lets a node run while it cannot commit.
+    """The states of local resources that are online only here or only in the log. Filled in only under the fencing
+    tie-breaker, which lets a node run while it cannot commit.
     """
     tie: str = ""
     """What the fencing tie-breaker is doing about an unreachable peer; empty if there is no tie to break."""

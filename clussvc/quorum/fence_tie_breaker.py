@@ -41,6 +41,8 @@ class OwnState:
     """Whether this process has ever been a member."""
     withdrawn: bool
     """Whether it has withdrawn because it is unhealthy. It then loses the lease from its peer on purpose."""
+    has_lost_clients: bool
+    """Whether none of its client networks works. It then lets its peer go first, whatever their ranks."""
     coordinator: NodeId | None
 
 
@@ -208,8 +210,8 @@ class FenceTieBreaker:
             opening.coordinator, self.next_ms = own.coordinator or opening.coordinator, lease_ms
         elif opening.attempt is None:
             # Count from now and not from the expiry, because this node itself may have been stalled.
-            first = wins_tie(config, {self._node}, opening.coordinator)
-            opening.attempt = _Attempt(due_ms=now_ms + GRACE_MS + (0 if first else head_start_ms(config, self._node)))
+            turn = (not wins_tie(config, {self._node}, opening.coordinator)) + 2 * own.has_lost_clients
+            opening.attempt = _Attempt(due_ms=now_ms + GRACE_MS + turn * head_start_ms(config, self._node))
 
     def _proof(self, opening: _Opening, config: Config, table: HeartbeatTable, now_ms: int) -> str:
         """Return the proof that the peer's process has not decided and never will, or an empty string."""

@@ -120,6 +120,7 @@ class WitnessClient:
         leader: NodeId | None,
         until_ms: int,
         now_ms: int,
+        has_lost_clients: bool = False,
     ) -> QueryWitness | None:
         """Return the query that is due now, if any.
 
@@ -144,6 +145,8 @@ class WitnessClient:
                 at_ms = now_ms if first else self._second_query_ms(config, table, partition, until_ms)
             if drop is not None:
                 at_ms = max(at_ms, self._after_preferred_site_ms(config, table, partition))
+            if drop is not None and has_lost_clients:
+                at_ms = max(at_ms, self._after_other_half_ms(config, table, partition))
         if holds and drop is None:
             return None
         retry_ms = self._retry_ms
@@ -196,6 +199,12 @@ class WitnessClient:
             return 0
         quiet = [quiet_ms for each in preferred if (quiet_ms := table.quiet_from_ms(each)) is not None]
         return max(quiet, default=0) + int(OTHER_SITE_HEARTBEATS * config.timing.heartbeat_interval_ms)
+
+    @staticmethod
+    def _after_other_half_ms(config: Config, table: HeartbeatTable, partition: frozenset[NodeId]) -> int:
+        """Return when the other half has queried the witness, whatever its rank."""
+        quiet = [quiet_ms for each in config.voters - partition if (quiet_ms := table.quiet_from_ms(each)) is not None]
+        return max(quiet, default=0) + config.timing.lease_ms + config.timing.heartbeat_interval_ms
 
     def _second_query_ms(
         self, config: Config, table: HeartbeatTable, partition: frozenset[NodeId], until_ms: int

@@ -7,7 +7,8 @@ import pytest
 from clussvc.global_update.updates import MoveGroup, SetClusterProperties, SetGroupProperties, SetNodeProperties
 from clussvc.model.ids import GroupId
 from clussvc.model.states import MoveCause
-from tests.simulation.test_witness import group_on, leader_and_others, voting
+from tests.simulation.faults.tie_fencing import choose_fencing
+from tests.simulation.ties.test_witness import group_on, leader_and_others, voting
 from tests.simulation.world import World
 
 
@@ -16,6 +17,8 @@ def formed(tie_breaker: str, *, nodes: int = 2, seed: int = 1) -> World:
     world.form()
     if tie_breaker == "witness":
         world.choose_witness()
+    elif tie_breaker == "fencing":
+        choose_fencing(world, delay_s=1)
     elif tie_breaker == "dynamic":
         assert world.do(SetClusterProperties(common={"DynamicVotes": 1})) is None
     return world
@@ -53,6 +56,19 @@ def test_the_preferred_site_wins_against_more_services(tie_breaker: str) -> None
         group_on(world, "second", leader)
         assert world.do(SetClusterProperties(common={"PreferredSite": "South"})) is None
         assert_undisturbed_by_a_split(world, kept, south)
+
+
+@pytest.mark.parametrize("tie_breaker", ["witness", "fencing"])
+def test_a_node_whose_cable_is_pulled_does_not_win_for_its_services(tie_breaker: str) -> None:
+    with formed(tie_breaker) as world:
+        leader, (other,) = leader_and_others(world)
+        group = group_on(world, "sql", leader)
+        world.run_for(1_000)
+        world.pull_cable(0, leader)
+        world.run_until(lambda: len(world.config.voters) == 1, limit_ms=5_000)
+
+        assert voting(world) == {other}
+        world.run_until(lambda: world.online_on(group) == other, limit_ms=2_000)
 
 
 def test_priority_counts_more_than_the_number_of_groups() -> None:

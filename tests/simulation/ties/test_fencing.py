@@ -20,7 +20,7 @@ from tests.simulation.components.administrator import Administrator
 from tests.simulation.faults.tie_fencing import choose_fencing
 from tests.simulation.run import FENCING, draw_scenario, run_scenario
 from tests.simulation.test_seeds import assert_passed
-from tests.simulation.test_witness import create, group_on, leader_and_others, recover, voting
+from tests.simulation.ties.test_witness import create, group_on, leader_and_others, recover, voting
 from tests.simulation.world import FenceAgent, World
 
 DELAY_S = 3

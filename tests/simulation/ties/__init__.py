@@ -1,0 +1,1 @@
+"""Scenarios for the tie-breakers: the witness, dynamic votes, fencing, and the ranking that they share."""
