@@ -37,6 +37,9 @@ def main() -> int:
     if not all(map(shutil.which, ("pacemakerd", "corosync-qdevice", "corosync-qnetd"))):
         parser.error(f"install these Debian packages first: {PACKAGES['corosync-qdevice']}")
     rounds = {tag: measure(tag, ["crash"], arguments.rounds, arguments.seed) for tag in (OURS, THEIRS)}
+    if any(each["from"] == each["to"] for rows in rounds.values() for each in rows):
+        print("In one round the longest gap was not the failover, so the run is void. Repeat it on a quiet machine.")
+        return 2
     medians_s = {tag: statistics.median(each["outage_s"] for each in rows) for tag, rows in rounds.items()}
     ratio, every = medians_s[OURS] / medians_s[THEIRS], [*rounds[OURS], *rounds[THEIRS]]
     path = RESULTS / f"witness-failover-{time.strftime('%Y%m%dT%H%M%S')}.json"
