@@ -46,11 +46,11 @@ def unmount(
 
     def run() -> None:
         try:
-            done.set_result(release())
+            release()
+            done.set_result(None)
         except BaseException as error:  # noqa: BLE001 -- the caller gets it
             done.set_exception(error)
 
-    # The shutdown needs the mount point, which disappears as soon as an unmount begins. Then nothing uses it any more.
     threading.Thread(target=run, name="unmount", daemon=True).start()
     while not done.done() and not is_overdue():
         wait([done], POLL_S)

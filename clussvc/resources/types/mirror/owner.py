@@ -7,7 +7,7 @@ import time
 from typing import Final
 
 from clussvc.model.errors import ClusterError
-from clussvc.model.resources.mirrors import Verification, format_size
+from clussvc.model.resources.mirrors import PROGRESS_MARK, Verification, format_size
 from clussvc.model.resources.replicas import ReplicaStatus
 from clussvc.resources.replicas.mirror import Disk, DrbdState, Link, Promote, Refuse, Step, Wait, owner_step, promotion
 from clussvc.resources.types.base import Copies, Resource, text_property
@@ -185,7 +185,7 @@ class MirrorOwner:
         self._reported, self._reported_at_s = (phase, words), time.monotonic()
         size = state.size_bytes
         statuses = [
-            ReplicaStatus(node=node, fitness=size, until_ms=now_ms, words=f"is the source of {format_size(size)}")
+            ReplicaStatus(node=node, fitness=size, until_ms=now_ms, words="is mounted")
         ]
         if self._peer:
             current = size if in_sync else size - state.out_of_sync_bytes
@@ -197,12 +197,12 @@ class MirrorOwner:
         left, device = state.out_of_sync_bytes, self._mirror.device
         self._resync_bytes = max(self._resync_bytes, left) if state.resyncing else 0
         if state.verifying:
-            return f"is in sync, and is being verified: {device.verified_percent() or 0}% done"
+            return f"is in sync, and is being verified: {device.verified_percent() or 0}{PROGRESS_MARK}"
         if in_sync:
             return "is in sync"
         if state.resyncing:
             percent = 100 - 100 * left // self._resync_bytes if self._resync_bytes else 0
-            return f"is being resynchronised: {percent}% done, {format_size(left)} left"
+            return f"is being resynchronised: {percent}{PROGRESS_MARK}, {format_size(left)} left"
         if state.link is Link.CONNECTED:
             return "has lost its disk" if state.peer_disk is Disk.MISSING else "is about to be resynchronised"
         return f"is not connected at {device.peer_address} port {device.port}, and lacks {format_size(left)}"

@@ -1,0 +1,245 @@
+"""The operation of a mirrored disk on real DRBD: its guide, bad input, verification, growth and failed disks.
+
+The tests after the guide share one mirror, and each leaves it in sync. test_mixed_failures.py has the power losses.
+"""
+
+import pytest
+
+from tests.guides.catalog import DOCS
+from tests.guides.markup import parse
+from tests.machines.forming import query, wait_witness_open
+from tests.machines.pair import LIMIT_S
+from tests.waiting import wait_until
+
+NETWORK = "10.78.0.0/24"
+IN_THE_LAB = {"/dev/sd": "/dev/vd", "10.0.1.0/24": NETWORK, "192.0.2.50": "10.77.0.50"}
+DATA = "/srv/DATA/file"
+SECTORS = 96 * 2048
+"""The first size of the shared mirror's disks. They are mappings onto /dev/vdd, so that they can grow and fail."""
+
+
+def refusal(machine, command):
+    done = machine.run(command)
+    assert done.returncode != 0, done.stdout
+    return done.stdout + done.stderr
+
+
+def erase(machine, disk):
+    machine.check(f"wipefs -a {disk} && blkdiscard -fz -l 1M {disk}")
+
+
+def map_disk(machine, target=None, sectors=SECTORS):
+    table = f"0 {sectors} {target or 'linear /dev/vdd 0'}"
+    machine.check(f"dmsetup load data --table '{table}' && dmsetup resume --noudevsync --nolockfs data")
+
+
+class Mirror:
+    """The mirror of the group DATA."""
+
+    def __init__(self, pair):
+        self.pair = pair
+
+    def wait(self, what, holds):
+        """Wait until ``holds`` is true of the mirror's status and its ends by node name. Return the status."""
+        seen = [None]
+
+        def check():
+            seen[:] = query(self.pair["NODE1"], "mirror DATA") or query(self.pair["NODE2"], "mirror DATA") or [None]
+            return seen[0] and holds(seen[0], {each["node"]: each for each in seen[0]["nodes"]})
+
+        try:
+            wait_until(check, what, limit_s=LIMIT_S)
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {seen[0]}") from None
+        return seen[0]
+
+    def wait_in_sync(self):
+        """Return the owner and the standby."""
+        status = self.wait(
+            "both disks are in sync",
+            lambda each, ends: each["state"] == "Online" and all(one["in_sync"] and one["role"] for one in ends.values()),
+        )
+        owner = next(self.pair[each["node"]] for each in status["nodes"] if each["role"] == "owner")
+        return owner, self.pair.other(owner)
+
+    def wait_alone(self, machine):
+        other = self.pair.other(machine).name
+        self.wait(
+            f"{machine.name} runs alone",
+            lambda _, ends: ends[machine.name]["role"] == "owner" and not ends[other]["in_sync"],
+        )
+
+    def write(self, machine, size_mb=1):
+        """Replace the file with synced random data, and return their checksum."""
+        machine.check(f"dd if=/dev/urandom of={DATA} bs=1M count={size_mb} conv=fsync")
+        return machine.check(f"md5sum {DATA}")
+
+    def assert_has(self, machine, checksum):
+        machine.check(f"cluster group move DATA {machine.name} --wait || mountpoint /srv/DATA")
+        assert checksum == machine.check(f"md5sum {DATA}")
+
+
+@pytest.fixture(scope="module")
+def created(pair):
+    for machine in pair.machines:
+        machine.check(f"modprobe dm_mod && dmsetup create --noudevsync data --table '0 {SECTORS} linear /dev/vdd 0'")
+        machine.check("dmsetup mknodes")
+    pair["NODE1"].check(f"cluster mirror create DATA /dev/mapper/data --network {NETWORK}")
+    pair["NODE1"].check("cluster group start DATA --wait")
+    return Mirror(pair)
+
+
+@pytest.fixture
+def mirror(created):
+    created.wait_in_sync()
+    return created
+
+
+def test_unsuitable_disks_are_refused(pair):
+    first, second = pair.machines
+    first.check("mkfs.ext4 -q /dev/vdb")
+    small = second.check("modprobe loop && truncate -s 8M /tmp/small && losetup -f --show /tmp/small").strip()
+
+    unsuitable = refusal(first, f"cluster mirror create BAD NODE1=/dev/vdb,NODE2={small} --network 10.9.0.0/24")
+    first.check("mount /dev/vdb /mnt")
+    unusable = refusal(first, "cluster mirror create BAD NODE1=/dev/vdb,NODE2=/dev/vdx")
+
+    assert "On NODE1, /dev/vdb holds data (ext4)" in unsuitable
+    assert f"On NODE2, {small} is too small" in unsuitable
+    assert "no address in 10.9.0.0/24" in unsuitable
+    assert "On NODE1, /dev/vdb is mounted at /mnt" in unusable
+    assert "On NODE2, /dev/vdx cannot be read" in unusable
+    assert query(first, "group BAD") is None
+    first.check("umount /mnt")
+    erase(first, "/dev/vdb")
+
+
+def test_the_guide_works_as_written_and_its_disks_can_be_used_again(pair):
+    for step in parse((DOCS / "how-to/mirrored-disk.md").read_text()):
+        script = "\n".join(("set -e", *step.commands))
+        for old, new in IN_THE_LAB.items():
+            script = script.replace(old, new)
+        for name in step.machines:
+            done = pair[name].run(script)
+            assert "" == step.checks.problem(done.returncode, done.stdout + done.stderr), script + done.stdout + done.stderr
+
+    first, create = pair["NODE1"], "cluster mirror create OLD NODE1=/dev/vdc,NODE2=/dev/vdb"
+    mirror_id = refusal(first, create).partition("another DRBD mirror (id ")[2][:8]
+    first.check(f"{create} --id {mirror_id} && cluster group start OLD --on NODE1 --wait")
+    assert "hello\n" == first.check("cat /srv/OLD/test")
+    first.check("cluster group stop OLD --wait && cluster group stop 'OLD Mirror' --wait --force")
+
+
+def test_a_resynchronisation_shows_its_progress(mirror):
+    owner, standby = mirror.wait_in_sync()
+    owner.check("cluster resource set 'DATA Disk Replica' ResyncRateMB=1")
+    mirror.pair.cut("replication")
+    checksum = mirror.write(owner, 30)
+    mirror.wait_alone(owner)
+    status = owner.run("cluster status").stdout
+    assert "degraded" in status.lower()
+    assert "DATA has no replica in sync and cannot fail over" in status
+
+    mirror.pair.heal("replication")
+
+    mirror.wait("progress shows", lambda _, ends: "% done" in ends[standby.name]["status"])
+    owner.check("cluster resource unset 'DATA Disk Replica' ResyncRateMB")
+    mirror.wait_in_sync()
+    mirror.assert_has(standby, checksum)
+
+
+def test_a_verification_finds_and_repairs_a_difference(mirror):
+    owner, standby = mirror.wait_in_sync()
+    standby.check("dd if=/dev/urandom of=/dev/vdd bs=64k seek=1200 count=1 oflag=direct")
+
+    assert "differ in 64 KiB" in refusal(owner, "cluster mirror verify DATA --wait")
+    owner.check("cluster mirror verify DATA --repair --wait")
+    mirror.wait_in_sync()
+
+    assert "no difference" in owner.check("cluster mirror verify DATA --wait")
+
+
+@pytest.mark.parametrize("role", ["standby", "owner"])
+def test_a_failed_disk_leaves_the_set_and_returns(mirror, role):
+    owner, standby = mirror.wait_in_sync()
+    failing, other = (owner, standby) if role == "owner" else (standby, owner)
+    checksum = mirror.write(owner)
+
+    map_disk(failing, "error")
+    owner.run("dd if=/dev/zero of=/srv/DATA/other bs=4k count=1 conv=fsync")
+
+    mirror.wait_alone(other)
+    assert checksum == other.check(f"md5sum {DATA}")
+    checksum = mirror.write(other)
+    map_disk(failing)
+    other.check(f"cluster mirror replace DATA {failing.name} /dev/mapper/data --wait")
+    mirror.assert_has(failing, checksum)
+
+
+def test_a_blank_disk_in_the_set_is_not_taken_for_the_data(mirror):
+    owner, standby = mirror.wait_in_sync()
+    checksum = mirror.write(owner)
+    owner.check("cluster group stop DATA --wait && cluster group stop 'DATA Mirror' --wait --force")
+    erase(standby, "/dev/mapper/data")
+    owner.check("cluster group start 'DATA Mirror' --wait")
+
+    owner.run(f"cluster group start DATA --on {standby.name} --no-wait")
+
+    assert owner is mirror.wait_in_sync()[0]
+    mirror.assert_has(standby, checksum)
+
+
+def test_a_forced_node_overwrites_the_other_after_a_real_split_brain(mirror):
+    owner, standby = mirror.wait_in_sync()
+    checksum = mirror.write(owner)
+    mirror.pair.cut("replication")
+    mirror.write(owner)
+    owner.check("cluster group stop DATA --wait")
+    assert "out of sync" in refusal(owner, f"cluster res 'DATA Disk' /forceleader:{standby.name}")
+
+    owner.check(f"cluster resource promote 'DATA Disk' {standby.name} --force && cluster group start DATA --wait")
+
+    assert checksum == standby.check(f"md5sum {DATA}")
+    checksum = mirror.write(standby)
+    mirror.pair.heal("replication")
+    mirror.wait_in_sync()
+    mirror.assert_has(owner, checksum)
+    assert "no difference" in owner.check("cluster mirror verify DATA --wait")
+
+
+def test_an_owner_without_a_lease_acknowledges_no_held_write(mirror):
+    owner, standby = mirror.wait_in_sync()
+    wait_witness_open(standby)
+    checksum = mirror.write(owner)
+    late = "dd if=/dev/zero of=/srv/DATA/late bs=4k count=1 conv=fsync"
+
+    owner.check("ip route add blackhole 10.77.0.1/32 table 7 && ip rule add dport 3346 table 7")
+    mirror.pair.cut("cluster")
+    mirror.pair.cut("replication")
+
+    assert 0 != owner.run(late).returncode
+    wait_until(lambda: standby.run(f"md5sum {DATA}").stdout == checksum, "the standby has the data", limit_s=LIMIT_S)
+    wait_until(lambda: owner.run("mountpoint /srv/DATA").returncode, "the owner has unmounted", limit_s=LIMIT_S)
+    checksum = mirror.write(standby)
+    owner.check("ip rule del dport 3346 table 7 && ip route flush table 7")
+    mirror.pair.heal("cluster")
+    mirror.pair.heal("replication")
+    mirror.wait_in_sync()
+    mirror.assert_has(owner, checksum)
+    assert "no difference" in owner.check("cluster mirror verify DATA --wait")
+
+
+def test_the_file_system_grows_with_the_second_disk(mirror):
+    owner, standby = mirror.wait_in_sync()
+    checksum = mirror.write(owner)
+
+    for machine in (owner, standby):
+        map_disk(machine, sectors=2 * SECTORS)
+
+    def has_grown():
+        return int(owner.check("df --output=size -m /srv/DATA").split()[1]) > 150
+
+    wait_until(has_grown, "the file system has grown", limit_s=LIMIT_S)
+    mirror.wait("the size is reported", lambda each, _: each["size_bytes"] > 190 << 20)
+    mirror.wait_in_sync()
+    mirror.assert_has(standby, checksum)
