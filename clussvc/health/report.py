@@ -19,6 +19,7 @@ from clussvc.health.group_problems import is_serving
 from clussvc.health.model import RESTART_PENDING, Health, Problem, worst
 from clussvc.model.aliases import display_name
 from clussvc.model.config import Config, Group, Node, Resource
+from clussvc.model.resources.mirrors import PROGRESS_MARK
 from clussvc.model.resources.ocf_agents import ADDRESS_PARAMETERS, OCF_TYPE, agent_type
 from clussvc.model.resources.resource_type import claimed
 from clussvc.model.sites import site_of
@@ -152,6 +153,7 @@ def _instance_row(found: Assessment, instance: Group) -> Plain:
         "lag_ms": replica.lag_ms if replica is not None else None,
         **({"candidate": replica.candidate} if replica is not None and replica.candidate is not None else {}),
         **({"exclusion": replica.exclusion} if replica is not None and replica.exclusion else {}),
+        **({"progress": replica.status} if replica is not None and PROGRESS_MARK in replica.status else {}),
     }
 
 

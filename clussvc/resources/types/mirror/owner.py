@@ -184,9 +184,7 @@ class MirrorOwner:
             return
         self._reported, self._reported_at_s = (phase, words), time.monotonic()
         size = state.size_bytes
-        statuses = [
-            ReplicaStatus(node=node, fitness=size, until_ms=now_ms, words="is mounted")
-        ]
+        statuses = [ReplicaStatus(node=node, fitness=size, until_ms=now_ms, words="is mounted")]
         if self._peer:
             current = size if in_sync else size - state.out_of_sync_bytes
             statuses.append(ReplicaStatus(node=self._peer, fitness=current, until_ms=self._in_sync_at_ms, words=words))

@@ -41,8 +41,10 @@ export function nodesOf({ node, instances }) {
 }
 
 // Describes a replica, such as "Replica, in sync, lag 0 B". Empty for an instance that does not replicate.
-export function replicationOf({ role, in_sync: inSync, lag_bytes: lagBytes, lag_ms: lagMs, exclusion, candidate }) {
+export function replicationOf(instance) {
+  const { role, in_sync: inSync, lag_bytes: lagBytes, lag_ms: lagMs, exclusion, candidate, progress } = instance;
   if (role !== "replica") return capitalized(role);
+  if (progress) return `Replica, ${progress.replace(/^is /, "")}`;
   const lag = lagBytes !== null && `lag ${bytes(lagBytes)}${lagBytes && lagMs ? ` (${duration(lagMs)})` : ""}`;
   const sync = inSync ? "in sync" : (exclusion?.replace(/^is /, "") ?? "not in sync");
   const promotion = candidate !== undefined && (candidate ? "candidate" : "not a candidate");
