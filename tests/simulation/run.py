@@ -12,6 +12,7 @@ A run passes if no invariant is violated and, after the faults have ended:
 from __future__ import annotations
 
 import random
+import traceback
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -266,7 +267,7 @@ def run_scenario(scenario: Scenario) -> RunResult:
         except Violation as violation:
             result.rule, result.what = violation.rule, violation.what
         except AssertionError as error:
-            result.rule, result.what = "liveness", str(error)
+            result.rule, result.what = "liveness", str(error) or f"an assertion failed\n{traceback.format_exc()}"
         except Exception as error:  # noqa: BLE001 (any exception would crash the service)
             result.rule, result.what = "no exception", repr(error)
         if result.rule:

@@ -49,6 +49,8 @@ KNOWN_SEEDS = {
     "stall is no outage": 1,
     "provider stops first": 1,
     "room is free when promised": 1,
+    "manual failover is automatic": 1,
+    "non-voters grant leases": 1,
 }
 """The seed that detects each mutation. If scenario generation changes, ``detect`` searches for another."""
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from clussvc.global_update.updates import SetNodeProperties, SetVoter
 from clussvc.model.ids import NodeId
+from clussvc.model.settings import WAN
 from tests.simulation.groups.sites import Layout, await_votes
 from tests.simulation.run import draw_site_scenario, run_scenario
 from tests.simulation.world import World
@@ -23,7 +24,7 @@ def test_the_expected_site_serves_during_each_fault() -> None:
 
 
 def test_the_leader_gives_up_its_vote_and_keeps_its_group() -> None:
-    with World(nodes=3, seed=1, log="raft", compaction_entries=20) as world:
+    with World(nodes=3, seed=1, log="raft", timing=WAN, compaction_entries=20) as world:
         world.form()
         leader = world.leader
         assert leader is not None
@@ -32,9 +33,10 @@ def test_the_leader_gives_up_its_vote_and_keeps_its_group() -> None:
         epoch = world.config.groups[group].epoch
 
         assert not weigh(world, leader, 0)
+        # The others do not wait for an election timeout.
+        world.run_until(lambda: world.leader not in (None, leader), limit_ms=WAN.raft_election_ms // 2)
         await_votes(world)
 
-        assert world.leader != leader
         assert (world.online_on(group), world.config.groups[group].epoch) == (f"n{leader}", epoch)
         assert world.do(SetVoter(node=leader, voter=True, voters_version=world.config.voters_version)) is not None
 

@@ -59,7 +59,7 @@ def _unknown_site(config: Config, site: str) -> str:
     if not known:
         return f"{problem}; first give the nodes their sites: cluster node NAME /prop Site=SITE"
     meant = closest_name(site, known)
-    return f"{problem}; did you mean {meant}?" if meant else f"{problem}; the sites are {', '.join(known)}"
+    return f"{problem}; the nearest is {meant}" if meant else f"{problem}; the sites are {', '.join(known)}"
 
 
 def _node_problems(config: Config, before: Node, after: Node) -> Iterator[SettingProblem]:

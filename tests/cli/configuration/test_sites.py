@@ -40,9 +40,9 @@ def test_mistyped_sites_are_refused(run, access, sites):
     run("group G /create")
     before = access.config()
     for line, reason in (
-        ("/prop PreferredSite=Nroth", "did you mean North?"),
+        ("/prop PreferredSite=Nroth", "the nearest is North"),
         ("group G /prop PreferredSite=East", "the sites are North, South"),
-        ("group G /prop PreferredSite=Sout", "did you mean South?"),
+        ("group G /prop PreferredSite=Sout", "the nearest is South"),
         ("node NODE3 /prop Site=Noth", "nearly the name of site North"),
         (f"node NODE3 /prop Site={'x' * 65}", "at most 64"),
         ("group G /prop SiteFailover=never", "one of automatic, manual"),

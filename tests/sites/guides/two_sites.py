@@ -2,16 +2,19 @@
 
 from tests.guides.catalog import Guide, new_lab, run
 
-_DATA = "--data $CLUSSVC_LAB/witness"
-_CREDENTIAL = "$CLUSSVC_LAB/credential"
+# The client shares its files and processes with this computer.
+_START = 'data=$(mktemp -d) && { clussvc witness --data "$data" & witness=$!; }'
+_SET = "echo 'CREDENTIAL' | cluster quorum set-witness witness://10.77.0.100 --credential-file -"
 
 GUIDES = (
     Guide(
         page="how-to/two-sites.md",
         needs=("wirefilter", "curl", "psql", "/usr/lib/postgresql", "/usr/bin/python3"),
         setup=new_lab("--sites 2,2 --round-trip 50 --cluster vm")
-        + run("client", f"clussvc witness add sites {_DATA} >{_CREDENTIAL}", f"clussvc witness {_DATA} & witness=$!")
-        + run("NODE1 wait", f"cluster quorum set-witness witness://10.77.0.100 --credential-file {_CREDENTIAL}"),
-        cleanup=run("client", "kill $witness && wait $witness"),
+        + run("client", _START)
+        + run("client wait", 'test -e "$data/server.pem"')
+        + run("client 'save=CREDENTIAL:(\\S+)'", 'clussvc witness add sites --data "$data" 2>/dev/null')
+        + run("NODE1 wait", _SET),
+        cleanup=run("client", 'kill $witness && wait $witness; rm -r "$data"'),
     ),
 )

@@ -196,6 +196,14 @@ class Elections:
         link = self._link
         self._abstain_until_s = link.now_s() + ABSTENTION_TIMEOUTS * link.settings.election_timeout_s
         self.adopt_term(link.node_id, link.term + 1)
+        for peer in sorted(link.other_members):
+            link.queue_message(peer, wire.NewerTerm(link.term))
+
+    def receive_newer_term(self, sender: int, term: int) -> None:
+        """Adopt a newer term. A leader that announces one has given up its lease, so stickiness ends."""
+        if term > self._leader_term:
+            self.forget_leader(sender)
+        self.adopt_term(sender, term)
 
     def must_wait_for_the_log(self) -> bool:
         """Return whether this is a joining node whose member list is unconfirmed, because its log does not

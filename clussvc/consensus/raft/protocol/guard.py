@@ -332,7 +332,7 @@ class Guard(Transport):  # type: ignore[misc]  # The library has no types.
             case wire.VoteReply():
                 self._elections.receive_vote(sender, message)
             case wire.NewerTerm():
-                self._elections.adopt_term(sender, message.term)
+                self._elections.receive_newer_term(sender, message.term)
             case wire.ForwardRequest() | wire.ForwardReply():
                 self._on_forward(sender, message)
             case wire.Reminder():
