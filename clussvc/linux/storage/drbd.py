@@ -238,7 +238,8 @@ resource {self.name} {{
 
     def verify(self) -> None:
         """Start comparing the two disks from their beginning."""
-        self._adm("verify", "--start=0")
+        which = (self.name, str(1 - self._node_id), "0") if self.version >= 9 else (str(self.port),)
+        _must("drbdsetup", "verify", *which, "--start=0")
 
     def verified_percent(self) -> int | None:
         """Return the progress of a comparison, if DRBD reports it."""

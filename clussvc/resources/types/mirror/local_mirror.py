@@ -13,6 +13,7 @@ import select
 import subprocess
 import threading
 import time
+from dataclasses import replace
 from typing import Final, Protocol
 
 from clussvc.linux.storage.drbd import Device, Metadata
@@ -244,9 +245,11 @@ class LocalMirror:
             if self.abandoned:
                 return False
             state = state or DrbdState(disk=Disk.MISSING)
-            return owner.step(state) or self._apply_settings() or self._follow_growth(state)
+            return owner.step(state) or self._apply_rate() or self._apply_settings() or self._follow_growth(state)
         if self._stopping:
             return False
+        if state is not None and not self.abandoned and self._apply_rate():
+            return True
         if state is None or self.abandoned or (state.held and not state.primary) or self.wanted != self.settings:
             self._attach_again()
             return not self._stopping
@@ -259,6 +262,16 @@ class LocalMirror:
             self._resource.failed(error.message if isinstance(error, ClusterError) else str(error))
             self._stopping = True
 
+    def _apply_rate(self) -> bool:
+        """Apply a changed rate, which needs no new connection."""
+        rate_mb = self.wanted.rate_mb
+        if rate_mb == self.settings.rate_mb:
+            return False
+        self.settings = replace(self.settings, rate_mb=rate_mb)
+        self._write_config()
+        self.device.apply_options()
+        return True
+
     def _apply_settings(self) -> bool:
         """Apply changed settings on the owner, except another local disk. That waits until the group has left."""
         wanted = self.wanted
@@ -267,7 +280,6 @@ class LocalMirror:
         self.device.disconnect()
         self.settings = wanted
         self._write_config()
-        self.device.apply_options()
         return True
 
     def _standby_step(self, state: DrbdState) -> bool:

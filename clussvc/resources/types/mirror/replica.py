@@ -120,7 +120,7 @@ class MirrorReplica(ResourceType):
             raise ClusterError("bad-disk", f"{wanted.device.disk} cannot be used: {error}") from error
 
     def reload(self, changed: Sequence[str]) -> bool:
-        """Apply another disk, address, secret, timeout or rate. The link is reconnected for that."""
+        """Apply another disk, address, secret, timeout or rate. All but the rate interrupt the link."""
         if self._mirror is None or needing_restart(self.info.name, changed):
             return False
         self.check_again()
