@@ -154,7 +154,6 @@ def test_a_verification_finds_and_repairs_a_difference(mirror):
 
     assert "differ in 64 KiB" in refusal(owner, "cluster mirror verify DATA --wait")
     owner.check("cluster mirror verify DATA --repair --wait")
-    mirror.wait_in_sync()
 
     assert "no difference" in owner.check("cluster mirror verify DATA --wait")
 

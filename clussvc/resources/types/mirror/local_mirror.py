@@ -143,7 +143,7 @@ class LocalMirror:
     def stop(self, limit_s: float) -> None:
         """Have the thread remove the device once the Mirrored Disk has released it, and wait for that."""
         self._stopping = True
-        if self.runs and self.owner is None:
+        if self.runs:
             self._thread.join(limit_s)
 
     def note_in_sync(self) -> None:

@@ -34,6 +34,8 @@ class MirrorOwner:
         self._failed = False
         self._verifying = ""
         """The request for which DRBD is comparing the disks."""
+        self._repaired: dict[str, int] = {}
+        """The request whose differences are being copied, with their size."""
         self._resync_bytes = 0
         self._peer = ""
         self._in_sync_at_ms = 0
@@ -155,15 +157,18 @@ class MirrorOwner:
         wanted = Verification.of({"Verify": properties.latest("Verify"), "Verified": properties.get("Verified")})
         if not in_sync or state.verifying or not self.mounted:
             return False
-        if wanted.pending and self._verifying != wanted.request:
+        if wanted.pending and wanted.request in self._repaired:
+            properties["Verified"] = f"{wanted.request} {self._repaired[wanted.request]}"
+        elif wanted.pending and self._verifying != wanted.request:
             self._mirror.device.verify()
             self._verifying = wanted.request
             return True
-        if wanted.pending:
+        elif wanted.pending and wanted.repairs and state.out_of_sync_bytes:
+            self._repaired = {wanted.request: state.out_of_sync_bytes}
+            self._mirror.device.disconnect()  # The resynchronisation that follows copies those blocks.
+            return True
+        elif wanted.pending:
             properties["Verified"] = f"{wanted.request} {state.out_of_sync_bytes}"
-            if wanted.repairs and state.out_of_sync_bytes:
-                self._mirror.device.disconnect()
-                return True
         if state.out_of_sync_bytes:
             repair = shlex.join(["cluster", "mirror", "verify", self._resource.group_name, "--repair"])
             text = f"the two disks differ in {format_size(state.out_of_sync_bytes)}. To copy the owner's data: {repair}"
