@@ -46,11 +46,11 @@ def _create_group(cluster: Cluster, router: BgpRouter) -> None:
 
 def _wait_settled(cluster: Cluster) -> None:
     cluster.wait_all_up()
-    eventually(
-        lambda: set(cluster.resource_states(cluster.lab[1]).values()) == {"Online"},
-        "every node has its BGP session",
-        timeout_s=120,
-    )
+
+    def sessions() -> list[str]:
+        return [each["state"] for each in cluster.query("res", "BGP Session", on=cluster.lab[1])[0]["instances"]]
+
+    eventually(lambda: sessions() == ["Online"] * len(cluster.lab.nodes), "every node has a session", timeout_s=120)
     cluster.command("group", GROUP, "/clearfailures")
 
 

@@ -69,7 +69,8 @@ def wait_moved(cluster, router):
 
 
 def session_states(cluster):
-    return {state for name, state in cluster.resource_states(cluster.lab[2]).items() if "BGP Session#" in name}
+    (session,) = cluster.query("res", "BGP Session", on=cluster.lab[2])
+    return {each["state"] for each in session["instances"]}
 
 
 def birds(node):
