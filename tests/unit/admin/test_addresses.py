@@ -7,6 +7,7 @@ from dataclasses import replace
 from clussvc.admin.checks.addresses import address_refusal
 from clussvc.groups.networks import peer_addresses
 from clussvc.model.config import Interface
+from clussvc.resources.probe_ports import probe_port_mistakes
 from tests.unit.groups.samples import N1, N2, cluster, group, node, resource
 
 ROUTED = cluster(
@@ -37,3 +38,13 @@ def test_both_remedies_and_a_subnet_without_nodes_are_accepted() -> None:
     assert address_refusal(ROUTED, replace(FORCED, possible_owners=(N1,))) is None
     for change in ({"Network": ""}, {"Address": "10.77.9.201"}):
         assert address_refusal(ROUTED, replace(FORCED, private={**FORCED.private, **change})) is None
+
+
+def test_a_host_prefix_and_a_probe_port_need_level_2() -> None:
+    """Older nodes would accept the change, and then fail to start the address."""
+    routed = replace(FORCED, private={**FORCED.private, "SubnetMask": "32", "ProbePort": 9000})
+    for level, is_refused in ((1, True), (2, False)):
+        config = replace(ROUTED, level=level)
+
+        assert (address_refusal(config, routed) is not None) == is_refused
+        assert [each.name for each in probe_port_mistakes(config, routed)] == ["ProbePort"] * is_refused

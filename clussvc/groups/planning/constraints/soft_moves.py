@@ -76,20 +76,13 @@ def _sessions_have_settled(draft: Draft, provider: Group, owner: NodeId, target:
     would restart the service for nothing.
     """
     waits_ms = {owner: BGP_DOWN_MS, target: BGP_UP_MS}
-    due_ms = max(
-        (
-            each.since_ms + waits_ms[instance.owned]
-            for instance in draft.config.instances_of(provider.id)
-            if instance.owned is not None and instance.owned in waits_ms
-            for each in draft.resources[instance.id]
-            if each.type == HEALTH_CHECK and str(each.effective_private.get("Kind", "")).strip().lower() == "bgp"
-        ),
-        default=0,
+    return not any(
+        draft.waits(each.since_ms, waits_ms[instance.owned])
+        for instance in draft.config.instances_of(provider.id)
+        if instance.owned is not None and instance.owned in waits_ms
+        for each in draft.resources[instance.id]
+        if each.type == HEALTH_CHECK and str(each.effective_private.get("Kind", "")).strip().lower() == "bgp"
     )
-    # A longer wait can only come from a clock that was set back.
-    if waits := draft.now_ms < due_ms <= draft.now_ms + 2 * BGP_UP_MS:
-        draft.wake_at(due_ms)
-    return not waits
 
 
 def restore_anti_affinity(draft: Draft, groups: Iterable[Group]) -> None:

@@ -54,6 +54,13 @@ def request(command: str, timeout_s: float = TIMEOUT_S) -> list[str]:
     raise ClusterError(NO_SPEAKER, "no BGP Speaker is running on this node")
 
 
+def is_running() -> bool:
+    """Return whether a BIRD listens on the socket."""
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.setblocking(False)
+        return connection.connect_ex(str(SOCKET)) == 0
+
+
 def session_name(neighbor: IpAddress) -> str:
     """Return the name of the BIRD protocol for a neighbour, such as ``ipv4_192_0_2_1``."""
     return f"ipv{neighbor.version}_{re.sub(r'[.:]', '_', str(neighbor))}"

@@ -90,12 +90,13 @@ class BgpSpeaker(ServerType):
 
     def start(self) -> None:
         """Write the configuration and start BIRD."""
+        if control.is_running():
+            raise ClusterError("not-ready", "another BGP Speaker runs on this node: let all groups share that one")
         for source in set(_sources(self.values).values()):
             if taken := missing(ports=[BGP_PORT], address=str(source)):
                 raise ClusterError(
                     "not-ready",
-                    f"{taken[0]}: a node can run only one BGP daemon. Stop and disable the other one, or remove the "
-                    "second BGP Speaker",
+                    f"{taken[0]}: a node can run only one BGP daemon, so stop and disable that one",
                 )
         self._started = True
         self._write_config()
