@@ -114,7 +114,8 @@ def changes_for(session: Session, request: MirrorRequest, *, group: str, name: s
         ("Group", "create", replicas, None),
         ("Group", "set_properties", replicas, [assigned("GroupType", "parallel")], []),
         ("Resource", "create", replica, MIRROR_REPLICA, replicas, False, [], of_replica),
-        ("Resource", "create", name, MIRRORED_DISK, group, False, [], of_disk),
+        # After a failure of the local disk, a restart on the same node would only delay the failover.
+        ("Resource", "create", name, MIRRORED_DISK, group, False, [assigned("RestartThreshold", 0)], of_disk),
     ]
     for resource in (replica, name):
         changes.append(("Resource", "set_all_owners", resource, True))
