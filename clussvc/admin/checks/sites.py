@@ -81,7 +81,7 @@ def _node_problems(config: Config, before: Node, after: Node) -> Iterator[Settin
         yield SettingProblem(name=SITE, reason=reason, certain=bool(after.site))
     elif meant is not None and meant.casefold().startswith(site.casefold()):
         yield SettingProblem(name=SITE, reason=f"{site!r} is a new site, not site {meant}", certain=False)
-    wanted = {each.preferred_site.casefold() for each in (config, *config.groups.values())}
+    wanted = {config.preferred_site.casefold(), *(each.preferred_site.casefold() for each in config.groups.values())}
     if former and former.casefold() in wanted and not nodes_in_site(config, former):
         reason = f"site {former} has no nodes now, but is still a PreferredSite; change that too"
         yield SettingProblem(name=SITE, reason=reason, certain=False)

@@ -28,7 +28,7 @@ def site_obstacle(config: Config, group: Group, node: NodeId) -> str | None:
     """Return why the group must not go to the node without a command, or None if it may."""
     if not is_manual(group) or not group.epoch or _was_sent_to(config, group, node):
         return None
-    if group.owner not in config.nodes:
+    if group.owner is None or group.owner not in config.nodes:
         return f"its owner was evicted, and {_MANUAL}"
     site = site_of(config.nodes[group.owner])
     if not site or node in nodes_in_site(config, site):
