@@ -61,7 +61,7 @@ def _serve(data: Path, address: str, port: int) -> None:
     try:
         listener = socket.create_server((address, port), family=family, dualstack_ipv6=both)
     except OSError as error:
-        reason = os.strerror(error.errno) if (error.errno or 0) > 0 else "unknown address"
+        reason = os.strerror(error.errno) if error.errno and error.errno > 0 else "unknown address"
         raise ClusterError("listen-failed", f"cannot listen on {address or '*'}, port {port}: {reason}") from error
     server = WitnessServer(data, listener).http
     server.start()
