@@ -77,7 +77,9 @@ class Machine:
             "-virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap"
         )
         words += ["-kernel", os.environ["CLUSSVC_KERNEL"], "-initrd", os.environ["CLUSSVC_INITRAMFS"]]
-        words += ["-append", f"console=ttyS0 quiet loglevel=4 panic=-1 mitigations=off number={self.number}"]
+        # Without address randomisation, QEMU translates a shared library once instead of for every process.
+        faster = "mitigations=off norandmaps init_on_alloc=0"
+        words += ["-append", f"console=ttyS0 quiet loglevel=4 panic=-1 {faster} number={self.number}"]
         for name in DISKS_MB:
             # The host does not fail, so it need not flush the images.
             words += ["-drive", f"id={name},file={name}.img,format=raw,if=none,cache=unsafe"]
@@ -88,7 +90,7 @@ class Machine:
         subprocess.run(words, cwd=self.directory, check=True)
         # With a fraction of a core, an emulated machine misses the service's own timeouts. QEMU has its own session.
         with contextlib.suppress(OSError):
-            Path("/proc", (self.directory / "pid").read_text().strip(), "autogroup").write_text("-15")
+            Path("/proc", (self.directory / "pid").read_text().strip(), "autogroup").write_text("-10")
 
     def relay_admin_socket(self) -> subprocess.Popen[bytes]:
         """Serve ``admin_socket`` until the returned process is killed."""
