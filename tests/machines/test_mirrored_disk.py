@@ -8,8 +8,7 @@ import pytest
 from tests.guides.catalog import DOCS
 from tests.guides.markup import parse
 from tests.machines.forming import query, wait_witness_open
-from tests.machines.pair import LIMIT_S
-from tests.waiting import wait_until
+from tests.machines.pair import wait_for
 
 NETWORK = "10.78.0.0/24"
 IN_THE_LAB = {"/dev/sd": "/dev/vd", "10.0.1.0/24": NETWORK, "192.0.2.50": "10.77.0.50"}
@@ -48,7 +47,7 @@ class Mirror:
             return seen[0] and holds(seen[0], {each["node"]: each for each in seen[0]["nodes"]})
 
         try:
-            wait_until(check, what, limit_s=LIMIT_S)
+            wait_for(check, what)
         except AssertionError as error:
             raise AssertionError(f"{error}: {seen[0]}") from None
         return seen[0]
@@ -206,39 +205,51 @@ def test_a_forced_node_overwrites_the_other_after_a_real_split_brain(mirror):
     assert "no difference" in owner.check("cluster mirror verify DATA --wait")
 
 
-def test_an_owner_without_a_lease_acknowledges_no_held_write(mirror):
+def service_pid(machine):
+    lines = machine.check("ps -eo pid,args").splitlines()
+    (pid,) = (each.split()[0] for each in lines if each.endswith("clussvc run"))
+    return pid
+
+
+@pytest.mark.parametrize("victim", ["service", "monitor"])
+def test_an_owner_that_cannot_reach_the_log_acknowledges_no_held_write(mirror, victim):
+    """With its service stopped, the monitor's deadman unmounts the disk. Without its monitor, the next one does."""
     owner, standby = mirror.wait_in_sync()
     wait_witness_open(standby)
-    checksum = mirror.write(owner)
+    checksum, service = mirror.write(owner), service_pid(owner)
+    owner.check(f"kill -STOP {service}")
+    mirror.pair.cut("replication")
     late = "dd if=/dev/zero of=/srv/DATA/late bs=4k count=1 conv=fsync"
 
-    owner.check("ip route add blackhole 10.77.0.1/32 table 7 && ip rule add dport 3346 table 7")
-    mirror.pair.cut("cluster")
-    mirror.pair.cut("replication")
-
+    if victim == "monitor":
+        held = "until grep -q ' s----' /proc/drbd; do sleep 0.1; done"
+        late = f"kill -KILL $(ps -o pid= --ppid {service}); {late} & {held}; kill -CONT {service}; wait $!"
     assert 0 != owner.run(late).returncode
-    wait_until(lambda: standby.run(f"md5sum {DATA}").stdout == checksum, "the standby has the data", limit_s=LIMIT_S)
-    wait_until(lambda: owner.run("mountpoint /srv/DATA").returncode, "the owner has unmounted", limit_s=LIMIT_S)
-    checksum = mirror.write(standby)
-    owner.check("ip rule del dport 3346 table 7 && ip route flush table 7")
-    mirror.pair.heal("cluster")
+
+    if victim == "service":
+        wait_for(lambda: standby.run(f"md5sum {DATA}").stdout == checksum, "the standby has the data")
+        assert "/srv/DATA" not in owner.check("cat /proc/mounts")
+        checksum = mirror.write(standby)
+        owner.check(f"kill -CONT {service}")
+    mirror.wait("a node has left the set", lambda _, ends: not all(each["in_sync"] for each in ends.values()))
     mirror.pair.heal("replication")
-    mirror.wait_in_sync()
-    mirror.assert_has(owner, checksum)
+    owner, standby = mirror.wait_in_sync()
+    mirror.assert_has(standby, checksum)
     assert "no difference" in owner.check("cluster mirror verify DATA --wait")
 
 
 def test_the_file_system_grows_with_the_second_disk(mirror):
+    """One disk grows while DRBD does not use it, which moves the place of its metadata."""
     owner, standby = mirror.wait_in_sync()
     checksum = mirror.write(owner)
 
-    for machine in (owner, standby):
-        map_disk(machine, sectors=2 * SECTORS)
+    owner.check(f"cluster group 'DATA Mirror' /offline /node:{standby.name} /wait /yes")
+    map_disk(standby, sectors=2 * SECTORS)
+    owner.check("cluster group 'DATA Mirror' /online /wait")
+    mirror.wait_in_sync()
+    map_disk(owner, sectors=2 * SECTORS)
 
-    def has_grown():
-        return int(owner.check("df --output=size -m /srv/DATA").split()[1]) > 150
-
-    wait_until(has_grown, "the file system has grown", limit_s=LIMIT_S)
+    wait_for(lambda: int(owner.check("df --output=size -m /srv/DATA").split()[1]) > 150, "the file system has grown")
     mirror.wait("the size is reported", lambda each, _: each["size_bytes"] > 190 << 20)
     mirror.wait_in_sync()
     mirror.assert_has(standby, checksum)
