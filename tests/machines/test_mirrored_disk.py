@@ -56,7 +56,9 @@ class Mirror:
         """Return the owner and the standby."""
         status = self.wait(
             "both disks are in sync",
-            lambda each, ends: each["state"] == "Online" and all(one["in_sync"] and one["role"] for one in ends.values()),
+            lambda each, ends: (
+                each["state"] == "Online" and all(one["in_sync"] and one["role"] for one in ends.values())
+            ),
         )
         owner = next(self.pair[each["node"]] for each in status["nodes"] if each["role"] == "owner")
         return owner, self.pair.other(owner)
@@ -120,7 +122,9 @@ def test_the_guide_works_as_written_and_its_disks_can_be_used_again(pair):
             script = script.replace(old, new)
         for name in step.machines:
             done = pair[name].run(script)
-            assert "" == step.checks.problem(done.returncode, done.stdout + done.stderr), script + done.stdout + done.stderr
+            assert "" == step.checks.problem(done.returncode, done.stdout + done.stderr), (
+                script + done.stdout + done.stderr
+            )
 
     first, create = pair["NODE1"], "cluster mirror create OLD NODE1=/dev/vdc,NODE2=/dev/vdb"
     mirror_id = refusal(first, create).partition("another DRBD mirror (id ")[2][:8]
