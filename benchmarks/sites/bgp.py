@@ -1,8 +1,8 @@
 """Outage after a crash for a client behind a BGP router, and for one on the nodes' segment.
 
-Run ``python -m benchmarks.bgp``. Three nodes share a subnet and run one web server with two addresses. One is in that
-subnet and is announced by gratuitous ARP. The other is a host prefix from the template ``bgp``, with its default BFD
-timers. Both clients open a new connection every 5 ms and see the same crashes. Needs root and the package bird2.
+Run ``python -m benchmarks.sites.bgp``. Three nodes share a subnet and run a web server with two addresses. One is in
+that subnet and is announced by gratuitous ARP. The other is a host prefix from the template ``bgp``, with its default
+BFD timers. Both clients open a new connection every 5 ms and see the same crashes. Needs root and the package bird2.
 """
 
 from __future__ import annotations

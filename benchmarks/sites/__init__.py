@@ -1,0 +1,1 @@
+"""Benchmarks of routed networks and sites."""
