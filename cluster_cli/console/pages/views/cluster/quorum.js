@@ -21,7 +21,8 @@ function dynamicVotes(isOn) {
   });
 }
 
-function fencingTieBreaker(isOn) {
+function fencingTieBreaker({ fencing_tie_breaker: state }) {
+  const isOn = Boolean(state);
   const label = `Turn ${isOn ? "off" : "on"} fencing as the tie-breaker`;
   return entry(label, "edit", label, ["/prop", `FencingTieBreaker=${Number(!isOn)}`], {
     intro: "One of two nodes then continues alone after it has powered the other off. A witness is the better choice.",
@@ -35,7 +36,7 @@ function header(health, details) {
     button("Change mode", () => changeMode(mode), { icon: "quorum" }),
     mode === "majority" && details && [
       button("Change witness", () => changeWitness(details.witness), { icon: "edit" }),
-      menu("the quorum", [dynamicVotes(details.dynamic_votes), fencingTieBreaker(Boolean(details.fencing_tie_breaker))]),
+      menu("the quorum", [dynamicVotes(details.dynamic_votes), fencingTieBreaker(details)]),
     ],
   ];
   return pageHeader("Quorum and fencing", { subtitle: MODES[mode][1], actions });
