@@ -30,7 +30,7 @@ _MODULES: Final = {
     "group": "group",
     "resource": "resource",
     "fence": "fence",
-    "mirror": "mirror",
+    "mirror": "mirror.command",
     "resourcetype": "restype",
     "network": "network",
     "netinterface": "network",

@@ -91,8 +91,12 @@ def _end(config: Config, disk: Resource, name: str, path: str, address: str) -> 
     else:
         role = "owner" if is_online and config.groups[disk.group].owned == node.id else "standby"
         status = "is in sync" if in_sync else "is out of sync"
-        if reported is not None and (is_online or reported.fitness < 0):
+        # The owner's report follows a change of the set.
+        is_current = reported is not None and (role == "owner" or reported.words.startswith("is in sync") == in_sync)
+        if reported is not None and ((is_online and is_current) or reported.fitness < 0):
             status, behind = reported.words, mirror_size(disk) - max(reported.fitness, 0)
+        elif in_sync:
+            behind = 0
     return MirrorNode(
         node=node.name if node else name,
         disk=path,

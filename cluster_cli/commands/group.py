@@ -98,7 +98,8 @@ def status(session: Session, name: str | None, node: str | None) -> Screen:
 
 
 def _create(invocation: Invocation, session: Session, name: str) -> Screen:
-    from cluster_cli import mirrors, templates
+    from cluster_cli import templates
+    from cluster_cli.commands.mirror.creation import in_place_of_disk
 
     chosen, node = invocation.find("template"), invocation.argument("node")
     changes: list[Sequence[Any]] = [("Group", "create", name, node)]
@@ -113,7 +114,7 @@ def _create(invocation: Invocation, session: Session, name: str) -> Screen:
         _require_level_for_subnets(session, resources)
         if "log" not in values:
             resources = [_for_level(session, each) for each in resources]
-        resources = mirrors.in_place_of_disk(session, resources, values)
+        resources = in_place_of_disk(session, resources, values)
         changes += secret_options.marked_by_value(resources, [values[each] for each in secret])
     session.progress(f"Creating resource group '{name}'...\n")
     for kind, method in (("properties", "set_properties"), ("privproperties", "set_private")):

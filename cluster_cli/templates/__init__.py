@@ -163,7 +163,7 @@ class Template:
         return links
 
     def _with_mirror_as_disk(self, given: Mapping[str, str]) -> Mapping[str, str]:
-        """Let ``mirror`` stand for ``disk``. :mod:`cluster_cli.mirrors` then replaces the resource."""
+        """Let ``mirror`` stand for ``disk``. ``creation.in_place_of_disk`` then replaces the resource."""
         if "mirror_network" not in self.values:
             return given
         if given.get("mirror") and given.get("disk"):

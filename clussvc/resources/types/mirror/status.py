@@ -8,7 +8,7 @@ from clussvc.linux.storage.drbd import Device
 from clussvc.resources.replicas.mirror import Disk, DrbdState, Link
 
 _DISKS: Final = {
-    "UpToDate": Disk.UP_TO_DATE,
+    "UpToDate": Disk.UP_TO_DATE,  # codespell:ignore
     "Consistent": Disk.CONSISTENT,
     "Outdated": Disk.OUTDATED,
     "Inconsistent": Disk.INCONSISTENT,

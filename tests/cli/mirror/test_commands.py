@@ -2,13 +2,17 @@
 
 import json
 import shlex
+from types import SimpleNamespace
 
 import click.testing
 import pytest
 
 from clussvc.admin.server import AdminServer
 from clussvc.global_update.apply.replicas.outdated_history import await_positions
+from clussvc.global_update.updates import ReportReplicaStatus
 from clussvc.groups.providers import mount_point_of
+from clussvc.metrics.mirrors import mirror_families
+from clussvc.model.resources.replicas import ReplicaStatus
 from cluster_cli import templates
 from cluster_cli.main import main
 from tests.cli.fake_access import FakeAccess
@@ -143,3 +147,22 @@ def test_a_forced_promotion_is_used_once(run, access):
     access.report_in_sync("FILES Disk", "NODE2")
 
     assert access.config().resource_named("FILES Disk").history is None
+
+
+@pytest.mark.usefixtures("files")
+def test_status_and_metrics_show_the_progress(run, access):
+    access.report_in_sync("FILES Disk", "NODE1")
+    disk, words = access.config().resource_named("FILES Disk"), "is being resynchronised: 25% done, 3 MiB left"
+    standings = (
+        ReplicaStatus(node="NODE1", fitness=4 << 20, until_ms=1, words="is mounted"),
+        ReplicaStatus(node="NODE2", fitness=1 << 20, words=words),
+    )
+    access.execute(ReportReplicaStatus(resource=disk.id, node=1, standings=standings))
+
+    families = mirror_families(SimpleNamespace(config=access.config()))
+    samples = {(each.name, each.labels.get("node")): each.value for one in families for each in one.samples}
+    assert 3 << 20 == samples["clussvc_mirror_out_of_sync_bytes", "NODE2"]
+    assert "25% done" in run("mirror show FILES")
+    assert words in run("group show FILES")
+    instances = json.loads(run("group show 'FILES Mirror' -o json"))["instances"]
+    assert [words] == [each["progress"] for each in instances if "progress" in each]

@@ -8,10 +8,10 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from clussvc.model.resources.mirrors import format_size
-from cluster_cli import mirrors
 from cluster_cli.commands import common
+from cluster_cli.commands.mirror import creation
+from cluster_cli.commands.mirror.creation import assigned
 from cluster_cli.grammar.syntax import Invocation
-from cluster_cli.mirrors import assigned
 from cluster_cli.render import Screen
 from cluster_cli.session import CommandFailed, Session, WaitState
 
@@ -92,15 +92,15 @@ def _create(invocation: Invocation, session: Session, group: str) -> Screen:
     disks = invocation.argument("disk")
     if not disks:
         raise CommandFailed(87, "/create needs /disk:DEVICE, such as /disk:/dev/sdb.", "bad-argument")
-    request = mirrors.MirrorRequest(
+    request = creation.MirrorRequest(
         disks=disks,
         network=invocation.argument("network") or "",
         file_system=invocation.argument("filesystem") or "ext4",
         mirror_id=invocation.argument("id") or "",
     )
     exists = any(each["name"].casefold() == group.casefold() for each in session.call("Group", "status"))
-    name, mount = mirrors.disk_name(session, group), invocation.argument("mount") or f"/srv/{group}"
-    changes = mirrors.changes_for(session, request, group=group, name=name, mount=mount)
+    name, mount = creation.disk_name(session, group), invocation.argument("mount") or f"/srv/{group}"
+    changes = creation.changes_for(session, request, group=group, name=name, mount=mount)
     session.change_many(changes if exists else [("Group", "create", group, None), *changes])
     if session.whatif:
         return common.done("")
@@ -136,7 +136,7 @@ def _replace(invocation: Invocation, session: Session, mirror: Mirror) -> Screen
     (kept,) = (each for each in mirror["nodes"] if each is not old)
     is_same_node = old["node"] == node
     network = invocation.argument("network") or ""
-    (found,) = mirrors.check_disks(
+    (found,) = creation.check_disks(
         session, {node: disk}, mirror_id=mirror["mirror_id"], needed_bytes=mirror["size_bytes"], network=network
     )
     address = old["address"] if is_same_node and not network else found["address"]
@@ -144,7 +144,7 @@ def _replace(invocation: Invocation, session: Session, mirror: Mirror) -> Screen
         assigned("Disks", [f"{kept['node']}={kept['disk']}", f"{node}={disk}"]),
         assigned("Addresses", [f"{kept['node']}={kept['address']}", f"{node}={address}"]),
     ]
-    changes: list[mirrors.Change] = [("Resource", "set_private", mirror["replica"], values, [])]
+    changes: list[creation.Change] = [("Resource", "set_private", mirror["replica"], values, [])]
     for resource in (mirror["replica"], mirror["name"]):
         owners = session.call("Resource", "owners", resource)
         changes += [("Resource", "add_owner", resource, node)] if node not in owners else []
