@@ -23,6 +23,7 @@ def mirror_view(config: Config, resource: Resource) -> MirrorView | None:
         owner="" if owner is None else config.node_name(owner),
         available=tuple(sorted(config.node_name(each) for each in running if each and config.nodes[each].up)),
         size_bytes=mirror_size(disk),
+        signature=str(disk.private.get("Signature", "")),
     )
 
 

@@ -49,6 +49,8 @@ class MirrorView:
     available: tuple[str, ...]
     """The nodes that are up and run their replica."""
     size_bytes: int
+    signature: str = ""
+    """The UUID of the mirror's file system, if it has one yet."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum, auto
+from typing import Final
 
 
 class Disk(Enum):
@@ -168,6 +169,9 @@ class Refuse:
     reason: str
 
 
+BOTH_BLANK: Final = Refuse("is blank, and so is the other one")
+
+
 def disk_problem(disk: Disk, trust: Trust, *, only_member: bool) -> str:
     """Return why the disk of a node in the set may lack writes, as words that follow "the disk of NODE", or ""."""
     if disk is Disk.MISSING:
@@ -208,5 +212,5 @@ def _first_promotion(state: DrbdState, *, is_new: bool) -> Promote | Wait | Refu
     if state.disk is Disk.UP_TO_DATE:
         return Promote(alone=False)
     if state.disk is state.peer_disk is Disk.INCONSISTENT:
-        return Promote(alone=False, force=True) if is_new else Refuse("is blank, and so is the other one")
+        return Promote(alone=False, force=True) if is_new else BOTH_BLANK
     return Wait("the other disk is newer, and is being copied to this one")

@@ -15,6 +15,7 @@ from typing import Final
 
 from clussvc.linux.storage import drbd
 from clussvc.linux.storage.file_systems import is_write_protected, size_of
+from clussvc.model.errors import ClusterError
 from clussvc.model.resources.mirrors import DISK_BYTES_MIN, format_size, usable_bytes
 from clussvc.model.resources.probes import Activity
 from clussvc.resources.replicas.mirror import Trust
@@ -22,6 +23,7 @@ from clussvc.resources.types.disk.layers import find_use
 
 BLANK_BYTES: Final = 1 << 20
 """A disk is blank if it has no known signature and begins with this many zeros."""
+FILE_SYSTEMS: Final = frozenset({"ext4", "xfs"})
 _SUPERBLOCK: Final = struct.Struct(">40xQQ4xI")
 """In the last whole block of the disk: the label of DRBD 8, that of DRBD 9, and the magic number."""
 _MAGIC_OF_8: Final = (0x8374026B, 0x8374026C)
@@ -67,19 +69,47 @@ def problem_with(disk: str, mirror_id: str, needed_bytes: int) -> str:
 
 
 def _foreign_content(disk: str, mirror_id: str) -> str:
-    erase = (
+    label, erase = read_label(disk), erase_advice(disk)
+    if label is not None and (found := f"{label >> 32:08x}") != mirror_id.lower():
+        return f"{disk} belongs to another DRBD mirror (id {found}). {erase}"
+    try:
+        kinds = _signatures(disk)
+    except ClusterError as error:
+        return error.message
+    if label is not None:
+        # Tools such as mkswap and pvcreate leave the label at the end of the disk.
+        kinds.pop("drbd", None)
+        if not kinds or kinds.keys() & FILE_SYSTEMS:
+            return ""
+    if kinds:
+        return f"{disk} holds data ({', '.join(kinds)}). {erase}"
+    return "" if begins_blank(disk) else f"{disk} holds data of an unknown kind. {erase}"
+
+
+def _signatures(disk: str) -> dict[str, str]:
+    """Return the type of each signature on the disk, with its UUID. Raises ClusterError."""
+    status, output = drbd.run(("wipefs", "--no-act", "--noheadings", "--output", "TYPE,UUID", disk))
+    if status:
+        raise ClusterError("bad-disk", f"{disk} cannot be examined: {output}")
+    return {kind: uuid.strip() for kind, _, uuid in (each.strip().partition(" ") for each in output.splitlines())}
+
+
+def file_system_uuid(disk: str) -> str:
+    """Return the UUID of the ext4 or XFS file system on the disk, or an empty string. Raises ClusterError."""
+    return next((uuid for kind, uuid in _signatures(disk).items() if kind in FILE_SYSTEMS), "")
+
+
+def begins_blank(disk: str) -> bool:
+    """Return whether the disk begins with BLANK_BYTES zeros. Raises OSError."""
+    with open(disk, "rb") as file:
+        return not any(file.read(BLANK_BYTES))
+
+
+def erase_advice(disk: str) -> str:
+    """Return the remedy for a disk that holds data."""
+    return (
         f"Choose another disk, or erase it if its data are not needed: wipefs -a {disk} && blkdiscard -fz -l 1M {disk}"
     )
-    if (label := read_label(disk)) is not None:
-        found = f"{label >> 32:08x}"
-        return "" if found == mirror_id.lower() else f"{disk} belongs to another DRBD mirror (id {found}). {erase}"
-    status, output = drbd.run(("wipefs", "--no-act", "--noheadings", "--output", "TYPE", disk))
-    if status:
-        return f"{disk} cannot be examined: {output}"
-    if output:
-        return f"{disk} holds data ({', '.join(dict.fromkeys(output.split()))}). {erase}"
-    with open(disk, "rb") as file:
-        return f"{disk} holds data of an unknown kind. {erase}" if any(file.read(BLANK_BYTES)) else ""
 
 
 class DiskRecord:

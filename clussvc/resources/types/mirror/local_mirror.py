@@ -172,6 +172,8 @@ class LocalMirror:
             device.disk, settings.mirror_id, self.view.size_bytes if self.view else 0
         ):
             raise ClusterError("bad-disk", problem)
+        if as_blank:
+            self._refuse_other_file_system()
         label = None if as_blank else backing_disk.read_label(device.disk)
         if label is None:
             self._resource.log_information(f"preparing {device.disk} as a blank disk of the mirror")
@@ -179,6 +181,16 @@ class LocalMirror:
         device.attach()
         self._label, self._label_recorded = label, False
         self.abandoned = self._connecting = False
+
+    def _refuse_other_file_system(self) -> None:
+        """Raise ClusterError if the disk is no old copy of the owner's data, although it has the mirror's id.
+
+        Two sets of disks have the same id if an exported configuration was applied with other disks.
+        """
+        disk, ours = self.device.disk, self.view.signature if self.view else ""
+        if (found := backing_disk.file_system_uuid(disk)) not in ("", ours):
+            problem = f"{disk} holds the file system {found}, which is not the one that the owner has mounted"
+            raise ClusterError("bad-disk", f"{problem}. {backing_disk.erase_advice(disk)}")
 
     def _write_config(self) -> None:
         settings = self.settings
@@ -312,7 +324,9 @@ class LocalMirror:
             self._connecting = False
             self._rejections += 1
             if as_target and self._rejections == REJECTIONS_MAX:
-                self._resource.report_event(f"DRBD cannot resynchronise {self.device.disk}, so all of it is copied")
+                self._resource.report_event(
+                    f"DRBD cannot resynchronise {self.device.disk}, so all of it must be copied"
+                )
                 self._attach_again(as_blank=True)
             else:
                 time.sleep(RETRY_S)

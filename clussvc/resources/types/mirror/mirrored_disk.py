@@ -29,7 +29,7 @@ from clussvc.resources.types.config_check import Trial
 from clussvc.resources.types.disk import layers, mount_point, properties
 from clussvc.resources.types.disk.fsck import run_with_progress
 from clussvc.resources.types.disk.physical_disk import RUNDOWN_SYNC_S, SYNC_S, PhysicalDisk
-from clussvc.resources.types.mirror import held_writes
+from clussvc.resources.types.mirror import backing_disk, held_writes
 from clussvc.resources.types.mirror.local_mirror import RUNNING, LocalMirror, demote
 from clussvc.resources.types.mirror.owner import MirrorOwner
 from clussvc.resources.types.needs import missing
@@ -141,6 +141,13 @@ class MirroredDisk(PhysicalDisk):
         self._record()  # This fails if the resource has been stopped meanwhile.
         self._size = size_of(disk)
         if not text_property(self.resource, "Signature") and self._run(("blkid", "-p", disk)) == (2, ""):
+            if not backing_disk.begins_blank(disk):
+                raise ClusterError(
+                    "no-file-system",
+                    f"{self._mirror.device.disk} has no recognised file system, but is not blank. Stop the replicas, "
+                    "and repair it with fsck. If the mirror never held data, erase both disks with 'wipefs -a DISK && "
+                    "blkdiscard -fz -l 1M DISK', and create it again",
+                )
             kind = text_property(self.resource, "FileSystem")
             self.resource.log_information(f"creating {kind} on the new mirror {disk}")
             if (done := run_with_progress(self.resource, (*MKFS[kind], disk), disk)).status:

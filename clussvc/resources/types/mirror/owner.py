@@ -9,7 +9,18 @@ from typing import Final
 from clussvc.model.errors import ClusterError
 from clussvc.model.resources.mirrors import PROGRESS_MARK, Verification, format_size
 from clussvc.model.resources.replicas import ReplicaStatus
-from clussvc.resources.replicas.mirror import Disk, DrbdState, Link, Promote, Refuse, Step, Wait, owner_step, promotion
+from clussvc.resources.replicas.mirror import (
+    BOTH_BLANK,
+    Disk,
+    DrbdState,
+    Link,
+    Promote,
+    Refuse,
+    Step,
+    Wait,
+    owner_step,
+    promotion,
+)
 from clussvc.resources.types.base import Copies, Resource, text_property
 from clussvc.resources.types.mirror.local_mirror import LocalMirror
 from clussvc.resources.types.mirror.status import read_state
@@ -56,6 +67,13 @@ class MirrorOwner:
                     self._promote(decision)
                     return
             force = shlex.join(["cluster", "res", resource.name, f"/forceleader:{resource.node_name}"])
+            if decision == BOTH_BLANK:
+                unset = shlex.join(["cluster", "resource", "unset", resource.name, "Signature"])
+                raise ClusterError(
+                    "no-file-system",
+                    "both disks are blank, but the property Signature names a file system. Correct the replica's "
+                    f"Disks, or start with an empty file system: {unset}",
+                )
             if isinstance(decision, Refuse):
                 raise ClusterError(
                     "not-in-step",
