@@ -126,6 +126,7 @@ def test_the_guide_works_as_written_and_its_disks_can_be_used_again(pair):
                 script + done.stdout + done.stderr
             )
 
+    wait_for(lambda: not any(" cs:" in each.check("cat /proc/drbd") for each in pair.machines), "DRBD has no device")
     first, create = pair["NODE1"], "cluster mirror create OLD NODE1=/dev/vdc,NODE2=/dev/vdb"
     mirror_id = refusal(first, create).partition("another DRBD mirror (id ")[2][:8]
     first.check(f"{create} --id {mirror_id} && cluster group start OLD --on NODE1 --wait")
@@ -257,3 +258,28 @@ def test_the_file_system_grows_with_the_second_disk(mirror):
     mirror.wait("the size is reported", lambda each, _: each["size_bytes"] > 190 << 20)
     mirror.wait_in_sync()
     mirror.assert_has(standby, checksum)
+
+
+def test_xfs_serves_a_dependent_resource_and_stops_with_held_writes(mirror):
+    """A second mirror, whose disks grow to the size that XFS needs."""
+    first, second = mirror.pair.machines
+    for machine in (first, second):
+        machine.run("cluster group delete OLD --force; cluster group delete 'OLD Mirror' --force")
+        machine.resize_disk("vdc", 330)
+        erase(machine, "/dev/vdc")
+    first.check(f"cluster mirror create X /dev/vdc --file-system xfs --network {NETWORK}")
+    first.check("cluster resource create APP --group X --type 'Generic Application' 'CommandLine=sleep 1d'")
+    first.check("cluster resource set APP CurrentDirectory=/srv/X && cluster resource add-dependency APP 'X Disk'")
+    first.check("cluster group start X --on NODE1 --wait && cluster mirror X /wait")
+    first.check("echo synced > /srv/X/file && sync /srv/X/file /srv/X")
+    wait_witness_open(second)
+
+    first.check(f"kill -STOP {(service := service_pid(first))}")
+    mirror.pair.cut("replication")
+
+    assert 0 != first.run("dd if=/dev/zero of=/srv/X/late bs=4k count=1 oflag=direct,sync").returncode
+    wait_for(lambda: second.run("cat /srv/X/file").stdout == "synced\n", "the standby has the data")
+    wait_for(lambda: "/srv/X" not in first.check("cat /proc/mounts"), "the former owner has unmounted")
+    first.check(f"kill -CONT {service}")
+    mirror.pair.heal("replication")
+    second.check("cluster mirror X /wait")

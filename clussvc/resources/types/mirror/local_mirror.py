@@ -44,6 +44,7 @@ RETRY_S: Final = 1.0
 GROWTH_BYTES_MIN: Final = 1 << 20
 REJECTIONS_MAX: Final = 3
 """After this many refused connections, a disk outside the set is treated as blank."""
+REMOVAL_ATTEMPTS: Final = 5
 STEP_WARNING: Final = "mirror-step"
 
 RUNNING: Final[dict[int, LocalMirror]] = {}
@@ -221,11 +222,20 @@ class LocalMirror:
                     time.sleep(RETRY_S)
         finally:
             self._stop_watching()
-        try:
-            take_down(self.device)
-            self.device.remove_config()
-        except ClusterError as error:
-            self._resource.log_warning(f"{self.device.path} was not removed: {error.message}")
+        self._remove()
+
+    def _remove(self) -> None:
+        # A termination does not wait for this, and then kills the resource's processes, including a command of DRBD.
+        for attempts_left in reversed(range(REMOVAL_ATTEMPTS)):
+            try:
+                take_down(self.device)
+            except ClusterError as error:
+                if not attempts_left:
+                    self._resource.log_warning(f"{self.device.path} was not removed: {error.message}")
+                time.sleep(RETRY_S)
+            else:
+                self.device.remove_config()
+                return
 
     def _news(self) -> object:
         owner = self.owner
