@@ -43,8 +43,8 @@ class MirrorHandler(Handler):
         port: int = 0,
         file_system: str = "",
     ) -> Plain:
-        """Return the ``problems`` that keep a disk out of a mirror, its ``size_bytes``, and the node's ``address`` in
-        ``network``. Nothing is changed.
+        """Return the ``problems`` that keep a disk out of a mirror, its ``size_bytes``, whether it ``has_data`` of
+        the mirror, and the node's ``address`` in ``network``. Nothing is changed.
         """
         if self.config.level < 2:
             message = "A mirrored disk needs functional level 2. Upgrade every node, then run 'cluster /upgrade'."
@@ -67,4 +67,4 @@ class MirrorHandler(Handler):
         if "silent" in answer:
             message = f"{name} did not answer: {answer['silent']}. Repeat the command when the node is up."
             raise Refused(Report(code="node-unreachable", status=_STATUS_NODE_UNREACHABLE, message=message))
-        return {"node": name, **{key: answer[key] for key in ("problems", "size_bytes", "address")}}
+        return {"node": name, **{key: answer[key] for key in ("problems", "size_bytes", "has_data", "address")}}

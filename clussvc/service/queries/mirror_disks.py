@@ -13,13 +13,17 @@ from clussvc.model.errors import ClusterError
 
 
 def answer_mirror_disk(node_addresses: Sequence[str], question: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the ``problems``, the ``size_bytes`` of the ``disk``, and this node's ``address`` in ``network``."""
-    from clussvc.resources.types.mirror.backing_disk import problem_with
+    """Return the ``problems``, the ``size_bytes`` of the ``disk``, whether it ``has_data`` of the mirror, and this
+    node's ``address`` in ``network``.
+    """
+    from clussvc.resources.types.mirror.backing_disk import file_system_uuid, problem_with
     from clussvc.resources.types.needs import missing
 
     disk, network = str(question["disk"]), str(question["network"])
+    has_data = False
     try:
         of_disk = problem_with(disk, str(question["mirror_id"]), int(question["needed_bytes"]))
+        has_data = not of_disk and bool(file_system_uuid(disk))
         problems = [drbd.missing_software(), of_disk]
     except ClusterError as error:
         problems = [of_disk := error.message]
@@ -27,7 +31,12 @@ def answer_mirror_disk(node_addresses: Sequence[str], question: Mapping[str, Any
     if not address:
         problems.append(f"it has no address in {network}: configure one, or choose another network")
     problems += missing(programs=question["programs"], ports=question["ports"])
-    return {"problems": [*filter(None, problems)], "size_bytes": 0 if of_disk else size_of(disk), "address": address}
+    return {
+        "problems": [*filter(None, problems)],
+        "size_bytes": 0 if of_disk else size_of(disk),
+        "address": address,
+        "has_data": has_data,
+    }
 
 
 def _address_in(network: str, node_addresses: Sequence[str]) -> str:

@@ -139,6 +139,11 @@ def _replace(invocation: Invocation, session: Session, mirror: Mirror) -> Screen
     (found,) = creation.check_disks(
         session, {node: disk}, mirror_id=mirror["mirror_id"], needed_bytes=mirror["size_bytes"], network=network
     )
+    # While the disk is not mounted, a blank disk would stay in the set, and the second one could be replaced too.
+    may_have_data = old["in_sync"] or (mirror["size_bytes"] and not kept["in_sync"])
+    if may_have_data and mirror["state"] != "Online" and not found["has_data"]:
+        problem = f"'{mirror['name']}' is not online, so its data would not be copied to {disk}"
+        raise CommandFailed(STATUS_INVALID_STATE, f"{problem}. Start the group first, on {kept['node']}.", "not-online")
     address = old["address"] if is_same_node and not network else found["address"]
     values = [
         assigned("Disks", [f"{kept['node']}={kept['disk']}", f"{node}={disk}"]),

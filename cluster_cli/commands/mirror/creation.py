@@ -93,6 +93,11 @@ def changes_for(session: Session, request: MirrorRequest, *, group: str, name: s
     port = next(each for each in itertools.count(FIRST_PORT) if each not in used)
     question = {"mirror_id": request.mirror_id, "network": request.network, "file_system": request.file_system}
     found = check_disks(session, disks, port=port, **question)
+    if request.mirror_id and not any(each["has_data"] for each in found):
+        raise _bad(
+            f"Neither disk has the data of the mirror {request.mirror_id}. Check the device names, or leave out the id "
+            "to create an empty mirror."
+        )
     sizes = sorted(each["size_bytes"] for each in found)
     if request.file_system == "xfs" and sizes[0] < XFS_BYTES_MIN:
         raise _bad(f"A disk of {format_size(sizes[0])} is too small for XFS, which needs {format_size(XFS_BYTES_MIN)}.")

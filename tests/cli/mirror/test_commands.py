@@ -30,7 +30,7 @@ REQUIRED = {
 def access():
     access = FakeAccess()
     for number in (1, 2, 3):
-        access.replies[f"NODE{number}"] = {"size_bytes": 1 << 30, "address": f"10.0.1.{number}"}
+        access.replies[f"NODE{number}"] = {"size_bytes": 1 << 30, "address": f"10.0.1.{number}", "has_data": False}
     return access
 
 
@@ -92,6 +92,7 @@ def test_each_mirror_has_its_own_port_and_id(run):
         (f"mirror create G {DISKS} --network 10.0.1", "is not a network"),
         (f"mirror create G {DISKS} --file-system btrfs", "ext4 or xfs"),
         (f"mirror create G {DISKS} --id 12", "8 hexadecimal digits"),
+        (f"mirror create G {DISKS} --id 0123abcd", "Neither disk has the data"),
         (f"group create G --template virtual-server address=10.0.0.60/24 disk=/dev/a mirror={DISKS}", "not both"),
     ],
 )
@@ -129,6 +130,22 @@ def test_replace_keeps_the_disk_that_has_the_data(run, access):
     (mirror,) = json.loads(run("mirror show FILES -o json"))
     assert [("NODE1", "/dev/sdb"), ("NODE3", "/dev/sdx")] == [(each["node"], each["disk"]) for each in mirror["nodes"]]
     assert ["NODE1", "NODE3"] == json.loads(run("--output json res 'FILES Disk' /listowners"))
+
+
+@pytest.mark.usefixtures("files")
+def test_the_disks_of_a_stopped_mirror_are_not_replaced_by_blank_ones(run, access):
+    run("group stop FILES")
+
+    assert "Start the group first" in run("mirror replace FILES NODE2 /dev/sdx", fails=True)
+
+    access.replies["NODE2"]["has_data"] = True
+    run("mirror replace FILES NODE2 /dev/disk/by-id/renamed")
+
+
+def test_a_mirror_is_created_from_one_disk_with_its_data(run, access):
+    access.replies["NODE2"]["has_data"] = True
+
+    assert "id 0123abcd" in run(f"mirror create G {DISKS} --id 0123abcd")
 
 
 @pytest.mark.usefixtures("files")
