@@ -36,7 +36,7 @@ def _create_group(cluster: Cluster, router: BgpRouter) -> None:
         ("res", "Segment IP", "/create", f"/group:{GROUP}", "/type:IP Address"),
         ("res", "Segment IP", "/priv", f"Address={ON_SEGMENT}", "SubnetMask=24"),
         ("res", "Server", "/create", f"/group:{GROUP}", "/type:Generic Script"),
-        ("res", "Server", "/priv", f"ScriptFilepath={WEB_SERVER}", "Port=80:dword", "Address=0.0.0.0"),
+        ("res", "Server", "/priv", f"ScriptFilepath={WEB_SERVER}", "Port=80:dword"),
         ("res", "Server", "/adddep:Segment IP"),
         ("res", "Server", f"/adddep:{GROUP} IP"),
         ("group", GROUP, "/online", "/wait:60"),
