@@ -82,14 +82,23 @@ class _Opening:
     peer_is_off: bool = False
 
 
+@dataclass(frozen=True, slots=True)
+class _Fenced:
+    """A peer process that is known to be off, and is still to be declared down."""
+
+    peer: Node
+    because: str
+    quiet_from_ms: int | None
+    """When its last heartbeat before the decision arrived."""
+
+
 class FenceTieBreaker:
     """One service process's part in the tie-breaker. Times are on the node's own clock."""
 
     def __init__(self, node: NodeId) -> None:
         self._node = node
         self._opening: _Opening | None = None
-        self._fenced: tuple[Node, str] | None = None
-        """The peer process that is known to be off, and why."""
+        self._fenced: _Fenced | None = None
         self._has_been_stopping = False
         self._ticket = 0
         """Counts downwards, so that the tickets differ from those of ordinary fencing."""
@@ -136,7 +145,7 @@ class FenceTieBreaker:
         """Return the update that declares the peer down, while the configuration lists the fenced process as up."""
         if self._fenced is None:
             return None
-        peer, because = self._fenced
+        peer, because = self._fenced.peer, self._fenced.because
         member = config.nodes.get(peer.id)
         if member is None or not member.up or member.boot != peer.boot:
             return None
@@ -169,6 +178,8 @@ class FenceTieBreaker:
         """Return the order to fence the peer, or the decision to drop its vote, when one is due."""
         self.next_ms = None
         self._has_been_stopping |= own.phase is NodePhase.STOPPING
+        if self._fenced is not None and not self._is_still_fenced(self._fenced, config, table):
+            self._fenced = None
         if config is None or not self._may_decide(config, own):
             self._opening = None
             return None
@@ -182,7 +193,7 @@ class FenceTieBreaker:
         if because := self._proof(opening, config, table, now_ms):
             opening.decided_because = because
             if opening.peer_is_off:
-                self._fenced = opening.peer, because
+                self._fenced = _Fenced(opening.peer, because, table.quiet_from_ms(opening.peer.id))
             return WitnessDecision(version=opening.version, voters=config.voters, dropped=opening.peer.id)
         order = None if own.withdrawn else self._next_order(opening, config, now_ms)
         if own.phase is NodePhase.MEMBER and not self.failure:
@@ -197,6 +208,13 @@ class FenceTieBreaker:
             return False
         member = config.nodes[self._node]
         return own.admitted and member.up and member.boot == own.boot and not self._has_been_stopping
+
+    def _is_still_fenced(self, fenced: _Fenced, config: Config | None, table: HeartbeatTable) -> bool:
+        """Return False once the process has sent another heartbeat. The proof does not cover its next incarnation."""
+        if config is None or not config.fencing_breaks_ties:
+            return False
+        peer, heartbeat = fenced.peer, table.last(fenced.peer.id)
+        return heartbeat is None or heartbeat.boot != peer.boot or table.quiet_from_ms(peer.id) == fenced.quiet_from_ms
 
     def _watch_peer(self, opening: _Opening, config: Config, table: HeartbeatTable, own: OwnState, now_ms: int) -> None:
         """Begin an attempt when the lease from the peer has expired, and end it when the peer acknowledges again."""

@@ -159,6 +159,24 @@ def test_without_a_confirmed_fence_there_is_no_quorum_until_an_administrator_con
     recover(two)
 
 
+def test_a_node_that_was_confirmed_down_but_kept_its_process_can_rejoin(two: World) -> None:
+    """The confirmation is about one loss of contact. It must not declare every later incarnation down."""
+    busy, idle, group = roles(two)
+    two.agents = {f"pdu-{name}": FenceAgent(works=False) for name in (busy, idle)}
+    two.partition({busy}, {idle})
+    two.run_until(lambda: not two.members(), limit_ms=8_000)
+    two.run_for(1_000)
+    assert two.do(ConfirmNodeDown(node=two.node(idle).id), on=busy) is None
+    two.run_until(lambda: two.online_on(group) == busy, limit_ms=3_000)
+    incarnation = two.config.nodes[two.node(idle).id].incarnation
+    two.heal()
+    two.run_for(4_000)
+
+    returned = two.config.nodes[two.node(idle).id]
+    assert (True, incarnation + 1) == (returned.up, returned.incarnation)
+    assert two.config.witness_open
+
+
 def test_the_idle_node_wins_if_the_busy_one_cannot_fence(two: World) -> None:
     busy, idle, group = roles(two)
     two.agents[f"pdu-{idle}"] = FenceAgent(works=False)
