@@ -58,6 +58,7 @@ class TieFencing:
             admitted=context.admission.incarnation > 0,
             withdrawn=self._health.own.withdrawn,
             has_lost_clients=has_lost_clients,
+            stop_wanted=context.admission.stop_wanted,
             coordinator=context.coordinator,
         )
         was_in_tie = breaker.in_tie

@@ -43,6 +43,8 @@ class OwnState:
     """Whether it has withdrawn because it is unhealthy. It then loses the lease from its peer on purpose."""
     has_lost_clients: bool
     """Whether none of its client networks works. It then lets its peer go first, whatever their ranks."""
+    stop_wanted: bool
+    """Whether it has been asked to stop. It then lets its peer go first too."""
     coordinator: NodeId | None
 
 
@@ -57,6 +59,8 @@ class _Attempt:
     failures: list[str] = field(default_factory=list)
     failure: str = ""
     """Why the last complete round failed."""
+    postponed: bool = False
+    """Whether ``due_ms`` was postponed because this node is to stop."""
 
 
 @dataclass(slots=True)
@@ -230,6 +234,9 @@ class FenceTieBreaker:
             # Count from now and not from the expiry, because this node itself may have been stalled.
             turn = (not wins_tie(config, {self._node}, opening.coordinator)) + 2 * own.has_lost_clients
             opening.attempt = _Attempt(due_ms=now_ms + GRACE_MS + turn * head_start_ms(config, self._node))
+        attempt = opening.attempt
+        if own.stop_wanted and attempt is not None and not (attempt.postponed or attempt.level or attempt.failure):
+            attempt.due_ms, attempt.postponed = attempt.due_ms + 2 * head_start_ms(config, self._node), True
 
     def _proof(self, opening: _Opening, config: Config, table: HeartbeatTable, now_ms: int) -> str:
         """Return the proof that the peer's process has not decided and never will, or an empty string."""

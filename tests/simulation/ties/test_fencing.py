@@ -211,6 +211,18 @@ def test_a_service_that_ends_is_not_fenced(two: World, how: str, busy_leads: boo
     recover(two)
 
 
+@pytest.mark.parametrize("after_ms", [0, 800])
+def test_a_node_that_is_stopped_during_a_split_lets_its_peer_win(two: World, after_ms: int) -> None:
+    """It would otherwise power off the only node that is going to stay, and then exit."""
+    busy, idle, group = roles(two)
+    two.partition({busy}, {idle})
+    two.run_for(after_ms)
+    two.stop_service(busy)
+    two.run_until(lambda: two.online_on(group) == idle or not two.node(idle).alive, limit_ms=8_000)
+
+    assert two.online_on(group) == idle
+
+
 def test_a_shutdown_of_both_nodes_fences_neither(two: World) -> None:
     _, _, group = roles(two)
     two.command(Batch(updates=tuple(StopNode(node=node) for node in two.nodes), whole=True))
