@@ -8,7 +8,8 @@ The rank only decides which side gets a head start. Safety never depends on it, 
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections import Counter
+from collections.abc import Mapping, Set
 from typing import NamedTuple
 
 from clussvc.model.config import Config
@@ -18,6 +19,11 @@ from clussvc.model.states import ResourceState
 
 RANKING_LEVEL = 2
 _NOT_RUNNING = ResourceState.OFFLINE, ResourceState.FAILED
+
+_cache: tuple[object, object, Mapping[NodeId, int]] = None, None, {}
+"""The groups and resources that were ranked last, and the result. It only saves time: with dynamic votes, the
+coordinator ranks every node after each heartbeat.
+"""
 
 
 class SideRank(NamedTuple):
@@ -35,12 +41,22 @@ def side_rank(config: Config, side: Set[NodeId], coordinator: NodeId | None = No
     if config.level < RANKING_LEVEL:
         return SideRank(0, 0, coordinator in side)
     preferred = nodes_in_site(config, config.preferred_site) if config.preferred_site else frozenset()
-    priority = sum(
-        group.priority
-        for group in config.groups.values()
-        if group.owned in side and any(each.state not in _NOT_RUNNING for each in config.resources_of(group.id))
-    )
+    priority = sum(total for owner, total in _running_priorities(config).items() if owner in side)
     return SideRank(sum(config.nodes[each].up for each in preferred & side), priority, coordinator in side)
+
+
+def _running_priorities(config: Config) -> Mapping[NodeId, int]:
+    """Return the sum of Priority of the groups that run on each node."""
+    global _cache
+    groups, resources, totals = _cache
+    if groups is config.groups and resources is config.resources:
+        return totals
+    found = Counter[NodeId]()
+    for group in config.groups.values():
+        if group.owned is not None and any(each.state not in _NOT_RUNNING for each in config.resources_of(group.id)):
+            found[group.owned] += group.priority
+    _cache = config.groups, config.resources, found
+    return found
 
 
 def wins_tie(config: Config, side: Set[NodeId], coordinator: NodeId | None) -> bool:
