@@ -286,7 +286,7 @@ def _check(template: Template) -> None:
     for part in template.resources:
         texts = (part.name, part.group, *part.needs, *map(str, part.private.values()), f"{{{part.when or 'group'}}}")
         for found in _PLACEHOLDER.findall(" ".join(texts)):
-            if not known.issuperset(found.split("|")):
+            if "|" not in found and found not in known:
                 raise ValueError(f"{part.name!r} uses the undeclared value {found!r}")
 
 
@@ -294,10 +294,14 @@ _PLACEHOLDER: Final = re.compile(r"\{([\w.]+(?:\|[\w.]+)*)\}")
 
 
 def _substituted(text: str, known: Mapping[str, str]) -> str:
-    """Replace the placeholders. ``{a|b}`` stands for the first of these values that is not empty."""
+    """Replace the placeholders. ``{a|b}`` stands for the first of these values that is not empty.
+
+    If one of them is not a value of the template, it stays as it is, as in a command line with ``{ls|wc}``.
+    """
 
     def value_of(found: re.Match[str]) -> str:
-        return next(filter(None, (known.get(name, found[0]) for name in found[1].split("|"))), "")
+        names = found[1].split("|")
+        return next(filter(None, map(known.get, names)), "") if known.keys() >= set(names) else found[0]
 
     return _PLACEHOLDER.sub(value_of, text)
 

@@ -57,6 +57,15 @@ def test_conditional_resources_are_created_only_if_their_value_is_set(added):
     assert (["G Note"], []) == made({"address": "2001:db8::5/64", "note": "n"})
 
 
+@pytest.mark.parametrize(("written", "meant"), [("{address.ipv6|note}", "n"), ("{note|sort}", "{note|sort}")])
+def test_alternatives_in_braces_are_replaced_only_if_all_are_values(added, written, meant):
+    (added / "Mine.toml").write_text(GOOD.replace("{note}", written))
+
+    changes = templates.find("mine").resources_for("G", {"address": "192.0.2.5/24", "note": "n"})
+
+    assert f"'/run/{meant}'" in repr(changes)
+
+
 BAD = [
     ("[values", "mine.toml cannot be used"),
     (GOOD.replace("description", "text"), "is missing the key 'description'"),
