@@ -89,6 +89,8 @@ class Field:
     """Values with their labels. For a text, they are only suggestions."""
     automatic: bool = False
     """The cluster sets the value by itself."""
+    prominent: bool = False
+    """It is shown with the required values, although it is optional."""
 
 
 def describe(session: Session, kind: str, name: str = "") -> list[dict[str, Any]]:
@@ -193,5 +195,6 @@ def template_field(name: str, value: templates.TemplateValue) -> Field:
         help=doc,
         default=value.default,
         required=value.default is None,
+        prominent=name == "address",
         choices=_suggestions(value.help),
     )

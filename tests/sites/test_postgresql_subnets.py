@@ -1,6 +1,7 @@
 """Replicated PostgreSQL without a floating address, on three nodes in three subnets."""
 
 import signal
+import subprocess
 
 import pytest
 
@@ -130,3 +131,23 @@ def test_quorum_commit_with_tls_survives_a_crash(database):
 
     assert database.run_fault("crash").lost == 0
     eventually(lambda: database.query(database.primary, encrypted) == "2", "both replicas follow the new primary")
+
+
+def test_database_with_one_address_for_each_subnet(database):
+    addresses = {node.name: f"10.77.{node.number}.60" for node in database.lab.nodes}
+    given = ",".join(f"{each}/24" for each in addresses.values())
+    values = (f"address={given}", "port=5433", "folder=/run/second", "log=/run/second.log")
+    database.command("group", "TWO", "/create", "/template:postgresql-ha", *values)
+    database.command("res", "TWO Replica", "/priv", "Access=host all postgres 10.77.0.0/16 trust")
+    database.command("group", "TWO", "/online:NODE1", "/wait:60")
+
+    def answer(query):
+        target = f"postgresql://postgres@{','.join(addresses.values())}/postgres?port=5433&connect_timeout=2"
+        argv = database.lab.enter_client(f"{PROGRAMS}/psql", "-XAtq", target, "-c", query)
+        return subprocess.run(argv, capture_output=True, text=True, check=False).stdout.strip()
+
+    synchronous = "select inet_server_addr(), count(*) from pg_stat_replication where sync_state = 'sync'"
+    eventually(lambda: answer(synchronous) == f"{addresses['NODE1']}|2", "both replicas are synchronous")
+    eventually(lambda: len(database.cluster.query("res", "TWO Primary", on=database.lab[1])[0]["in_step"]) == 3, "sync")
+    database.command("group", "TWO", "/moveto:NODE3", "/wait:60")
+    eventually(lambda: answer(synchronous) == f"{addresses['NODE3']}|2", "both replicas follow NODE3")
