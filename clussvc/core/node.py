@@ -81,7 +81,7 @@ from clussvc.membership.peer_addresses import Endpoint
 from clussvc.model import reports
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId, ResourceId
-from clussvc.model.node_outage import OpenOutage
+from clussvc.model.outages.node import OpenOutage
 from clussvc.model.quorum import Quorum
 from clussvc.model.reports import Severity
 from clussvc.model.settings import Timing

@@ -8,7 +8,7 @@ from clussvc.global_update.updates import ReportNodeOutage
 from clussvc.membership.heartbeat import Heartbeat
 from clussvc.model.config import Config
 from clussvc.model.ids import NodeId, RequestId
-from clussvc.model.node_outage import OpenOutage
+from clussvc.model.outages.node import OpenOutage
 from clussvc.model.states import NodePhase
 
 PURPOSE = "outage"

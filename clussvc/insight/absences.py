@@ -10,7 +10,7 @@ from typing import Final
 from clussvc.insight.losses import LOSSES, OWN_LOSS, SLACK_MS, find_onsets
 from clussvc.insight.outages import Outage
 from clussvc.model.missing_votes import QUORUM_LOST, silences_in
-from clussvc.model.node_outage import CLUSTER_OUTAGE, NODE_OUTAGE, times_of, without_times
+from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE, times_of, without_times
 from clussvc.model.records import HistoryEntry
 from clussvc.model.service_log.lines import format_duration, format_time
 

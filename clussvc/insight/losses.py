@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from clussvc.model.missing_votes import silences_in
-from clussvc.model.node_outage import CLUSTER_OUTAGE, NODE_OUTAGE, times_of
+from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE, times_of
 from clussvc.model.records import HistoryEntry
 from clussvc.model.reports import Severity
 

@@ -21,8 +21,8 @@ from clussvc.groups.networks import client_network_of
 from clussvc.insight.losses import LOSSES, Onset, find_onsets
 from clussvc.model.config import Config, Resource
 from clussvc.model.missing_votes import QUORUM_LOST, silences_in
-from clussvc.model.network_outage import CUT_OFF, RECONNECTED, UNLOCATED, delay_of
-from clussvc.model.node_outage import CLUSTER_OUTAGE, NODE_OUTAGE
+from clussvc.model.outages.network import CUT_OFF, RECONNECTED, UNLOCATED, delay_of
+from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE
 from clussvc.model.records import HistoryEntry, Record
 from clussvc.model.reports import Severity
 

@@ -18,8 +18,8 @@ from clussvc.insight.causes import Suspect, likely_cause
 from clussvc.insight.losses import LOSSES, OWN_LOSS, SLACK_MS
 from clussvc.insight.outages import GroupHistory, Outage
 from clussvc.model.missing_votes import describe_missing_votes, joined
-from clussvc.model.network_outage import CUT_OFF, RECONNECTED, delay_of
-from clussvc.model.node_outage import NODE_OUTAGE, UNCLEAN_STOPS, without_times
+from clussvc.model.outages.network import CUT_OFF, RECONNECTED, delay_of
+from clussvc.model.outages.node import NODE_OUTAGE, UNCLEAN_STOPS, without_times
 from clussvc.model.properties import find_property
 from clussvc.model.records import HistoryEntry, Record, ValueChange
 from clussvc.model.security.secrets import MASK

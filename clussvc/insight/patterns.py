@@ -8,7 +8,7 @@ from itertools import pairwise
 from typing import Final
 
 from clussvc.insight.findings import FAIL, WARNING, Finding
-from clussvc.model.node_outage import CLUSTER_OUTAGE, NODE_OUTAGE, UNCLEAN_STOPS
+from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE, UNCLEAN_STOPS
 from clussvc.model.records import HistoryEntry
 from clussvc.model.reports import Severity
 from clussvc.model.service_log.lines import LogLine, format_time

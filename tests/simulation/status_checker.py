@@ -23,7 +23,7 @@ from clussvc.health.model import Health
 from clussvc.insight.outages import EventIndex, GroupHistory
 from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId, RequestId, ResourceId
-from clussvc.model.node_outage import POWER_LOSS, OpenOutage
+from clussvc.model.outages.node import POWER_LOSS, OpenOutage
 from clussvc.model.records import HistoryEntry, Record
 from clussvc.model.states import ResourceState
 from clussvc.service.workers.sign_of_life import UNCERTAINTY_MS

@@ -15,7 +15,7 @@ from clussvc.insight.outages import FARM_HEALTH, GroupHistory, Outage, client_ne
 from clussvc.insight.timeline import TimelineRow, timeline_rows
 from clussvc.model.config import Group, Node
 from clussvc.model.missing_votes import QUORUM_LOST
-from clussvc.model.node_outage import NODE_OUTAGE, without_times
+from clussvc.model.outages.node import NODE_OUTAGE, without_times
 from clussvc.model.records import GAP, HistoryEntry, Record, Selection
 from clussvc.model.reports import Severity
 from clussvc.model.service_log.lines import LogLine, format_duration, format_time, parse_log_lines

@@ -1,4 +1,4 @@
-"""Handler for a node's report of an outage that has ended (:mod:`clussvc.model.node_outage`)."""
+"""Handler for a node's report of an outage that has ended (:mod:`clussvc.model.outages.node`)."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import replace
 from clussvc.global_update.result import Accepted, Result, event_records, find_node
 from clussvc.global_update.updates import ReportNodeOutage
 from clussvc.model.config import Config
-from clussvc.model.node_outage import CLUSTER_OUTAGE, NODE_OUTAGE, with_times
+from clussvc.model.outages.node import CLUSTER_OUTAGE, NODE_OUTAGE, with_times
 from clussvc.model.reports import Report, Severity, stale
 from clussvc.model.service_log.lines import format_duration, format_time
 

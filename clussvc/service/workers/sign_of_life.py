@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, Final
 
-from clussvc.model.node_outage import POWER_LOSS, SERVICE_EXIT, WATCHDOG_RESET, OpenOutage
+from clussvc.model.outages.node import POWER_LOSS, SERVICE_EXIT, WATCHDOG_RESET, OpenOutage
 from clussvc.ports import Clock
 from clussvc.service.workers.health_probe import FILE_NAMES, WRITE_INTERVAL_S
 

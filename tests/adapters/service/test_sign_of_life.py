@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from clussvc.model.node_outage import POWER_LOSS, SERVICE_EXIT, WATCHDOG_RESET, OpenOutage
+from clussvc.model.outages.node import POWER_LOSS, SERVICE_EXIT, WATCHDOG_RESET, OpenOutage
 from clussvc.service.workers.health_probe import MEMBER_BYTES, try_to_write
 from clussvc.service.workers.sign_of_life import SignOfLife, earlier_outage
 

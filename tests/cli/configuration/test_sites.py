@@ -43,7 +43,7 @@ def test_mistyped_sites_are_refused(run, access, sites):
         ("/prop PreferredSite=Nroth", "the nearest is North"),
         ("group G /prop PreferredSite=East", "the sites are North, South"),
         ("group G /prop PreferredSite=Sout", "the nearest is South"),
-        ("node NODE3 /prop Site=Noth", "nearly the name of site North"),
+        ("node NODE3 /prop Site=Nrth", "nearly the name of site North"),
         (f"node NODE3 /prop Site={'x' * 65}", "at most 64"),
         ("group G /prop SiteFailover=never", "one of automatic, manual"),
         ("node NODE3 /prop NodeWeight=2", "0..1"),

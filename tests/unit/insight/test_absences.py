@@ -8,7 +8,7 @@ from clussvc.insight.absences import describe_missing_nodes
 from clussvc.insight.outages import EventIndex
 from clussvc.insight.past import outage_steps
 from clussvc.model.missing_votes import describe_missing_votes, silences_in
-from clussvc.model.node_outage import with_times
+from clussvc.model.outages.node import with_times
 from clussvc.model.records import Author
 from clussvc.model.reports import no_quorum
 from clussvc.model.service_log.lines import LogLine

@@ -10,7 +10,7 @@ from clussvc.insight.past import describe_outage
 from clussvc.membership.connectivity import LinkStatus
 from clussvc.membership.interface_reports import InterfaceReporter
 from clussvc.model.config import Interface
-from clussvc.model.network_outage import CUT_OFF, ONE_PEER, RECONNECTED, with_delay
+from clussvc.model.outages.network import CUT_OFF, ONE_PEER, RECONNECTED, with_delay
 from tests.unit.global_update.world import N1, N2, N3, three_nodes
 from tests.unit.insight.test_outages import history
 

@@ -10,7 +10,7 @@ from clussvc.insight.availability import availability
 from clussvc.insight.outages import EventIndex
 from clussvc.insight.past import describe_outage
 from clussvc.insight.patterns import diagnose
-from clussvc.model.node_outage import with_times
+from clussvc.model.outages.node import with_times
 from clussvc.model.records import GAP, Author, HistoryEntry, Record
 from clussvc.model.reports import Severity
 from clussvc.model.states import ResourceState

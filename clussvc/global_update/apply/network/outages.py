@@ -1,4 +1,4 @@
-"""Events for nodes that are cut off from a client network (:mod:`clussvc.model.network_outage`)."""
+"""Events for nodes that are cut off from a client network (:mod:`clussvc.model.outages.network`)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from clussvc.global_update.updates import ReportInterfaces, Update
 from clussvc.membership.connectivity import failure_reason, interface_states, no_problems_reported, reported_interface
 from clussvc.model.config import Config, Network
 from clussvc.model.ids import NodeId
-from clussvc.model.network_outage import CUT_OFF, ONE_PEER, PINGS_WORK, RECONNECTED, UNLOCATED, with_delay
+from clussvc.model.outages.network import CUT_OFF, ONE_PEER, PINGS_WORK, RECONNECTED, UNLOCATED, with_delay
 from clussvc.model.records import Record
 from clussvc.model.states import InterfaceState
 
