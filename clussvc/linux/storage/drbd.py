@@ -262,8 +262,15 @@ class Metadata:
         layout = "v09" if self.version >= 9 else "v08"
         return ("drbdmeta", "--force", str(self.minor), layout, self.disk, "internal", *words)
 
+    def last_known_bytes(self) -> int:
+        """Return the size of the disk that this minor number last had, which may be another disk; 0 if unknown."""
+        try:
+            return int((STATE_DIRECTORY / f"drbd-minor-{self.minor}.lkbd").read_text().split()[0])
+        except (OSError, ValueError, IndexError):
+            return 0
+
     def follow_growth(self) -> None:
-        """Move the metadata to the new end of a disk that grew while DRBD did not use it."""
+        """Move the metadata from the last known end of the disk to its new end, whatever is there."""
         with contextlib.suppress(ClusterError):
             run(self._argv("check-resize"))
 

@@ -30,16 +30,29 @@ _MAGIC_OF_8: Final = (0x8374026B, 0x8374026C)
 _MAGIC_OF_9: Final = 0x8374026D
 
 
-def read_label(disk: str) -> int | None:
-    """Return the label, or None if the disk has no DRBD metadata. Raises OSError."""
+def read_label(disk: str, end_bytes: int = 0) -> int | None:
+    """Return the label, or None if there are no DRBD metadata at the end, or before ``end_bytes``. Raises OSError."""
     with open(disk, "rb", buffering=0) as file:
-        offset = file.seek(0, os.SEEK_END) // 4096 * 4096 - 4096
+        offset = (end_bytes or file.seek(0, os.SEEK_END)) // 4096 * 4096 - 4096
         if offset < 0:
             return None
         # DRBD writes past the page cache.
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         of_8, of_9, magic = _SUPERBLOCK.unpack(os.pread(file.fileno(), _SUPERBLOCK.size, offset))
     return of_8 if magic in _MAGIC_OF_8 else of_9 if magic == _MAGIC_OF_9 else None
+
+
+def has_grown(disk: str, former_bytes: int, mirror_id: str, signature: str) -> bool:
+    """Return whether this is a disk of the mirror whose metadata are still at its former end.
+
+    ``signature`` is the UUID of the mirror's file system. Raises OSError and ClusterError.
+    """
+    if not os.path.exists(disk) or not 0 < former_bytes < size_of(disk) or read_label(disk) is not None:
+        return False
+    label = read_label(disk, former_bytes)
+    if label is None or label >> 32 != int(mirror_id, 16):
+        return False
+    return bool(signature) and file_system_uuid(disk) == signature and not find_use(disk)
 
 
 def new_label(mirror_id: str) -> int:

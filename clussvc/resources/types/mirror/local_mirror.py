@@ -167,7 +167,8 @@ class LocalMirror:
         device = settings.device
         self._write_config()
         metadata = Metadata(disk=device.disk, minor=device.port, version=device.version)
-        if os.path.exists(device.disk) and backing_disk.read_label(device.disk) is None:
+        signature = self.view.signature if self.view else ""
+        if backing_disk.has_grown(device.disk, metadata.last_known_bytes(), settings.mirror_id, signature):
             metadata.follow_growth()
         if problem := backing_disk.problem_with(
             device.disk, settings.mirror_id, self.view.size_bytes if self.view else 0

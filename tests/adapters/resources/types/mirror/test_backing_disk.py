@@ -8,7 +8,14 @@ import pytest
 
 from clussvc.linux.storage import drbd
 from clussvc.resources.replicas.mirror import Trust
-from clussvc.resources.types.mirror.backing_disk import DiskRecord, new_label, problem_with, read_label
+from clussvc.resources.types.mirror.backing_disk import (
+    DiskRecord,
+    file_system_uuid,
+    has_grown,
+    new_label,
+    problem_with,
+    read_label,
+)
 
 pytestmark = pytest.mark.root
 MIRROR = "0a1b2c3d"
@@ -56,6 +63,22 @@ def test_a_disk_belongs_to_the_mirror_in_its_label(disk, version):
     assert label == read_label(disk)
     assert "" == problem_with(disk, MIRROR, 0)
     assert f"another DRBD mirror (id {MIRROR})" in problem_with(disk, "ffffffff", 0)
+
+
+@pytest.mark.skipif(not shutil.which("drbdmeta"), reason="needs drbd-utils")
+def test_metadata_are_moved_only_on_a_grown_disk_with_the_data_of_this_mirror(disk, tmp_path):
+    subprocess.run(["mkfs.ext4", "-q", disk, "32M"], check=True)
+    drbd.Metadata(disk=disk, minor=60_000, version=8).create(new_label(MIRROR))
+    signature = file_system_uuid(disk)
+    assert not has_grown(disk, 40 << 20, MIRROR, signature)
+
+    os.truncate(tmp_path / "image", 50 << 20)
+    subprocess.run(["losetup", "--set-capacity", disk], check=True)
+
+    assert has_grown(disk, 40 << 20, MIRROR, signature)
+    assert not has_grown(disk, 40 << 20, "ffffffff", signature)
+    assert not has_grown(disk, 40 << 20, MIRROR, "another")
+    assert not has_grown(disk, 45 << 20, MIRROR, signature)
 
 
 def test_the_record_distrusts_another_disk_and_a_failed_one(tmp_path):
