@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from clussvc.model.missing_votes import silences_in
@@ -27,6 +27,8 @@ is readmitted.
 SLACK_MS: Final = 2_000
 """How much two estimates of the same moment may differ, for example by the time to commit a log entry."""
 
+_SIGNS_OF_LIFE: Final = (NODE_OUTAGE, "resource.online")
+"""Events that a node reports about itself while it is a member."""
 _SILENCE: Final = re.compile(r"(\d+) ms")
 _ANNOUNCED: Final = re.compile(r"exited, and|has stopped all its resources(?!, and)")
 """A node announces these by its last will or in its heartbeats, as soon as its resources have stopped."""
@@ -59,6 +61,9 @@ class _Report:
     entry: HistoryEntry
     began_ms: int
     uncertainty_ms: int
+    ended_ms: int
+    ended_cursor: int
+    """The admission of the reporting node."""
 
 
 @dataclass(slots=True)
@@ -66,6 +71,8 @@ class _Loss:
     entry: HistoryEntry
     admitted_ms: int
     """When the incarnation that it ends had begun; 0 if the history does not say."""
+    alive_cursor: int
+    """The node's last sign of life before this loss."""
     observed: bool
     """Whether another node had been up for long enough to notice when it began."""
     report: _Report | None = None
@@ -75,6 +82,8 @@ class _Loss:
 class _NodeEvents:
     up_ms: int | None = 0
     """When the node was last admitted; None while it is down."""
+    up_cursor: int = 0
+    alive_cursor: int = 0
     unreported: list[_Loss] = field(default_factory=list)
 
 
@@ -83,20 +92,26 @@ def find_onsets(entries: Iterable[HistoryEntry]) -> dict[int, Onset]:
     nodes: defaultdict[str, _NodeEvents] = defaultdict(_NodeEvents)
     losses: list[_Loss] = []
     cluster: list[_Report] = []
+    changed_ms = 0
     for entry in entries:
         record = entry.record
+        if record.name in _SIGNS_OF_LIFE and record.node in nodes:
+            nodes[record.node].alive_cursor = entry.cursor
         if record.name in LOSSES:
             node = nodes[record.object]
             if node.up_ms is not None:
                 others = [each.up_ms for each in nodes.values() if each is not node and each.up_ms is not None]
                 observed = min(others, default=0) < entry.at_ms - _silence_ms(entry)
-                losses.append(_Loss(entry, node.up_ms, observed))
+                losses.append(_Loss(entry, node.up_ms, node.alive_cursor, observed))
                 node.unreported.append(losses[-1])
             node.up_ms = entry.at_ms if record.name == "node.up" else None
+            node.up_cursor, changed_ms = entry.cursor, entry.at_ms
         elif record.name in (NODE_OUTAGE, CLUSTER_OUTAGE) and (times := times_of(record.because)):
-            # Count back from the admission, so that the offset of the node's own clock has no effect.
+            # Count back from the admission, so that the offset of the node's own clock has no effect. If quorum was
+            # lost in between, the node learned of it later: trust its clock up to the latest membership change.
             node = nodes[record.node]
-            report = _Report(entry, (node.up_ms or entry.at_ms) - times[0], times[1])
+            ended_ms = max(node.up_ms or entry.at_ms, min(entry.at_ms, changed_ms))
+            report = _Report(entry, ended_ms - times[0], times[1], ended_ms, node.up_cursor or entry.cursor)
             if record.name == CLUSTER_OUTAGE:
                 cluster.append(report)
                 continue
@@ -118,10 +133,7 @@ def _onset(loss: _Loss, cluster: Iterable[_Report]) -> Onset:
     entry, record = loss.entry, loss.entry.record
     if record.name in ("node.stopped", OWN_LOSS):
         return Onset(planned=record.name == "node.stopped")
-    whole = next(
-        (each for each in cluster if loss.admitted_ms <= each.began_ms + each.uncertainty_ms and _ends(each, entry)),
-        None,
-    )
+    whole = next((each for each in cluster if _ends(each, entry) and not _ran_after(each, loss)), None)
     reports = [each for each in (loss.report, whole) if each is not None]
     silence_ms = _silence_ms(entry)
     announced = record.name == "node.down" and bool(_ANNOUNCED.search(record.because))
@@ -142,7 +154,16 @@ def _from_last_heartbeat(whole: _Report, node: str) -> _Report:
     silences = silences_in(whole.entry.record.because)
     if node not in silences or silences[node] > min(silences.values()) + SLACK_MS:
         return whole
-    return _Report(whole.entry, whole.began_ms - silences[node], whole.uncertainty_ms + silences[node])
+    return replace(
+        whole, began_ms=whole.began_ms - silences[node], uncertainty_ms=whole.uncertainty_ms + silences[node]
+    )
+
+
+def _ran_after(whole: _Report, loss: _Loss) -> bool:
+    """Return whether the lost incarnation ran after this cluster outage, which therefore did not end it."""
+    # The uncertainty of a short outage reaches to its end, and so includes the admissions that ended it.
+    latest_ms = min(whole.began_ms + whole.uncertainty_ms, max(whole.began_ms, whole.ended_ms - SLACK_MS))
+    return loss.admitted_ms > latest_ms or loss.alive_cursor > whole.ended_cursor
 
 
 def _ends(report: _Report, loss: HistoryEntry) -> bool:
