@@ -25,7 +25,7 @@ from clussvc.model.config import Config, Group
 from clussvc.model.ids import NodeId, RequestId, ResourceId
 from clussvc.model.outages.node import POWER_LOSS, OpenOutage
 from clussvc.model.records import HistoryEntry, Record
-from clussvc.model.states import ResourceState
+from clussvc.model.states import NodePhase, ResourceState
 from clussvc.service.workers.sign_of_life import UNCERTAINTY_MS
 from tests.simulation.checker import Violation
 from tests.simulation.components.machine import Machine
@@ -111,7 +111,7 @@ class StatusChecker:
             for monitor in machine.monitors.values():
                 for each in () if monitor.dead else monitor.online() - monitor._broken - monitor._undoing:
                     serving[each] = (*serving.get(each, ()), machine.id)
-            if machine.is_member and not machine.frozen and machine.core.index >= newest:
+            if _counts_as_member(machine) and not machine.frozen and machine.core.index >= newest:
                 in_touch.append(machine.id)
         unwatched = any(each.unwatched and not each.suspended for each in world.nodes.values())
         reportable = world.leader is not None and not (unwatched or world.network.cut or world.network.closed)
@@ -131,11 +131,10 @@ class StatusChecker:
             return
         status = Assessment(core.config, core.view(machine.clock.now_ms), WALL_START_MS + world.now_ms)
         world.checker.counts["statuses"] += 1
-        delay_ms = STATUS_DELAY_MS + 2 * self._longest_detection_ms if machine.is_member else 0
+        is_member = _counts_as_member(machine)
+        delay_ms = STATUS_DELAY_MS + 2 * self._longest_detection_ms if is_member else 0
         recent = self._samples[-1 - delay_ms // SAMPLE_MS :]
-        if machine.is_member and (
-            len(recent) == len(self._samples) or any(machine.id not in e.in_touch for e in recent)
-        ):
+        if is_member and (len(recent) == len(self._samples) or any(machine.id not in e.in_touch for e in recent)):
             return
         for group in status.config.groups.values():
             if not group.parallel and (claim := next(_false_claims(status, group, recent), "")):
@@ -174,6 +173,14 @@ class StatusChecker:
                     f"group {group.name} counts as {wrong} from {since_ms} to {sample.at_ms} ms; {truth}",
                 )
         self._world.checker.counts["outages"] += len(history.outages)
+
+
+def _counts_as_member(machine: Machine) -> bool:
+    """Return whether the node is a member. One that is handing its groups over remains one while it has quorum."""
+    core = machine.core
+    if core is not None and core.phase is NodePhase.STOPPING:
+        return core.quorum_until_ms > machine.clock.now_ms
+    return machine.is_member
 
 
 def _false_claims(status: Assessment, group: Group, recent: list[_Sample]) -> Iterator[str]:

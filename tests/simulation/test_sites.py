@@ -8,7 +8,7 @@ from clussvc.global_update.updates import SetNodeProperties, SetVoter
 from clussvc.model.ids import NodeId
 from clussvc.model.settings import WAN
 from tests.simulation.groups.sites import Layout, await_votes
-from tests.simulation.run import draw_site_scenario, run_scenario
+from tests.simulation.run import SITES, draw_scenario, draw_site_scenario, run_scenario
 from tests.simulation.world import World
 
 
@@ -81,3 +81,10 @@ def test_a_non_voter_does_not_acquire_the_quorum_disk() -> None:
         world.start()
         world.settle()
         assert world.leader == owner
+
+
+def test_the_status_of_a_stopping_node_may_lag_like_that_of_a_member() -> None:
+    """A stopping node is asked for its status 13 ms after a resource has failed on another node."""
+    result = run_scenario(draw_scenario(117, log=SITES))
+
+    assert (result.rule, result.what) == ("", "")
