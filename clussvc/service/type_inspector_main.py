@@ -11,7 +11,6 @@ import contextlib
 import json
 import os
 import sys
-import time
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final, TypeVar
@@ -23,7 +22,13 @@ from clussvc.model.monitor_messages import PropertyValue
 from clussvc.model.resources.probes import ResourceProbe
 from clussvc.model.resources.resource_type import complete_private, missing_values
 from clussvc.resources.sdk.probing import run_probes
-from clussvc.resources.sdk.validation import call_check, call_ready, call_suspension_obstacle, suspension_summary
+from clussvc.resources.sdk.validation import (
+    call_check,
+    call_ready,
+    call_suspension_obstacle,
+    suspension_summary,
+    timeouts_among,
+)
 from clussvc.resources.types.catalogue import TypeCatalogue, package_declarations
 from clussvc.resources.types.config_check import ConfigCheck, has_checker, run_check
 from clussvc.service.priority import reset_priority
@@ -80,17 +85,14 @@ def _answer_about_type(question: dict[str, Any]) -> dict[str, Any]:
 
 
 def _unready(resources: list[tuple[str, Any]], limit_s: float) -> list[tuple[str, ...]]:
-    """Return, for each resource, why this node cannot run it."""
+    """Return, for each resource, why this node cannot run it. A type that times out is not called again."""
     catalogue = TypeCatalogue()
-    slow: dict[str, tuple[str, ...]] = {}
+    hung: dict[str, tuple[str, ...]] = {}
     found = []
     for name, plain in resources:
-        if name not in slow:
-            began_s = time.monotonic()
-            result = _ready(catalogue, name, _from_json(dict[str, PropertyValue], plain), limit_s)
-            if time.monotonic() - began_s >= limit_s:
-                slow[name] = result
-        found.append(slow.get(name) or result)
+        problems = hung.get(name) or _ready(catalogue, name, _from_json(dict[str, PropertyValue], plain), limit_s)
+        hung[name] = timeouts_among(problems, round(limit_s * 1000))
+        found.append(problems)
     return found
 
 

@@ -54,6 +54,12 @@ def call_ready(of_type: type[ResourceType], values: Values, limit_ms: int = VALI
     return Readiness(problems=problems, fingerprint=found[0] if found else "")
 
 
+def timeouts_among(problems: Iterable[str], limit_ms: int) -> tuple[str, ...]:
+    """Return those problems of :func:`call_ready` that are timeouts, and not answers about one resource."""
+    messages = {_timeout_message(name, limit_ms) for name in ("ready", "fingerprint")}
+    return tuple(each for each in problems if each in messages)
+
+
 def call_suspension_obstacle(of_type: type[ResourceType], values: Values, limit_ms: int = VALIDATION_TIMEOUT_MS) -> str:
     """Return why a resource with these values cannot be suspended on this node, or "" if it can."""
     return "; ".join(
@@ -92,4 +98,8 @@ def _call_with_timeout(name: str, question: Callable[[], object], limit_ms: int)
     thread = threading.Thread(target=work, name=name, daemon=True)
     thread.start()
     thread.join(limit_ms / 1000)
-    return answers[0] if answers else (f"{name} did not answer within {limit_ms / 1000:g} s",)
+    return answers[0] if answers else (_timeout_message(name, limit_ms),)
+
+
+def _timeout_message(name: str, limit_ms: int) -> str:
+    return f"{name} did not answer within {limit_ms / 1000:g} s"
