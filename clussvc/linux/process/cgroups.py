@@ -10,8 +10,8 @@ import contextlib
 import errno
 import os
 import re
+import secrets
 import select
-import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -217,7 +217,7 @@ def is_frozen_process(pid: int) -> bool | None:
 def freezer_problem() -> str:
     """Return why this process cannot freeze cgroups below its own, or "" if it can."""
     try:
-        trial = ControlGroup(own_group().path / f"clussvc-trial-{os.getpid()}-{threading.get_native_id()}")
+        trial = _trial_below(own_group())
         trial.make()
     except (ClusterError, OSError) as error:
         return error.message if isinstance(error, ClusterError) else f"control groups cannot be used: {error}"
@@ -233,8 +233,13 @@ def _visible_groups(path: str) -> Iterator[ControlGroup]:
             yield ControlGroup(Path(mount_point + "/" + path.removeprefix(root if root != "/" else "").lstrip("/")))
 
 
+def _trial_below(group: ControlGroup) -> ControlGroup:
+    """Return a unique cgroup for a check. Other threads, and processes in other namespaces, may check at once."""
+    return ControlGroup(group.path / f"clussvc-trial-{secrets.token_hex(8)}")
+
+
 def _usable(group: ControlGroup) -> ControlGroup:
-    trial = ControlGroup(group.path / f"clussvc-trial-{os.getpid()}")
+    trial = _trial_below(group)
     try:
         trial.make()
     except OSError as error:

@@ -264,3 +264,14 @@ def test_a_process_lives_until_its_last_thread_has_ended(tmp_path: Path, groups:
         assert () == missing(ports=[port], address="127.0.0.1")
     finally:
         driver.finish()
+
+
+@needs_groups
+def test_concurrent_checks_do_not_share_a_trial_group(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Threads have the same process id, and so may processes in different namespaces."""
+    made: list[Path] = []
+    make = ControlGroup.make
+    monkeypatch.setattr(ControlGroup, "make", lambda group: (made.append(group.path), make(group)))
+    own_group()
+    own_group()
+    assert 2 == len(set(made))
