@@ -22,7 +22,6 @@ from clussvc.model.errors import ClusterError
 from clussvc.model.resources.mirrors import usable_bytes
 from clussvc.model.resources.replicas import MirrorView, ReplicaStatus
 from clussvc.resources.replicas.mirror import (
-    Disk,
     DrbdState,
     Link,
     Step,
@@ -265,9 +264,15 @@ class LocalMirror:
     def _step(self) -> bool:
         state, owner = read_state(self.device), self.owner
         if owner is not None:
+            # After a slow termination, the undo record releases the disk, and the Mirrored Disk does not report back.
+            if state is None or not state.primary:
+                self.owner = None
+                return True
             if self.abandoned:
+                if not state.held:
+                    with contextlib.suppress(ClusterError):  # DRBD refuses while the disk is mounted.
+                        self.device.demote()
                 return False
-            state = state or DrbdState(disk=Disk.MISSING)
             return owner.step(state) or self._apply_rate() or self._apply_settings() or self._follow_growth(state)
         if self._stopping:
             return False

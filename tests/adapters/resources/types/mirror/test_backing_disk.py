@@ -3,6 +3,7 @@
 import os
 import shutil
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -19,6 +20,8 @@ from clussvc.resources.types.mirror.backing_disk import (
 
 pytestmark = pytest.mark.root
 MIRROR = "0a1b2c3d"
+MINOR = 100_000 + os.getpid() % 900_000
+"""A device number above all ports, which drbdmeta uses in the names of its files."""
 
 
 @pytest.fixture
@@ -31,6 +34,9 @@ def disk(tmp_path):
         pytest.skip("needs loop devices")
     yield made.stdout.strip()
     subprocess.run(["losetup", "-d", made.stdout.strip()], check=True)
+    (drbd.STATE_DIRECTORY / f"drbd-minor-{MINOR}.lkbd").unlink(missing_ok=True)
+    for lock in Path("/run/lock").glob(f"drbd-*-{MINOR}"):
+        lock.unlink()
 
 
 def test_only_a_blank_unused_disk_of_sufficient_size_is_accepted(disk, tmp_path):
@@ -58,7 +64,7 @@ def test_only_a_blank_unused_disk_of_sufficient_size_is_accepted(disk, tmp_path)
 def test_a_disk_belongs_to_the_mirror_in_its_label(disk, version):
     label = new_label(MIRROR)
 
-    drbd.Metadata(disk=disk, minor=60_000 + os.minor(os.stat(disk).st_rdev), version=version).create(label)
+    drbd.Metadata(disk=disk, minor=MINOR, version=version).create(label)
 
     assert label == read_label(disk)
     assert "" == problem_with(disk, MIRROR, 0)
@@ -68,7 +74,7 @@ def test_a_disk_belongs_to_the_mirror_in_its_label(disk, version):
 @pytest.mark.skipif(not shutil.which("drbdmeta"), reason="needs drbd-utils")
 def test_metadata_are_moved_only_on_a_grown_disk_with_the_data_of_this_mirror(disk, tmp_path):
     subprocess.run(["mkfs.ext4", "-q", disk, "32M"], check=True)
-    drbd.Metadata(disk=disk, minor=60_000, version=8).create(new_label(MIRROR))
+    drbd.Metadata(disk=disk, minor=MINOR, version=8).create(new_label(MIRROR))
     signature = file_system_uuid(disk)
     assert not has_grown(disk, 40 << 20, MIRROR, signature)
 
